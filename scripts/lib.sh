@@ -3,7 +3,7 @@
 # Shared by all scripts: paths, the hosts of the demo, progress output and package installation.
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-TARGET_DIR=${CARGO_TARGET_DIR:-$ROOT/target}/x86_64-unknown-linux-gnu
+TARGET_DIR=${CARGO_TARGET_DIR:-$ROOT/target}/$(uname -m)-unknown-linux-gnu
 PROFILE=${XEBEC_PROFILE:-demo}
 DEMO_DIR=${XEBEC_DEMO_DIR:-/var/lib/xebec-demo}
 DEMO_FAMILY=${XEBEC_DEMO_FAMILY:-4}
@@ -15,7 +15,7 @@ HOSTS=("${MASTERS[@]}" "${NODES[@]}")
 # Debian packages to build and run the demo, as "package:a command or file that it installs".
 PACKAGES=(
     build-essential:cc pkg-config:pkg-config mold:mold
-    libseccomp-dev:/usr/lib/x86_64-linux-gnu/libseccomp.a
+    "libseccomp-dev:/usr/lib/$(uname -m)-linux-gnu/libseccomp.a"
     iproute2:ip procps:ps curl:curl busybox-static:/bin/busybox redis-server:redis-server
     wget:wget
 )

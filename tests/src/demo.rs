@@ -318,7 +318,7 @@ impl Demo {
         let xctl = format!("'{} ctl'", programs::xebec().display());
         let commands = commands
             .replace("/var/lib/xebec-demo", &self.dir.display().to_string())
-            .replace("$PWD/target/x86_64-unknown-linux-gnu/demo/xctl", &xctl);
+            .replace("$PWD/target/$(uname -m)-unknown-linux-gnu/demo/xctl", &xctl);
         let output = Command::new("bash")
             .args(["-euo", "pipefail", "-O", "expand_aliases", "-c", &commands])
             .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use crate::architecture::Architecture;
 use crate::commands::{WorkspaceDirs, build_release, run_checked};
 
 /// Builds the binaries and runs the bench with `args`.
@@ -12,7 +13,8 @@ use crate::commands::{WorkspaceDirs, build_release, run_checked};
 /// # Errors
 /// When the build or the bench fails.
 pub(crate) fn run(args: &[String]) -> Result<()> {
-    let release = build_release(&WorkspaceDirs::locate()?.target, &["xebec", "xebec-bench"])?;
+    let release =
+        build_release(&WorkspaceDirs::locate()?.target, Architecture::NATIVE, &["xebec", "xebec-bench"])?;
     let mut bench = Command::new(release.join("xebec-bench"));
     bench.arg("--xebec").arg(release.join("xebec"));
     run_checked(bench.arg("--hollow-nodes").arg(release.join("hollow_nodes")).args(args))

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use cargo_metadata::MetadataCommand;
 
-const TRIPLE: &str = "x86_64-unknown-linux-gnu";
+use crate::architecture::Architecture;
 
 /// The root of the checkout and cargo's target folder.
 pub(crate) struct WorkspaceDirs {
@@ -28,10 +28,14 @@ impl WorkspaceDirs {
 }
 
 /// Builds packages with the release profile, and returns the folder of their binaries.
-pub(crate) fn build_release(target_dir: &Path, packages: &[&str]) -> Result<PathBuf> {
+pub(crate) fn build_release(target_dir: &Path, arch: Architecture, packages: &[&str]) -> Result<PathBuf> {
     let packages = packages.iter().map(|name| format!("--package={name}"));
-    run_checked(Command::new("cargo").args(["build", "--release", "--locked"]).args(packages))?;
-    Ok(target_dir.join(TRIPLE).join("release"))
+    run_checked(
+        Command::new("cargo")
+            .args(["build", "--release", "--locked", "--target", arch.triple()])
+            .args(packages),
+    )?;
+    Ok(target_dir.join(arch.triple()).join("release"))
 }
 
 /// The `xebec` that `--binary` names, or else that of a release build of `packages`.
@@ -40,7 +44,9 @@ pub(crate) fn named_or_release_binary(
     dirs: &WorkspaceDirs,
     packages: &[&str],
 ) -> Result<PathBuf> {
-    let Some(binary) = named else { return Ok(build_release(&dirs.target, packages)?.join("xebec")) };
+    let Some(binary) = named else {
+        return Ok(build_release(&dirs.target, Architecture::NATIVE, packages)?.join("xebec"));
+    };
     ensure!(binary.is_file(), "{} is not a file: name a xebec binary with --binary", binary.display());
     Ok(std::path::absolute(binary)?)
 }

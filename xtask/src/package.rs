@@ -10,7 +10,8 @@ use std::process::Command;
 use anyhow::Result;
 
 use self::file_tree::FileTree;
-use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
+use crate::architecture::Architecture;
+use crate::commands::{WorkspaceDirs, build_release, named_or_release_binary, run_checked};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -20,18 +21,24 @@ pub(crate) struct PackageArgs {
     /// Package this binary instead of building one.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// The architecture to build for. By default, this machine's.
+    #[arg(long, conflicts_with = "binary")]
+    arch: Option<Architecture>,
 }
 
 impl PackageArgs {
     pub(crate) fn with_binary(binary: &Path) -> Self {
-        Self { binary: Some(binary.to_owned()) }
+        Self { binary: Some(binary.to_owned()), arch: None }
     }
 }
 
 /// Makes both files in `target/package`, and prints and returns their paths.
 pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
     let dirs = WorkspaceDirs::locate()?;
-    let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?;
+    let binary = match args.arch {
+        Some(arch) => build_release(&dirs.target, arch, &["xebec"])?.join("xebec"),
+        None => named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?,
+    };
     let output = dirs.target.join("package");
     let files = [make_deb(&dirs.root, &binary, &output)?, make_archive(&dirs.root, &binary, &output)?];
     files.iter().for_each(|file| println!("{}", file.display()));
@@ -48,11 +55,13 @@ fn make_deb(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
     tree.create(binary, "DEBIAN")?;
     // Debian sorts a version with `~` before the release.
     let version = VERSION.replace('-', "~");
+    let arch = Architecture::of_binary(binary)?.name();
     let control = fs::read_to_string(checkout.join("packaging/control"))?
         .replace("@VERSION@", &version)
+        .replace("@ARCHITECTURE@", arch)
         .replace("@SIZE_KIB@", &(tree.size_bytes()? / 1024).to_string());
     fs::write(tree.root.join("DEBIAN/control"), control)?;
-    let deb = output.join(format!("xebec_{version}_amd64.deb"));
+    let deb = output.join(format!("xebec_{version}_{arch}.deb"));
     let flags = ["--root-owner-group", "-Zgzip", "-z6", "--build"];
     run_checked(Command::new("dpkg-deb").args(flags).arg(tree.root).arg(&deb).stdout(std::io::stderr()))?;
     fs::remove_dir_all(tree.root)?;
@@ -60,7 +69,7 @@ fn make_deb(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
 }
 
 fn make_archive(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
-    let name = format!("xebec-{VERSION}-linux-amd64");
+    let name = format!("xebec-{VERSION}-linux-{}", Architecture::of_binary(binary)?.name());
     let tree = FileTree { checkout, root: &output.join(&name), prefix: "usr/local" };
     tree.create(binary, "hooks")?;
     fs::copy(checkout.join("packaging/install.sh"), tree.root.join("install.sh"))?;

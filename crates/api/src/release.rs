@@ -3,6 +3,9 @@
 /// The minor version. The major version is 1.
 pub const MINOR: &str = "37";
 
+/// The architecture of this binary, as Kubernetes and images name it.
+pub const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+
 /// The version that masters and nodes report, such as `v1.37.0+xebec.0.1.0`. Clients and charts compare it
 /// with versions of Kubernetes, and ignore the part after the `+`.
 #[must_use]

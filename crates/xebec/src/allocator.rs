@@ -1,7 +1,7 @@
 //! The allocator of the whole binary: mimalloc for small blocks, and the C library's for the others.
 //!
 //! mimalloc is the faster one. But it keeps larger blocks in pages of up to 4 MiB for each size and thread, and one
-//! block that outlives a burst keeps its whole page. The C library joins free blocks, and returns any 4 KiB of them.
+//! block that outlives a burst keeps its whole page. The C library joins free blocks, and returns any page of them.
 
 #![allow(unsafe_code, reason = "an allocator")]
 

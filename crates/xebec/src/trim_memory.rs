@@ -19,7 +19,8 @@ const FIRST_TRIM_DELAY: Duration = Duration::from_secs(10);
 const TRIM_INTERVAL: Duration = Duration::from_secs(60);
 /// How soon the memory of a burst goes back.
 const COLLECT_INTERVAL: Duration = Duration::from_secs(10);
-const PAGE_BYTES: usize = 4096;
+/// The largest page of any supported kernel. The kernel would round the end of a range up, into writable data.
+const MAX_PAGE_BYTES: usize = 64 << 10;
 
 unsafe extern "C" {
     /// The start and the end of the binary's constants and code in memory, defined by the linker.
@@ -42,7 +43,7 @@ pub(crate) async fn trim_periodically() {
 /// Releases unused memory. Dropped pages of the binary are read again when they are accessed.
 pub(crate) fn trim() {
     let start = &raw const __executable_start as usize;
-    let end = (&raw const etext as usize) / PAGE_BYTES * PAGE_BYTES;
+    let end = (&raw const etext as usize) / MAX_PAGE_BYTES * MAX_PAGE_BYTES;
     // SAFETY: the range between the two symbols holds only read-only, private, file-backed
     // segments, so dropped pages are read from the file again.
     unsafe {

@@ -2,13 +2,13 @@
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
 use walkdir::WalkDir;
 
+use crate::architecture::Architecture;
 use crate::commands::run_checked;
 
 /// Files and folders of the checkout, and their places below the prefix.
@@ -87,7 +87,12 @@ impl FileTree<'_> {
             ("fish", "share/fish/vendor_completions.d/xctl.fish"),
         ] {
             let script = File::create(self.prepare(path)?)?;
-            run_checked(Command::new(xebec).arg0("xctl").args(["completion", shell]).stdout(script))?;
+            run_checked(
+                Architecture::of_binary(xebec)?
+                    .command(xebec)
+                    .args(["ctl", "completion", shell])
+                    .stdout(script),
+            )?;
         }
         Ok(())
     }
@@ -95,7 +100,7 @@ impl FileTree<'_> {
     fn add_man_pages(&self, xebec: &Path) -> Result<()> {
         let dir = self.prepare("share/man/man1")?;
         fs::create_dir(&dir)?;
-        run_checked(Command::new(xebec).arg("man-pages").arg(&dir))?;
+        run_checked(Architecture::of_binary(xebec)?.command(xebec).arg("man-pages").arg(&dir))?;
         run_checked(Command::new("gzip").args(["--recursive", "--no-name"]).arg(dir))
     }
 }

@@ -164,7 +164,7 @@ impl NodeReporter {
         let standard = [
             ("kubernetes.io/hostname", name),
             ("kubernetes.io/os", "linux"),
-            ("kubernetes.io/arch", "amd64"),
+            ("kubernetes.io/arch", xebec_api::release::ARCHITECTURE),
         ];
         let mut labels = BTreeMap::from(standard.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let (agent_owned, _) = split_labels(&self.configured_labels);
@@ -211,7 +211,7 @@ impl NodeReporter {
         let pretty = release.lines().find_map(|line| line.strip_prefix("PRETTY_NAME="));
         let version = env!("CARGO_PKG_VERSION");
         json!({
-            "architecture": "amd64", "operatingSystem": "linux",
+            "architecture": xebec_api::release::ARCHITECTURE, "operatingSystem": "linux",
             "bootID": boot_id(), "machineID": self.name, "systemUUID": self.name,
             "kernelVersion": read("/proc/sys/kernel/osrelease"),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),

@@ -18,7 +18,7 @@ pub(super) async fn serve(request: Request) -> Response {
         "buildDate": "",
         "goVersion": "",
         "compiler": "rustc",
-        "platform": "linux/amd64",
+        "platform": format!("linux/{}", release::ARCHITECTURE),
     });
     Reply::for_request(&request).send(StatusCode::OK, &version)
 }

@@ -134,7 +134,7 @@ fn describe_termination(termination: &ContainerStateTerminated) -> String {
     }
 }
 
-/// The signals of Linux on x86-64, starting at number 1.
+/// The signals of Linux on x86-64 and arm64, starting at number 1.
 const LINUX_SIGNALS: [&str; 31] = [
     "HUP", "INT", "QUIT", "ILL", "TRAP", "ABRT", "BUS", "FPE", "KILL", "USR1", "SEGV", "USR2", "PIPE",
     "ALRM", "TERM", "STKFLT", "CHLD", "CONT", "STOP", "TSTP", "TTIN", "TTOU", "URG", "XCPU", "XFSZ",

@@ -8,8 +8,6 @@ use crate::pod::references::config_sources::SourceError;
 
 /// The limit for all such files of a pod.
 const MAX_POD_BYTES: usize = 64 << 20;
-/// The unit in which files and folders take room.
-const BLOCK_BYTES: usize = 4096;
 
 /// Why a volume has no files.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,7 +73,9 @@ impl BoundedFiles {
 /// The room that a file takes with the folders above it, as if it shared none of them.
 pub(super) fn stored_bytes(path: &Path, file: &VolumeFile) -> usize {
     let folders = path.components().count().saturating_sub(1);
-    (file.bytes.len().div_ceil(BLOCK_BYTES).max(1) + folders) * BLOCK_BYTES
+    // In memory, files and folders take whole pages.
+    let page_bytes = procfs::page_size() as usize;
+    (file.bytes.len().div_ceil(page_bytes).max(1) + folders) * page_bytes
 }
 
 /// Checks that a path stays inside its volume and does not start with `..`, which the agent reserves.

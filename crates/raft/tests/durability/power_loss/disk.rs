@@ -18,7 +18,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
 
-use libc::{SYS_fdatasync, SYS_ftruncate, SYS_pwrite64, SYS_readlinkat, SYS_rename, SYS_unlink, SYS_write};
+use libc::{
+    SYS_fdatasync, SYS_ftruncate, SYS_pwrite64, SYS_readlinkat, SYS_renameat2, SYS_unlinkat, SYS_write,
+};
 use libc::{c_char, c_int, c_void, off64_t, size_t, ssize_t};
 
 static DISK: OnceLock<SimulatedDisk> = OnceLock::new();
@@ -162,7 +164,8 @@ extern "C" fn fsync(fd: c_int) -> c_int {
 #[unsafe(no_mangle)]
 extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
     // SAFETY: the caller's paths are forwarded unchanged, and both end in a NUL.
-    let outcome = unsafe { libc::syscall(SYS_rename, from, to) } as c_int;
+    let outcome =
+        unsafe { libc::syscall(SYS_renameat2, libc::AT_FDCWD, from, libc::AT_FDCWD, to, 0) } as c_int;
     // SAFETY: as above.
     let (from, to) = unsafe { (path_from_c_string(from), path_from_c_string(to)) };
     if let (0, Some(disk)) = (outcome, DISK.get())
@@ -177,7 +180,7 @@ extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
 #[unsafe(no_mangle)]
 extern "C" fn unlink(path: *const c_char) -> c_int {
     // SAFETY: the caller's path is forwarded unchanged, and ends in a NUL.
-    let outcome = unsafe { libc::syscall(SYS_unlink, path) } as c_int;
+    let outcome = unsafe { libc::syscall(SYS_unlinkat, libc::AT_FDCWD, path, 0) } as c_int;
     // SAFETY: as above.
     let path = unsafe { path_from_c_string(path) };
     if let Some(copy) = DISK.get().and_then(|disk| disk.watched(&path)).filter(|copy| copy.exists()) {

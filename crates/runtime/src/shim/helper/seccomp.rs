@@ -47,7 +47,15 @@ struct SyscallAbi {
     unnamed_calls: &'static [RangeInclusive<u32>],
 }
 
-const ABIS: [SyscallAbi; 2] = [
+/// The native convention, and that of 32-bit programs.
+const ABIS: [SyscallAbi; 2] = if cfg!(target_arch = "aarch64") { ARM_ABIS } else { X86_ABIS };
+
+const ARM_ABIS: [SyscallAbi; 2] = [
+    SyscallAbi { arch: ScmpArch::Aarch64, audit_arch: 0xc000_00b7, socket_call: 198, unnamed_calls: &[] },
+    SyscallAbi { arch: ScmpArch::Arm, audit_arch: 0x4000_0028, socket_call: 281, unnamed_calls: &[] },
+];
+
+const X86_ABIS: [SyscallAbi; 2] = [
     // `uretprobe`.
     SyscallAbi {
         arch: ScmpArch::X8664,
@@ -116,8 +124,8 @@ pub(in crate::shim) fn default_seccomp_filter(capabilities: &[String]) -> Seccom
     ))
 }
 
-/// The verdict of each call, indexed by its number.
-fn verdicts(abi: &SyscallAbi, capabilities: &[String]) -> Vec<CallVerdict> {
+/// The verdict of each call, by its number.
+fn verdicts(abi: &SyscallAbi, capabilities: &[String]) -> BTreeMap<u32, CallVerdict> {
     let number = |name: &str| {
         u32::try_from(ScmpSyscall::from_name_by_arch(name, abi.arch).ok()?.as_raw_syscall()).ok()
     };
@@ -128,12 +136,13 @@ fn verdicts(abi: &SyscallAbi, capabilities: &[String]) -> Vec<CallVerdict> {
         (number("personality"), CallVerdict::AllowOnly(ALLOWED_PERSONALITIES)),
         (Some(abi.socket_call), CallVerdict::AllowExcept(DENIED_SOCKET_FAMILIES)),
     ];
-    let mut listed: BTreeMap<u32, CallVerdict> =
-        conditional.into_iter().filter_map(|(number, verdict)| Some((number?, verdict))).collect();
+    let mut listed =
+        BTreeMap::from_iter((0..=NEWEST_CALL).map(|number| (number, CallVerdict::Fail(libc::EPERM))));
+    listed.extend(conditional.into_iter().filter_map(|(number, verdict)| Some((number?, verdict))));
     let unnamed = abi.unnamed_calls.iter().cloned().flatten().chain(RECENT_CALLS);
     let allowed = allow_list::allowed_calls(capabilities).filter_map(number).chain(unnamed);
     listed.extend(allowed.map(|number| (number, CallVerdict::Allow)));
-    (0..=NEWEST_CALL).map(|number| listed.remove(&number).unwrap_or(CallVerdict::Fail(libc::EPERM))).collect()
+    listed
 }
 
 #[cfg(test)]

@@ -67,6 +67,9 @@ const COMMUNICATION: &str = "\
     semget semop semtimedop semtimedop_time64 send sendmmsg sendmsg sendto setsockopt shmat shmctl \
     shmdt shmget shutdown socketcall socketpair";
 
+/// Calls that only 32-bit ARM has.
+const ARM: &str = "arm_fadvise64_64 arm_sync_file_range breakpoint cacheflush set_tls";
+
 /// The calls that a capability adds.
 const BY_CAPABILITY: [(&str, &str); 14] = [
     ("CAP_BPF", "bpf"),
@@ -93,7 +96,7 @@ const BY_CAPABILITY: [(&str, &str); 14] = [
 /// The names of the calls for a process with these capabilities.
 pub(super) fn allowed_calls(capabilities: &[String]) -> impl Iterator<Item = &'static str> {
     let granted = BY_CAPABILITY.iter().filter(|(needed, _)| capabilities.iter().any(|name| name == needed));
-    let always = [FILES, MEMORY, PROCESSES, CREDENTIALS, EVENTS, TIME, COMMUNICATION];
+    let always = [FILES, MEMORY, PROCESSES, CREDENTIALS, EVENTS, TIME, COMMUNICATION, ARM];
     always.into_iter().chain(granted.map(|(_, calls)| *calls)).flat_map(str::split_whitespace)
 }
 

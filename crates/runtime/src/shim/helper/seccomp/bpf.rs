@@ -1,6 +1,7 @@
 //! Builds a classic BPF program from a verdict for each system call, and loads it.
 #![allow(unsafe_code, reason = "loading a filter has no wrapper in our dependencies")]
 
+use std::collections::BTreeMap;
 use std::io;
 
 use libc::{BPF_ABS, BPF_JA, BPF_JEQ, BPF_JGT, BPF_JMP, BPF_JSET, BPF_LD, BPF_RET, BPF_W, sock_filter};
@@ -22,8 +23,8 @@ pub(super) enum CallVerdict {
     AllowExcept(&'static [u32]),
 }
 
-/// Compiles the verdicts of each architecture, indexed by call number. All other calls fail with ENOSYS.
-pub(super) fn compile(architectures: &[(u32, Vec<CallVerdict>)]) -> Vec<sock_filter> {
+/// Compiles the verdicts of each architecture, by call number. All other calls fail with ENOSYS.
+pub(super) fn compile(architectures: &[(u32, BTreeMap<u32, CallVerdict>)]) -> Vec<sock_filter> {
     let mut program = vec![read(ARCHITECTURE)];
     for (architecture, verdicts) in architectures {
         let section = compile_architecture(verdicts);
@@ -36,13 +37,21 @@ pub(super) fn compile(architectures: &[(u32, Vec<CallVerdict>)]) -> Vec<sock_fil
 }
 
 /// One comparison for each run of numbers with the same verdict.
-fn compile_architecture(verdicts: &[CallVerdict]) -> Vec<sock_filter> {
-    let (mut section, mut end) = (vec![read(CALL_NUMBER)], 0);
-    for run in verdicts.chunk_by(PartialEq::eq) {
-        end += run.len() as u32;
-        let block = compile_verdict(run[0]);
-        section.push(jump(BPF_JGT, end - 1, block.len()));
+fn compile_architecture(verdicts: &BTreeMap<u32, CallVerdict>) -> Vec<sock_filter> {
+    let (mut section, mut next) = (vec![read(CALL_NUMBER)], 0);
+    let mut decide_up_to = |last, verdict| {
+        let block = compile_verdict(verdict);
+        section.push(jump(BPF_JGT, last, block.len()));
         section.extend(block);
+    };
+    for (&number, &verdict) in verdicts {
+        if number > next {
+            decide_up_to(number - 1, CallVerdict::Fail(libc::ENOSYS));
+        }
+        next = number + 1;
+        if verdicts.get(&next) != Some(&verdict) {
+            decide_up_to(number, verdict);
+        }
     }
     section.push(fail(libc::ENOSYS));
     section

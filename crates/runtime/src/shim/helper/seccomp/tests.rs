@@ -24,7 +24,7 @@ fn errors<const N: usize>(capabilities: &[&str], calls: [(i64, i64); N]) -> [i32
 
 #[test]
 fn only_listed_calls_pass() {
-    let calls = [libc::SYS_getpid, libc::SYS_keyctl, libc::SYS_io_uring_setup, libc::SYS_sysfs];
+    let calls = [libc::SYS_getpid, libc::SYS_keyctl, libc::SYS_io_uring_setup, libc::SYS_swapoff];
     assert_eq!(errors(&[], calls.map(|number| (number, -1))), [0, EPERM, EPERM, EPERM]);
     let x32_getpid = 0x4000_0000 + libc::SYS_getpid;
     let unknown = [libc::SYS_clone3, i64::from(NEWEST_CALL) + 1, x32_getpid];
@@ -52,8 +52,21 @@ fn capabilities_add_calls() {
 
 #[test]
 fn calls_of_32_bit_programs_have_their_own_numbers() {
-    let verdicts = verdicts(&ABIS[1], &[]);
+    let verdicts = verdicts(&X86_ABIS[1], &[]);
     let (mount, socketcall, connect, shmat) = (21, 102, 362, 397);
-    assert_eq!(verdicts[mount], CallVerdict::Fail(EPERM));
-    assert_eq!([socketcall, connect, shmat].map(|number| verdicts[number]), [CallVerdict::Allow; 3]);
+    assert_eq!(verdicts[&mount], CallVerdict::Fail(EPERM));
+    assert_eq!([socketcall, connect, shmat].map(|number| verdicts[&number]), [CallVerdict::Allow; 3]);
+}
+
+#[test]
+fn calls_on_arm_have_their_own_numbers() {
+    let socket = CallVerdict::AllowExcept(DENIED_SOCKET_FAMILIES);
+    // `mount`, `socket`, and `openat` or `set_tls`, from the kernel's tables.
+    for (abi, numbers) in ARM_ABIS.iter().zip([[40, 198, 56], [21, 281, 0xf_0005]]) {
+        let verdicts = verdicts(abi, &[]);
+        assert_eq!(
+            numbers.map(|number| verdicts[&number]),
+            [CallVerdict::Fail(EPERM), socket, CallVerdict::Allow]
+        );
+    }
 }
