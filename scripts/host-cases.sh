@@ -73,6 +73,7 @@ assert_no_files() { on "$1" '! find /etc /usr /var/lib -name "*xebec*" -o -name 
 
 package_serves_a_web_page_in_five_commands() {
     on 1 apt-get install ./xebec.deb
+    on 1 xebec check
     on 1 systemctl enable --now xebec
     on 1 xctl create deployment nginx --image=nginx
     on 1 xctl expose deployment nginx --port=80 --type=LoadBalancer

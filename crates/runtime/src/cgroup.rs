@@ -47,6 +47,18 @@ pub(crate) fn pod_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
     format!("{node_cgroup}/pod{pod_uid}")
 }
 
+/// Says that the host lacks a controller, and how it gets it.
+pub(crate) fn explain_missing_controller(controller: &str) -> String {
+    let cure = match controller {
+        "memory" => {
+            "add `cgroup_enable=memory cgroup_memory=1` to the kernel's command line (on Raspberry Pi OS, in \
+             /boot/firmware/cmdline.txt), and reboot"
+        }
+        _ => "use a kernel that has it; inside a container, delegate it",
+    };
+    format!("this host has no cgroup controller {controller}: its limits are not applied: {cure}")
+}
+
 /// The cgroup hierarchies of this host.
 #[derive(Debug, Clone)]
 pub(crate) enum CgroupHierarchies {

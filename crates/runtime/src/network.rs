@@ -237,7 +237,7 @@ fn own_ranges(network: &NodeNetwork, warnings: &mut Vec<String>) -> Vec<IpNet> {
 type ConnectionTask = AbortOnDropHandle<()>;
 
 /// Opens an rtnetlink connection and runs it in a task.
-fn connect() -> Result<(rtnetlink::Handle, ConnectionTask), RuntimeError> {
+pub(crate) fn connect() -> Result<(rtnetlink::Handle, ConnectionTask), RuntimeError> {
     let (connection, handle, _) = rtnetlink::new_connection()
         .map_err(|error| RuntimeError::Network(format!("opening rtnetlink: {error}")))?;
     Ok((handle, AbortOnDropHandle::new(tokio::spawn(connection))))

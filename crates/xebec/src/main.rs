@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 mod address_change;
 mod allocator;
+mod check;
 mod config_file;
 mod down;
 mod drain;
@@ -63,6 +64,8 @@ enum XebecCommand {
     Recover(stopped_master::StoppedMasterArgs),
     /// Convert the folder of this host's stopped master, so that the previous release opens it.
     Downgrade(master_args::MasterArgs),
+    /// Say what this host lacks for Xebec, and how to get it.
+    Check(node_args::NodeArgs),
     /// Run a whole cluster in one process: one master, one node.
     Up(up::UpArgs),
     /// Make this host a node or a master of a cluster. `xctl token create` prints the arguments.
@@ -126,6 +129,7 @@ fn main() -> ExitCode {
         XebecCommand::Downgrade(args) => process::run("downgrade", |_| stopped_master::downgrade(args)),
         XebecCommand::Up(args) => process::run_on_all_cores("up", |stop| up::run(args, stop)),
         XebecCommand::Node { config } => process::run("node", |stop| run_node(config, stop)),
+        XebecCommand::Check(node) => process::run("check", |_| check::run(node)),
         XebecCommand::Down(node) => process::run("down", |_| down::run(node)),
         XebecCommand::Drain(args) => process::run("drain", |stop| drain::run(args, stop)),
         XebecCommand::Proxy { clean_up: false } => process::run("proxy", run_proxy),

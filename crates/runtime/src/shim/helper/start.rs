@@ -243,8 +243,7 @@ fn supported_limits(
     let mut is_unsupported = |controller: &str, is_requested: bool| {
         let missing = !controllers.contains(controller);
         if missing && is_requested {
-            warnings
-                .push(format!("this host has no cgroup controller {controller}: its limits are not applied"));
+            warnings.push(crate::cgroup::explain_missing_controller(controller));
         }
         missing
     };
