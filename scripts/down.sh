@@ -36,6 +36,9 @@ if [ -d "$DEMO_DIR/single" ]; then
     # The removal of the folder must not descend into a mounted volume.
     findmnt --raw --noheadings --output TARGET | awk -v dir="$DEMO_DIR/single/data/node/" 'index($0, dir) == 1' |
         sort --reverse | xargs --no-run-if-empty umount --lazy
+    for logs in pods containers; do
+        [ ! /var/log/$logs -ef "$DEMO_DIR/single/data/node/logs/$logs" ] || umount --lazy /var/log/$logs
+    done
 fi
 for host in "${HOSTS[@]}"; do remove_host "$host"; done
 # Nodes that were added by hand.

@@ -61,7 +61,7 @@ assert_nothing_runs() {
     local leftovers
     leftovers=$(on "$1" bash <<'EOF'
 pgrep -af 'xebec|httpd' | grep -vF '[kworker/'
-{ cat /proc/mounts; ip link; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|10\.4[23]\.'
+{ cat /proc/mounts; ip link; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|/var/log/(pods|containers)|10\.4[23]\.'
 ip rule | grep fwmark
 find /sys/fs/cgroup /run -name '*xebec*' ! -path '/run/systemd/*'
 EOF
@@ -273,6 +273,7 @@ upgrade_keeps_the_pod() {
     on 2 xctl expose deployment nginx --port=80 --type=LoadBalancer
     await "port 80 answers" serves_port_80 2
     await "the old pod reaches its Service" on 2 xctl exec deployment/nginx -- wget -qO- nginx
+    on 2 'cat /var/log/containers/nginx-*_default_nginx-*.log'
     [ "$(web_server_pids 2)" = "$before" ] || die "the container was restarted"
 }
 

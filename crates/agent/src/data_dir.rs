@@ -4,6 +4,7 @@
 //! ```text
 //!   logs/POD_UID/CONTAINER/ATTEMPT.log           the log of a run
 //!   logs/POD_UID/CONTAINER/ATTEMPT.termination   its termination message
+//!   logs/pods/, logs/containers/                 the same by the names that log shippers expect
 //!   volumes/POD_UID/VOLUME                       the contents of a volume
 //!   volumes/POD_UID/.restart-record              in memory: what a restart needs while no master answers
 //!   volume-records/POD_UID/                      the claims and CSI volumes that are set up for a pod

@@ -3,6 +3,7 @@
 //! Logs are read in batches, so that the memory use does not depend on their size. A log begins in its oldest
 //! rotated file. Its files stay open, so a rotation during the read loses and repeats nothing.
 
+pub(crate) mod kubelet_layout;
 mod rotated_files;
 pub(crate) mod rotation_config;
 

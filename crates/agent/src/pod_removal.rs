@@ -10,6 +10,7 @@ use crate::data_dir::{DataDir, KUBELET_DIR};
 use crate::error::AgentError;
 use crate::fencing::disarm_recorded_watchdog;
 use crate::host_mounts;
+use crate::logs::kubelet_layout::{HOST_LOGS, KubeletLogLayout};
 use crate::runtime::{CGROUP_PARENT, RUN_DIR};
 
 /// The folders that have an entry for each pod. Other mounts, such as a disk for images, are the
@@ -38,6 +39,8 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
         .map_err(AgentError::at(&data_dir))?;
     xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
     disarm_recorded_watchdog(&DataDir::new(&data_dir).lease_record());
+    let host_logs = Path::new(HOST_LOGS);
+    KubeletLogLayout::new(&DataDir::new(&data_dir)).unmount(host_logs).map_err(AgentError::at(host_logs))?;
     // Like a reboot, this ends a drain.
     let path = DataDir::new(&data_dir).drain_marker();
     if_found(fs::remove_file(&path)).map(drop).map_err(AgentError::at(&path))

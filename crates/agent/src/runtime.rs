@@ -6,7 +6,9 @@ use xebec_runtime::image::ImageStore;
 use xebec_runtime::{NodeCgroup, NodeLimits, NodeRuntime, Runtime, RuntimeConfig, check_overlay_support};
 
 use crate::config::AgentConfig;
+use crate::data_dir::DataDir;
 use crate::error::AgentError;
+use crate::logs::kubelet_layout::{HOST_LOGS, KubeletLogLayout};
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::registries::load_registries;
@@ -48,6 +50,9 @@ pub(crate) async fn open_runtime(
 ) -> Result<Arc<dyn Runtime>, AgentError> {
     let registries = load_registries(config.registries.clone(), config.registries_file.as_deref())?;
     import_images(config)?;
+    if let Err(error) = KubeletLogLayout::new(&DataDir::new(&config.data_dir)).mount(HOST_LOGS.as_ref()) {
+        tracing::warn!(%error, "cannot mount the logs in {HOST_LOGS}, so log shippers will find none");
+    }
     let runtime = NodeRuntime::open(RuntimeConfig {
         data_dir: config.data_dir.clone(),
         run_dir: config.data_dir.join(RUN_DIR),

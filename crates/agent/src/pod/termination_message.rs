@@ -14,6 +14,7 @@ use super::container_run::parse_run_id;
 use super::model::BoundPod;
 use crate::data_dir::DataDir;
 use crate::logs;
+use crate::logs::kubelet_layout::KubeletLogLayout;
 
 /// The size limit for the file.
 const MAX_FILE_BYTES: usize = 4096;
@@ -74,4 +75,5 @@ pub(super) fn remove_run_files(data_dir: &DataDir, bound: &BoundPod, container: 
         // A file that stays is removed with the pod.
         let _ = fs::remove_file(file.path());
     }
+    KubeletLogLayout::new(data_dir).remove_leftovers();
 }

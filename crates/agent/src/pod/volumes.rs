@@ -56,6 +56,7 @@ use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::host_mounts;
+use crate::logs::kubelet_layout::KubeletLogLayout;
 use crate::node::capacity::CapacityReader;
 
 /// How long a start waits for new contents of volumes that have files already.
@@ -281,7 +282,9 @@ impl VolumeStore {
     /// Removes a pod's volumes and logs from the node's disk.
     pub(crate) fn remove_pod_files(&self, uid: &str) {
         self.remove_volumes(uid);
-        remove_folder(&self.data_dir.pod_logs(uid));
+        if let Err(error) = KubeletLogLayout::new(&self.data_dir).remove_pod(uid) {
+            tracing::warn!(%error, "failed to remove the pod's logs");
+        }
     }
 
     /// Removes a pod's volumes. No container of the pod may start again.

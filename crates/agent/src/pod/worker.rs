@@ -36,6 +36,7 @@ use self::faults::{FaultCause, WorkerFault};
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::tasks::PodTasks;
 use self::without_master::RecordedPod;
+use super::container_run::all_runs;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::machine::start_failure::StartFailure;
@@ -47,6 +48,7 @@ use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
 use super::volumes::has_external_volumes;
 use super::{machine, status};
+use crate::logs::kubelet_layout::KubeletLogLayout;
 
 /// The pause after a failed step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -194,6 +196,7 @@ impl PodWorker {
     async fn sync(&mut self, bound: Option<&BoundPod>) -> SyncOutcome {
         for _ in 0..MAX_ROUNDS {
             let sandbox = self.node.runtime.sandbox(&self.uid);
+            self.publish_logs(bound, sandbox.as_ref());
             let now = self.review(bound, sandbox.as_ref()).await;
             let plan = machine::plan_pod(bound.map(|b| &*b.object), sandbox.as_ref(), &self.history, now);
             // Nothing is left to do, or only kills, which take effect later.
@@ -227,6 +230,19 @@ impl PodWorker {
             }
         }
         SyncOutcome::Wait(RETRY_INTERVAL)
+    }
+
+    fn publish_logs(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        // Without a sandbox, only a folder that has its name already needs care.
+        let Some(bound) =
+            bound.filter(|_| sandbox.is_some() || self.node.data_dir.pod_logs(&self.uid).is_symlink())
+        else {
+            return;
+        };
+        let runs = all_runs(sandbox).map(|(_, run)| run.id.as_str());
+        if let Err(error) = KubeletLogLayout::new(&self.node.data_dir).publish(&bound.object, runs) {
+            tracing::warn!(%error, "cannot name the pod's logs for log shippers; will retry");
+        }
     }
 
     fn probe_target(&self, bound: &BoundPod, sandbox: Option<&Sandbox>, run: &str) -> ProbeTarget {

@@ -54,7 +54,7 @@ async fn running_pod_has_a_complete_status() {
           ],
           "containerStatuses": [
             {
-              "containerID": "xebec://uid-1/web.0",
+              "containerID": "xebec://4608f2bcd871a30f9ee7909e16eb937284b6309211ed64b9ad7af3142fd5e679",
               "image": "nginx",
               "imageID": "sha256:0000000000000000000000000000000000000000000000000000000000000000",
               "name": "web",

@@ -32,12 +32,12 @@ async fn failing_container_restarts_with_backoff() {
     assert_eq!(seen, ["10s", "20s", "40s", "1m20s"].map(back_off));
     expect![[r#"
         {
-          "containerID": "xebec://uid-1/web.4",
+          "containerID": "xebec://0eadaf7ba40c4674d94c13e961fc3e22168a4f68877e7473ac8d09033cbbc524",
           "image": "crash",
           "imageID": "sha256:0000000000000000000000000000000000000000000000000000000000000000",
           "lastState": {
             "terminated": {
-              "containerID": "xebec://uid-1/web.4",
+              "containerID": "xebec://0eadaf7ba40c4674d94c13e961fc3e22168a4f68877e7473ac8d09033cbbc524",
               "exitCode": 3,
               "finishedAt": "2026-01-01T00:01:15Z",
               "reason": "Error",
@@ -309,7 +309,14 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
     assert_eq!(cluster.runtime.take_calls(), expected);
     let once = container_at(&cluster, 0);
     let output = (&once["state"]["terminated"]["reason"], &once["restartCount"], &once["containerID"]);
-    assert_eq!(output, (&json!("Completed"), &json!(0), &json!(format!("xebec://{uid}/once.0"))));
+    assert_eq!(
+        output,
+        (
+            &json!("Completed"),
+            &json!(0),
+            &json!(format!("xebec://{}", crate::pod::api_status::hex_container_id(&uid, "once.0")))
+        )
+    );
     cluster.runtime.exit(&uid, "web.1", 0, false);
     cluster.until("succeeded", |cluster| cluster.status("a")["phase"] == "Succeeded").await;
     cluster.advance_seconds(60).await;

@@ -32,9 +32,6 @@ const STREAMS: [&str; 2] = ["stdout", "stderr"];
 impl CriLog {
     /// Opens the log. Creates the file and its directory if necessary.
     pub(super) fn open(path: &Path, rotation: LogRotation) -> io::Result<CriLog> {
-        if let Some(parent) = path.parent() {
-            fs::create_dir_all(parent)?;
-        }
         let file = open_append(path)?;
         let written = file.metadata()?.len();
         Ok(CriLog { path: path.to_owned(), file, written, rotation, partial: Default::default() })
@@ -98,7 +95,8 @@ impl CriLog {
         for number in (1..first_free).rev() {
             fs::rename(older(number), older(number + 1))?;
         }
-        fs::rename(&self.path, older(1))?;
+        // Somebody may have deleted it to make room.
+        xebec_files::if_found(fs::rename(&self.path, older(1)))?;
         self.file = open_append(&self.path)?;
         self.written = 0;
         Ok(())
@@ -107,6 +105,7 @@ impl CriLog {
 
 fn open_append(path: &Path) -> io::Result<File> {
     use std::os::unix::fs::OpenOptionsExt;
+    path.parent().map_or(Ok(()), fs::create_dir_all)?;
     File::options().create(true).append(true).mode(0o640).open(path)
 }
 
@@ -119,6 +118,18 @@ fn record(out: &mut Vec<u8>, stream: usize, tag: char, content: &[u8], now: Time
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_deleted_log_returns_at_its_rotation() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("web/0.log");
+        let mut log = CriLog::open(&path, LogRotation { max_file_bytes: 1, max_files: 2 }).expect("opened");
+        fs::remove_dir_all(dir.path().join("web")).expect("removed");
+        for line in ["lost\n", "kept\n"] {
+            log.push(0, line.as_bytes(), Timestamp::UNIX_EPOCH).expect("written");
+        }
+        assert!(fs::read_to_string(path).expect("it exists").ends_with("F kept\n"));
+    }
     use expect_test::expect;
 
     #[test]

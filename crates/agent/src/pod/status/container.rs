@@ -14,7 +14,7 @@ use super::input::StatusInput;
 use super::size::add_container_size;
 use crate::node::drain_order::SHUTDOWN_REASON;
 use crate::pod::api_status::{container_id, find_status, is_reported_running, state_exit_code};
-use crate::pod::container_run::{find_run, is_running, newest_run};
+use crate::pod::container_run::{all_runs, find_run, is_running, newest_run};
 use crate::pod::ephemeral::{earlier_run, is_ephemeral};
 use crate::pod::machine::backoff::backoff;
 use crate::pod::machine::history::FailedStart;
@@ -128,7 +128,7 @@ fn build_status(input: &StatusInput<'_>, container: &Container, init: bool) -> C
     }
     if let Some((_, state)) = run.filter(|(_, state)| !is_post_start_pending(input, state)) {
         let uid = input.sandbox.map_or("", |sandbox| &sandbox.pod_uid);
-        container_status::CONTAINER_ID.set(&mut status, container_id(uid, &state.id));
+        container_status::CONTAINER_ID.set(&mut status, container_id(input.pod, uid, &state.id));
     }
     container::lifecycle::STOP_SIGNAL.copy_to(container, container_status::STOP_SIGNAL, &mut status);
     let mounts: Vec<_> = container::VOLUME_MOUNTS.get(container).map(mount_status).collect();
@@ -275,7 +275,8 @@ fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Val
     let earlier = reported_status(input, name)?;
     let id = container_status::CONTAINER_ID.get(earlier);
     let is_from_lost_sandbox = !input.sandbox.is_some_and(|sandbox| {
-        sandbox.containers.iter().any(|state| id.ends_with(&format!("/{}", state.id)))
+        let mut own_runs = all_runs(Some(sandbox)).filter(|((container, _), _)| *container == name);
+        own_runs.any(|(_, run)| id == container_id(input.pod, &sandbox.pod_uid, &run.id))
     });
     if is_reported_running(earlier) && is_from_lost_sandbox {
         return Some(unknown_termination());
@@ -374,7 +375,7 @@ fn terminated(input: &StatusInput<'_>, state: &ContainerState) -> Option<Value> 
     };
     let uid = input.sandbox.map_or("", |sandbox| &sandbox.pod_uid);
     let mut ended = ContainerStateTerminated::from(json!({
-        "exitCode": code, "reason": reason, "containerID": container_id(uid, &state.id),
+        "exitCode": code, "reason": reason, "containerID": container_id(input.pod, uid, &state.id),
         "startedAt": rfc3339(state.started_at), "finishedAt": rfc3339(*finished_at),
     }));
     if let Some(signal) = signal {
