@@ -92,6 +92,8 @@ pub enum Propagation {
     Foreground,
     /// They are kept.
     Orphan,
+    /// The object's finalizers decide, or else its kind.
+    Unspecified,
 }
 
 /// The options of a list.

@@ -64,7 +64,8 @@ fn check_type<T: FieldType>(
 /// The propagation policy, from `propagationPolicy` or the deprecated `orphanDependents`.
 pub(crate) fn propagation(policy: &str, orphan: Option<bool>) -> Result<Propagation, ApiError> {
     match (policy, orphan) {
-        ("Background", None) | ("", None | Some(false)) => Ok(Propagation::Background),
+        ("", None) => Ok(Propagation::Unspecified),
+        ("Background", None) | ("", Some(false)) => Ok(Propagation::Background),
         ("Foreground", None) => Ok(Propagation::Foreground),
         ("Orphan", None) | ("", Some(true)) => Ok(Propagation::Orphan),
         (_, Some(_)) => {

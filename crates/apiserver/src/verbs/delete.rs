@@ -97,7 +97,7 @@ pub(super) async fn decide(
     metadata::check_version(admission, options.resource_version.as_deref(), old)?;
     refuse_protected_namespace(admission, old)?;
     let mut new = old.clone();
-    set_propagation(&mut new, options.propagation, old.is_terminating());
+    set_propagation(&mut new, choose_propagation(admission, old, options.propagation), old.is_terminating());
     set_deletion_time(admission, &mut new, old, options);
     if metadata::is_ready_for_removal(&new) {
         return remove_object(admission, old, old.clone());
@@ -117,6 +117,24 @@ fn refuse_protected_namespace(admission: &AdmissionContext<'_>, old: &Object) ->
     Ok(())
 }
 
+/// As in Kubernetes, two kinds keep their pods unless the request or a finalizer says otherwise.
+fn choose_propagation(admission: &AdmissionContext<'_>, old: &Object, requested: Propagation) -> Propagation {
+    let row = &admission.target.row;
+    let orphans_by_default =
+        matches!((row.group(), row.kind()), ("", "ReplicationController") | ("batch", "Job"));
+    let is_decided = requested != Propagation::Unspecified
+        || old.is_terminating()
+        || FINALIZERS.get(old).contains(FOREGROUND);
+    if is_decided || !orphans_by_default {
+        return requested;
+    }
+    admission.ctx.warnings.add(format!(
+        "the pods of this {} stay: set propagationPolicy=Background to delete them",
+        row.kind()
+    ));
+    Propagation::Orphan
+}
+
 /// Sets the finalizer that makes the garbage collector act before the object is removed. A repeated
 /// delete without a propagation policy keeps the first one's.
 fn set_propagation(new: &mut Object, propagation: Propagation, is_repeated: bool) {
@@ -125,6 +143,7 @@ fn set_propagation(new: &mut Object, propagation: Propagation, is_repeated: bool
         Propagation::Orphan => Some(ORPHAN),
         Propagation::Background if is_repeated => return,
         Propagation::Background => None,
+        Propagation::Unspecified => return,
     };
     FINALIZERS.retain(new, |finalizer| finalizer != FOREGROUND && finalizer != ORPHAN);
     match requested {

@@ -73,8 +73,9 @@ pub(super) fn add_delete_options(described: &mut Value, options: &DeleteOptions)
         Propagation::Background => "Background",
         Propagation::Foreground => "Foreground",
         Propagation::Orphan => "Orphan",
+        Propagation::Unspecified => "",
     };
-    delete_options::PROPAGATION_POLICY.set(described, policy);
+    delete_options::PROPAGATION_POLICY.set_or_omit(described, policy);
     if let Some(seconds) = options.grace_seconds {
         delete_options::GRACE_PERIOD_SECONDS.set(described, seconds);
     }

@@ -74,7 +74,7 @@ async fn every_kind_is_created_read_listed_and_deleted() {
         let uid =
             if output["kind"] == "Status" { &output["details"]["uid"] } else { &output["metadata"]["uid"] };
         assert_eq!(*uid, created["metadata"]["uid"], "{kind}");
-        if created["metadata"]["finalizers"].is_array() {
+        if output["metadata"]["finalizers"].is_array() {
             let unprotected = json!({"metadata": {"finalizers": null}}).to_string();
             rest.call(TestRequest::new("PATCH", &path).body("application/merge-patch+json", unprotected))
                 .await;
