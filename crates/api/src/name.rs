@@ -65,7 +65,7 @@ pub fn wildcard_dns_subdomain(text: &str) -> RuleResult {
     ensure(text.strip_prefix("*.").is_some_and(|rest| rest.split('.').all(is_label)), WILDCARD)
 }
 
-/// A lowercase RFC 1035 label of at most 63 bytes: Services.
+/// A lowercase RFC 1035 label of at most 63 bytes: resources and versions.
 ///
 /// # Errors
 /// The rule that the value violates.

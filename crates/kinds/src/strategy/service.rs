@@ -20,7 +20,7 @@ pub(crate) struct Service;
 
 impl Strategy for Service {
     fn validate_name(&self, name: &str) -> Result<(), String> {
-        name::dns1035_label(name)
+        name::dns_label(name)
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {

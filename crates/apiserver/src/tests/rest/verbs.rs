@@ -318,3 +318,46 @@ async fn unsupported_methods_and_media_types() {
     let metadata = rest.call(TestRequest::new("GET", "/api/v1/namespaces").header("accept", METADATA)).await;
     assert_eq!(metadata.json()["items"][0]["apiVersion"], "meta.k8s.io/v1");
 }
+
+#[tokio::test]
+async fn only_two_kinds_orphan_their_pods_by_default() {
+    let rest = RestFixture::new().await;
+    for (path, restart, selector, by_default) in [
+        ("/api/v1/namespaces/default/replicationcontrollers", "Always", Value::Null, json!(["orphan"])),
+        ("/apis/batch/v1/namespaces/default/jobs", "Never", Value::Null, json!(["orphan"])),
+        (
+            "/apis/apps/v1/namespaces/default/replicasets",
+            "Always",
+            json!({"matchLabels": {"a": "b"}}),
+            Value::Null,
+        ),
+    ] {
+        let mut template = pod("a");
+        (template["metadata"], template["spec"]["restartPolicy"]) =
+            (json!({"labels": {"a": "b"}}), restart.into());
+        let owner = json!({"metadata": {"name": "a"}, "spec": {"selector": selector, "template": template}});
+        for (options, expected) in
+            [(json!({"propagationPolicy": "Background"}), Value::Null), (json!({}), by_default)]
+        {
+            assert_eq!(rest.send("POST", path, &owner).await.json()["metadata"]["name"], "a");
+            rest.send("DELETE", &format!("{path}/a"), &options).await;
+            assert_eq!(
+                rest.get(&format!("{path}/a")).await.json()["metadata"]["finalizers"],
+                expected,
+                "{path}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn host_and_service_names_follow_kubernetes() {
+    let (rest, mut pod) = (RestFixture::new().await, pod("a"));
+    (pod["spec"]["hostnameOverride"], pod["spec"]["hostNetwork"]) = ("a".repeat(65).into(), true.into());
+    expect![[r#""Pod \"a\" is invalid: spec.hostnameOverride: Forbidden: may not be specified when hostNetwork is true; spec.hostnameOverride: Too long: may not be more than 64 bytes""#]].assert_eq(&rest.send("POST", PODS, &pod).await.json()["message"].to_string());
+    let service = json!({"metadata": {"name": "1st"}, "spec": {"ports": [{"port": 80}]}});
+    assert_eq!(
+        rest.send("POST", "/api/v1/namespaces/default/services", &service).await.json()["kind"],
+        "Service"
+    );
+}

@@ -113,7 +113,7 @@ fn validate_backend(backend: &FieldRef<'_, IngressBackend>, errors: &mut Vec<Fie
             resource.at(typed_local_object_reference::NAME).require_value_with("name is required", errors);
         }
         (true, false) => {
-            service.at(ingress_service_backend::NAME).require(name::dns1035_label, errors);
+            service.at(ingress_service_backend::NAME).require(name::dns_label, errors);
             validate_port(backend, &service.at(ingress_service_backend::PORT), errors);
         }
     }

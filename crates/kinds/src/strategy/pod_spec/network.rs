@@ -15,6 +15,8 @@ use crate::field_ref::FieldRef;
 /// The maximum number of nameservers, which is that of the C library.
 const MAX_NAMESERVERS: usize = 3;
 const MAX_SEARCHES: usize = 32;
+/// The kernel's limit.
+const MAX_HOSTNAME_BYTES: usize = 64;
 /// The maximum length of the search domains, separated by spaces.
 const MAX_SEARCH_CHARACTERS: usize = 2048;
 
@@ -37,6 +39,19 @@ pub(super) fn validate_host_network(
             }
         }
     }
+}
+
+pub(super) fn validate_hostname_override(spec: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
+    let Some(hostname) = spec.find(pod_spec::HOSTNAME_OVERRIDE) else { return };
+    for other in
+        [pod_spec::SET_HOSTNAME_AS_FQDN, pod_spec::HOST_NETWORK].into_iter().filter(|other| spec.get(*other))
+    {
+        errors.push(hostname.forbidden(&format!("may not be specified when {} is true", other.name())));
+    }
+    if hostname.text().len() > MAX_HOSTNAME_BYTES {
+        errors.push(hostname.too_long(MAX_HOSTNAME_BYTES));
+    }
+    hostname.validate(name::dns_subdomain, errors);
 }
 
 /// Validates `dnsConfig`. It must have a nameserver if the DNS policy is `None`.

@@ -42,6 +42,7 @@ pub(in crate::strategy) fn validate(spec: &FieldRef<'_, PodSpec>, owner: PodOwne
     validate_security_context(&spec.at(pod_spec::SECURITY_CONTEXT), &mut errors);
     sysctls::validate(spec, &mut errors);
     scheduling::validate(spec, &mut errors);
+    network::validate_hostname_override(spec, &mut errors);
     network::validate_host_aliases(spec, &mut errors);
     validate_host_ports(spec, &mut errors);
     errors

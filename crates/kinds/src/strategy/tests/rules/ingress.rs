@@ -34,7 +34,7 @@ fn ingresses() {
         spec.rules[0].http.paths[2].pathType: Required value: pathType must be specified
         spec.rules[0].http.paths[3].pathType: Unsupported value: "Regex": supported values: "Exact", "ImplementationSpecific", "Prefix"
         spec.rules[0].http.paths[3].backend.resource.name: Required value: name is required
-        spec.rules[0].http.paths[4].backend.service.name: Invalid value: "Web": a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')
+        spec.rules[0].http.paths[4].backend.service.name: Invalid value: "Web": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')
         spec.rules[0].http.paths[4].backend: Invalid value: {"service":{"name":"Web","port":{"name":"http","number":80}}}: cannot set both port name & port number
         spec.rules[0].http.paths[5].path: Invalid value: "a": must be an absolute path
         spec.rules[0].http.paths[5].backend.service.name: Required value
