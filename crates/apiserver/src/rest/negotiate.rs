@@ -51,8 +51,13 @@ pub(super) fn ranges(headers: &HeaderMap) -> Vec<MediaRange> {
         ranges.push((1000, MediaRange::default()));
     }
     // The sort is stable: among equal weights the first range wins.
-    // Protobuf comes last, because stored JSON goes out without being encoded again.
-    ranges.sort_by_key(|(weight, range)| (range.media == MediaType::Protobuf, std::cmp::Reverse(*weight)));
+    // Protobuf comes last, because stored JSON goes out without being encoded again. Not so for metadata:
+    // client-go gives a list's items a kind only from JSON, and they would differ from those of a watch.
+    let is_last = |range: &MediaRange| {
+        range.media == MediaType::Protobuf
+            && !(range.kind.starts_with("PartialObjectMetadata") && range.version == "v1")
+    };
+    ranges.sort_by_key(|(weight, range)| (is_last(range), std::cmp::Reverse(*weight)));
     ranges.into_iter().map(|(_, range)| range).collect()
 }
 
