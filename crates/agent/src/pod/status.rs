@@ -48,6 +48,9 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> PodStatus {
     }
     if let Some(generation) = object::metadata::GENERATION.find(pod) {
         pod_status::OBSERVED_GENERATION.set(&mut status, generation);
+        for own in pod_status::CONDITIONS.items_mut(&mut status) {
+            xebec_model::condition::OBSERVED_GENERATION.set_default(own, generation);
+        }
     }
     // A pod that the node rejected has no container statuses.
     if input.history.failure.is_none() || has_started(input) {

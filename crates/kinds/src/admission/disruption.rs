@@ -28,7 +28,7 @@ pub fn mark_target(pod: &mut Object, reason: &str, message: &str, now: Timestamp
     let others =
         pod::status::CONDITIONS.get(pod).filter(|entry| condition::TYPE.get(entry) != "DisruptionTarget");
     let target = json!({"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message,
-        "lastProbeTime": null, "lastTransitionTime": rfc3339(now)});
+        "observedGeneration": pod.generation(), "lastProbeTime": null, "lastTransitionTime": rfc3339(now)});
     let conditions: Vec<Condition> = others.cloned().chain([target.into()]).collect();
     pod::status::CONDITIONS.set(pod, conditions);
 }

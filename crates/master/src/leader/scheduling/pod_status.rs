@@ -27,7 +27,7 @@ impl PendingStatus<'_> {
             failed_condition(pod).and_then(|before| condition::LAST_TRANSITION_TIME.json(before)?.as_str());
         let unschedulable = self.message.map(|message| {
             json!({"type": SCHEDULED, "status": "False", "reason": "Unschedulable", "message": message,
-                "lastProbeTime": null, "lastTransitionTime": since.unwrap_or(now)})
+                "observedGeneration": pod.generation(), "lastProbeTime": null, "lastTransitionTime": since.unwrap_or(now)})
             .into()
         });
         let others = CONDITIONS.get(pod).filter(|entry| condition::TYPE.get(entry) != SCHEDULED);
