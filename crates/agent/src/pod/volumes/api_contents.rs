@@ -209,7 +209,7 @@ impl ContentsReader<'_, '_> {
         }
         if let Some(bundle) = projection::CLUSTER_TRUST_BUNDLE.find(source) {
             let anchors = self.api.trust_bundles.anchors(bundle).await.map_err(ContentsError::Other)?;
-            let access = access.for_credential(cluster_trust_bundle::USER.find(source));
+            let access = access.for_credential(&self.bound.object, cluster_trust_bundle::USER.find(source));
             return self.files.insert(cluster_trust_bundle::PATH.get(source), access.file(anchors));
         }
         let Some(certificate) = projection::POD_CERTIFICATE.find(source) else { return Ok(()) };
@@ -226,7 +226,7 @@ impl ContentsReader<'_, '_> {
 
         let seconds = EXPIRATION_SECONDS.find(projection).unwrap_or(token::DEFAULT_SECONDS);
         let token = self.api.tokens.current(&self.bound.object, AUDIENCE.get(projection), seconds).await;
-        let access = access.for_credential(USER.find(projection));
+        let access = access.for_credential(&self.bound.object, USER.find(projection));
         let token = token.map_err(|error| ContentsError::Other(error.to_string()))?;
         self.files.insert(PATH.get(projection), access.file(token))
     }
@@ -239,7 +239,7 @@ impl ContentsReader<'_, '_> {
     ) -> Result<(), ContentsError> {
         use pod_certificate_projection::{CERTIFICATE_CHAIN_PATH, CREDENTIAL_BUNDLE_PATH, KEY_PATH, USER};
 
-        let access = access.for_credential(USER.find(projection));
+        let access = access.for_credential(&self.bound.object, USER.find(projection));
         let issued =
             self.api.certificates.current(&self.bound.object, (self.volume, index), projection).await;
         let issued = issued.map_err(ContentsError::Other)?;

@@ -100,7 +100,7 @@ impl ServiceAccountVolume {
         let namespace = bound.object.namespace().as_bytes().to_vec();
         let file = |name: &str, bytes: Vec<u8>| (PathBuf::from(name), FileAccess::DEFAULT.file(bytes));
         Ok(VolumeFiles::from([
-            file("token", token.into_bytes()),
+            ("token".into(), FileAccess::DEFAULT.for_credential(&bound.object, None).file(token)),
             file("ca.crt", ca),
             file("namespace", namespace),
         ]))
