@@ -49,3 +49,8 @@ pub const TOKEN_VOLUME_PREFIX: &str = "kube-api-access-";
 pub const TOKEN_MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// The life of its token as in Kubernetes: an hour, plus a few seconds that mark these tokens.
 pub const TOKEN_SECONDS: i64 = 3607;
+
+/// The label of an EndpointSlice that proxies do not need.
+pub const HEADLESS_SERVICE: &str = "service.kubernetes.io/headless";
+/// The label of a Service that another proxy serves.
+pub const SERVICE_PROXY_NAME: &str = "service.kubernetes.io/service-proxy-name";

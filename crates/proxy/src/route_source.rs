@@ -5,6 +5,7 @@ use std::sync::Arc;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
 use xebec_dataplane::trimming::{trim_service, trim_slice};
 use xebec_dataplane::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
+use xebec_model::well_known::{HEADLESS_SERVICE, SERVICE_PROXY_NAME};
 
 /// The caches of Services, EndpointSlices and Nodes.
 pub(crate) struct RouteSource {
@@ -16,10 +17,15 @@ pub(crate) struct RouteSource {
 
 impl RouteSource {
     pub(crate) fn start(client: &Client, mut group: CacheGroup) -> Self {
-        let slices = CacheSelection::all(("discovery.k8s.io", "endpointslices"));
+        let without = |label, resource: (&'static str, &'static str)| CacheSelection {
+            label_selector: format!("!{label}"),
+            ..CacheSelection::all(resource)
+        };
+        let services = without(SERVICE_PROXY_NAME, ("", "services"));
+        let slices = without(HEADLESS_SERVICE, ("discovery.k8s.io", "endpointslices"));
         let nodes = CacheSelection::all(("", "nodes")).with_fields(&NodeNetwork::FIELDS);
         Self {
-            services: group.start_with(client, CacheSelection::all(("", "services")), trim_service),
+            services: group.start_with(client, services, trim_service),
             slices: group.start_with(client, slices, trim_slice),
             nodes: group.start_with(client, nodes, |node| NodeNetwork::from_node(&node)),
             group,

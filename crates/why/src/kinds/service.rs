@@ -23,6 +23,13 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
         let host = spec::EXTERNAL_NAME.get(service);
         return Explanation::healthy(service, format!("is an alias for the external name {host}."));
     }
+    if let Some((label, proxy)) =
+        service.labels().find(|(key, _)| *key == xebec_model::well_known::SERVICE_PROXY_NAME)
+    {
+        let summary =
+            format!("is not served by the built-in proxy: its label {label} leaves it to {proxy:?}.");
+        return Explanation::unhealthy(service, summary).fix("Remove the label, unless that proxy runs.");
+    }
     if let Some(explanation) = explain_over_budget(facts, service) {
         return explanation;
     }

@@ -231,3 +231,10 @@ fn healthy_ingress() {
         ],
     );
 }
+
+#[test]
+fn service_of_another_proxy() {
+    let mut service = valid_service();
+    service["metadata"]["labels"] = json!({"service.kubernetes.io/service-proxy-name": "other"});
+    situation().with(service).with(ready("web-1")).with(slice()).check("Service/web", &expect![[r#"Service web is not served by the built-in proxy: its label service.kubernetes.io/service-proxy-name leaves it to "other"; remove the label, unless that proxy runs."#]]);
+}

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use xebec_api::json_size::{object_tree_bytes, tree_bytes};
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
-use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::well_known::{HEADLESS_SERVICE, SERVICE_NAME};
 use xebec_model::{AddressType, Endpoint, endpoint, endpoint_slice};
 
 use super::{IpFamily, MANAGED_BY, PortGroup};
@@ -109,7 +109,10 @@ impl SliceSet<'_> {
         // Replaces all labels with those of the owner, which also removes outdated ones.
         metadata::LABELS.copy(self.owner, &mut slice);
         if self.headless {
-            metadata::LABELS.insert(&mut slice, "service.kubernetes.io/headless", "");
+            metadata::LABELS.insert(&mut slice, HEADLESS_SERVICE, "");
+        } else {
+            // Proxies would ignore the slice.
+            metadata::LABELS.remove_key(&mut slice, HEADLESS_SERVICE);
         }
         metadata::LABELS.insert(&mut slice, SERVICE_NAME, self.service);
         metadata::LABELS.insert(&mut slice, MANAGED_BY, self.manager);
