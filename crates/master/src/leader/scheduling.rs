@@ -160,6 +160,7 @@ impl Scheduler {
             events: self.events.sender(),
             started_at,
             repeats_events: self.repeats_events,
+            has_joining_node: std::sync::OnceLock::new(),
         };
         self.writes.start(&Arc::new(writer), decisions);
         true

@@ -222,8 +222,8 @@ async fn unschedulable_pods_report_the_reason_and_are_bound_later() {
         [
             "Normal Scheduled",
             "Normal Scheduled",
-            "Warning FailedScheduling",
-            "Warning FailedScheduling",
+            "Normal WaitingForNode",
+            "Normal WaitingForNode",
         ]
     "#]]
     .assert_debug_eq(&events);
@@ -266,7 +266,7 @@ async fn unschedulable_pod_repeats_its_event() {
     cluster.leadership.send_replace(leading(Some(1)));
     cluster.create_json(deployment("web", 1)).await;
     cluster.settle().await;
-    assert_eq!(cluster.events(), ["Warning FailedScheduling"]);
+    assert_eq!(cluster.events(), ["Normal WaitingForNode"]);
     let row = resource_table::find("", "events").expect("events are in the table");
     for event in cluster.list("events", "default") {
         let target = Target::object(row, "default", event.name());

@@ -1,16 +1,18 @@
 //! Writes the decisions of a pass: bindings, claims, conditions and Events.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{Binding, RequestContext, Target};
 use xebec_controllers::message::shorten;
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 use xebec_kinds::resource_table;
+use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_scheduler::{Nomination, ObjectUpdate, PodReference, SchedulingDecision, SchedulingOutcome};
 use xebec_state::{Key, State};
 
@@ -18,6 +20,9 @@ use super::pod_status::PendingStatus;
 use super::{COMPONENT, read};
 use crate::leader::LeaderTerm;
 use crate::leader::driver::is_refusal;
+
+/// How long a node may take to join.
+const JOIN_TIME: jiff::SignedDuration = jiff::SignedDuration::from_secs(60);
 
 /// The writer of one pass.
 pub(super) struct DecisionWriter {
@@ -29,6 +34,8 @@ pub(super) struct DecisionWriter {
     pub(super) started_at: Instant,
     /// Whether the pass repeats the Events of unschedulable pods.
     pub(super) repeats_events: bool,
+    /// Found out at most once, and only if a pod is unschedulable.
+    pub(super) has_joining_node: OnceLock<bool>,
 }
 
 /// How the writes of a decision ended.
@@ -135,7 +142,11 @@ impl DecisionWriter {
         let message = shorten(message);
         let status = PendingStatus { message: Some(&message), nominated_node };
         let is_shown = status.is_shown_by(pod);
-        if !is_shown || self.repeats_events {
+        if !is_shown && self.waits_for_joining_node(pod) {
+            let waiting =
+                EventRecord::new(pod, COMPONENT, EventType::Normal, "WaitingForNode", message.clone());
+            self.term.events.record(&self.context, &waiting).await;
+        } else if !is_shown || self.repeats_events {
             self.record_failure(pod, message.clone()).await;
         }
         if !is_shown && let Err(error) = self.write_status(pod, status).await {
@@ -143,6 +154,23 @@ impl DecisionWriter {
         }
         let Some(nomination) = nomination else { return true };
         Box::pin(self.delete_victims(pod, nomination)).await
+    }
+
+    /// Whether a pod is only ahead of the cluster's first node, or of a node's first status.
+    fn waits_for_joining_node(&self, pod: &Object) -> bool {
+        let now = self.term.context.clock.now();
+        let is_new = |object: &Object| {
+            CREATION_TIMESTAMP.find(object).is_some_and(|at| now.duration_since(at) < JOIN_TIME)
+        };
+        let find = || {
+            // Decoding every node would slow each pass of a large cluster.
+            let mut silent = self
+                .state
+                .list("nodes", None)
+                .filter(|(_, _, node)| !String::from_utf8_lossy(&node.value).contains(r#""allocatable":"#));
+            silent.any(|(_, _, node)| decode_entry(node).is_some_and(|node| is_new(&node)))
+        };
+        if self.state.count("nodes") == 0 { is_new(pod) } else { *self.has_joining_node.get_or_init(find) }
     }
 
     async fn write_status(&self, pod: &Object, status: PendingStatus<'_>) -> Result<(), ApiError> {
