@@ -86,7 +86,7 @@ impl HollowNode {
             check_interval: CHECK_INTERVAL,
             ..node_reporter(&config, &client, &clock, &host, health, None)
         };
-        let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
+        let metrics = NodeMetrics::new(&config, &runtime, &clock, None);
         let node = node_service(&config, &runtime, &clock, &stop);
         let tunnels = TunnelServer {
             node,

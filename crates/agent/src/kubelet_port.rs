@@ -12,7 +12,7 @@ use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
 use tokio::net::{TcpListener, TcpStream};
 use xebec_client::Client;
-use xebec_metrics::server::{accept, answer, page_response, text_response};
+use xebec_metrics::server::{accept, answer, response, text_response};
 
 use self::access_review::{AccessReviewer, Refusal};
 use self::serving_certificate::ServingCertificate;
@@ -88,8 +88,16 @@ impl KubeletServer {
         }
         let path = MetricsPath::parse(request.uri.path());
         let path = path.ok_or_else(|| (StatusCode::NOT_FOUND, UNKNOWN_PATH.to_owned()))?;
-        self.access.authorize(&user, &["metrics"]).await?;
+        let (subresource, content_type) = match path {
+            MetricsPath::Summary => ("stats", "application/json"),
+            _ => ("metrics", xebec_metrics::OPEN_METRICS),
+        };
+        self.access.authorize(&user, &[subresource]).await?;
         let page = self.metrics.scrape(path).await;
-        Ok(page_response(&page.map_err(|error| (StatusCode::SERVICE_UNAVAILABLE, error.to_string()))?))
+        Ok(response(
+            StatusCode::OK,
+            content_type,
+            page.map_err(|error| (StatusCode::SERVICE_UNAVAILABLE, error.to_string()))?,
+        ))
     }
 }

@@ -1,18 +1,28 @@
-//! The node's Prometheus metrics, under the paths and names of the kubelet. Everything is measured during
-//! the scrape.
+//! The node's Prometheus metrics, under the paths and names of the kubelet. Whatever can be is measured only
+//! during the scrape.
 
 mod cadvisor;
 mod container_sample;
+pub(crate) mod pod_counters;
+mod summary;
+pub(crate) mod volume_stats;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use xebec_metrics::{MetricsPage, labels};
 use xebec_runtime::{ContainerPhase, Runtime, RuntimeError, Sandbox};
 
 use self::container_sample::{ContainerSample, RESOURCE_METRICS};
+use self::pod_counters::PodCounters;
+use self::volume_stats::{VolumeMeter, VolumeSample};
+use crate::clock::Clock;
+use crate::config::AgentConfig;
+use crate::join::certificate::CertificateValidity;
 use crate::node::host_usage::node_usage;
 
-pub(crate) const UNKNOWN_PATH: &str = "the metrics are at /metrics, /metrics/cadvisor and /metrics/resource";
+pub(crate) const UNKNOWN_PATH: &str =
+    "the metrics are at /metrics, /metrics/cadvisor, /metrics/probes, /metrics/resource and /stats/summary";
 
 /// One page of metrics.
 #[derive(Clone, Copy)]
@@ -20,6 +30,8 @@ pub(crate) enum MetricsPath {
     Kubelet,
     Cadvisor,
     Resource,
+    Probes,
+    Summary,
 }
 
 impl MetricsPath {
@@ -28,6 +40,8 @@ impl MetricsPath {
             "/metrics" => Some(Self::Kubelet),
             "/metrics/cadvisor" => Some(Self::Cadvisor),
             "/metrics/resource" => Some(Self::Resource),
+            "/metrics/probes" => Some(Self::Probes),
+            "/stats/summary" => Some(Self::Summary),
             _ => None,
         }
     }
@@ -36,23 +50,76 @@ impl MetricsPath {
 /// Measures this node.
 #[derive(Clone)]
 pub(crate) struct NodeMetrics {
-    pub(crate) node_name: String,
-    pub(crate) runtime: Arc<dyn Runtime>,
+    node_name: String,
+    data_dir: PathBuf,
+    runtime: Arc<dyn Runtime>,
+    clock: Clock,
+    /// `None` for a node without real pods.
+    volumes: Option<Arc<VolumeMeter>>,
+    pub(crate) counters: Arc<PodCounters>,
 }
 
 impl NodeMetrics {
-    pub(crate) async fn scrape(&self, path: MetricsPath) -> Result<MetricsPage, RuntimeError> {
+    pub(crate) fn new(
+        config: &AgentConfig,
+        runtime: &Arc<dyn Runtime>,
+        clock: &Clock,
+        volumes: Option<VolumeMeter>,
+    ) -> Self {
+        Self {
+            node_name: config.name.clone(),
+            data_dir: config.data_dir.clone(),
+            runtime: runtime.clone(),
+            clock: clock.clone(),
+            volumes: volumes.map(Arc::new),
+            counters: Arc::default(),
+        }
+    }
+
+    pub(crate) async fn scrape(&self, path: MetricsPath) -> Result<String, RuntimeError> {
         let pods = self.runtime.list().await?;
         let render = match path {
-            MetricsPath::Kubelet => return Ok(kubelet_page(&self.node_name, &pods)),
+            MetricsPath::Kubelet => return Ok(self.kubelet_page(&pods).await.to_string()),
+            MetricsPath::Probes => return Ok(self.counters.probes_page(&pods).to_string()),
+            MetricsPath::Summary => return Ok(summary::measure(self).await?.to_string()),
             MetricsPath::Cadvisor => cadvisor::page,
             MetricsPath::Resource => resource_page,
         };
-        Ok(render(&container_sample::join(&pods, &self.runtime.usage().await?)))
+        Ok(render(&container_sample::join(&pods, &self.runtime.usage().await?)).to_string())
+    }
+
+    async fn sample_volumes(&self) -> Vec<VolumeSample> {
+        match &self.volumes {
+            Some(meter) => meter.sample().await,
+            None => Vec::new(),
+        }
+    }
+
+    async fn kubelet_page(&self, pods: &[Sandbox]) -> MetricsPage {
+        let (volumes, mut page) = (self.sample_volumes().await, running_page(&self.node_name, pods));
+        volume_stats::add_to_page(&mut page, &volumes);
+        page.histograms(
+            "kubelet_pod_start_duration_seconds",
+            "The time from a pod's arrival until it runs",
+            [(Vec::new(), &self.counters.starts)],
+        );
+        page.numbers("kubernetes_build_info", "The release", [(xebec_api::release::build_labels(), 1.0)]);
+        for (side, file) in [("client", "node.crt"), ("server", "kubelet.crt")] {
+            let pem = std::fs::read(self.data_dir.join("pki").join(file)).unwrap_or_default();
+            if let Ok(validity) = CertificateValidity::from_pem(&pem) {
+                let left = validity.not_after.duration_since(self.clock.now()).as_secs() as f64;
+                page.number(
+                    &format!("kubelet_certificate_manager_{side}_ttl_seconds"),
+                    "The time until it expires",
+                    left,
+                );
+            }
+        }
+        page
     }
 }
 
-fn kubelet_page(node_name: &str, pods: &[Sandbox]) -> MetricsPage {
+fn running_page(node_name: &str, pods: &[Sandbox]) -> MetricsPage {
     let containers = pods.iter().flat_map(|pod| &pod.containers);
     let running = containers.clone().filter(|run| run.phase == ContainerPhase::Running).count();
     let states = [("running", running), ("exited", containers.count() - running)];

@@ -34,6 +34,7 @@ use crate::join::pki::NodePki;
 use crate::join::renewal::keep_renewed;
 use crate::kubelet_port::{self, KubeletServer};
 use crate::metrics::NodeMetrics;
+use crate::metrics::volume_stats::VolumeMeter;
 use crate::network_policy::PolicyEnforcer;
 use crate::network_policy::start_gate::StartGate;
 use crate::node::addresses::NodeAddresses;
@@ -93,12 +94,11 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
 
     let (policy_gate, gate_requests) = StartGate::new(&client);
     let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
-    let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, pods, events } =
+    let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, metrics, pods, events } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
     tasks
         .spawn(until_stopped(&stop, PolicyEnforcer::new(gate_requests, runtime.clone(), pods, events).run()));
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health.own_node, &stop);
-    let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
         let server = KubeletServer::new(&config, &client, &pki, &clock, metrics.clone());
@@ -173,6 +173,7 @@ pub(crate) struct PodTasks {
     pub(crate) volumes: Arc<ExternalVolumes>,
     pub(crate) devices: Arc<DeviceClaims>,
     pub(crate) fencing: SelfFencing,
+    pub(crate) metrics: NodeMetrics,
     pods: Arc<Cache>,
     events: EventRecorder,
 }
@@ -242,7 +243,10 @@ pub(crate) fn spawn_pod_tasks(
         runtime.clone(),
         container_specs.volumes.clone(),
     );
+    let metrics =
+        NodeMetrics::new(config, runtime, clock, Some(VolumeMeter::new(pods.clone(), volumes.clone())));
     let factory = WorkerFactory {
+        counters: metrics.counters.clone(),
         pull_slots: Default::default(),
         node_addresses: node_addresses.clone(),
         data_dir,
@@ -289,6 +293,7 @@ pub(crate) fn spawn_pod_tasks(
         volumes,
         devices,
         fencing,
+        metrics,
         pods,
         events,
     }

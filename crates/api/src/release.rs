@@ -12,3 +12,14 @@ pub const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else
 pub fn version() -> String {
     format!("v1.{MINOR}.0+xebec.{}", env!("CARGO_PKG_VERSION"))
 }
+
+/// The labels of the metric `kubernetes_build_info`.
+#[must_use]
+pub fn build_labels() -> Vec<(&'static str, String)> {
+    vec![
+        ("git_version", version()),
+        ("major", "1".into()),
+        ("minor", MINOR.into()),
+        ("platform", format!("linux/{ARCHITECTURE}")),
+    ]
+}

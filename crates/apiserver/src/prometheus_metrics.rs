@@ -26,6 +26,9 @@ pub struct PrometheusMetrics {
 impl Default for PrometheusMetrics {
     fn default() -> Self {
         let mut registry = Registry::default();
+        let build = Family::<_, Gauge>::default();
+        build.get_or_create(&xebec_api::release::build_labels()).set(1);
+        registry.register("kubernetes_build_info", "The release", build);
         Self { requests: RequestMetrics::new(&mut registry), registry: Mutex::new(registry) }
     }
 }

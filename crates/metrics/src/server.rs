@@ -101,7 +101,7 @@ where
 
 /// A response with metrics.
 #[must_use]
-pub fn page_response(page: &MetricsPage) -> Response<String> {
+fn page_response(page: &MetricsPage) -> Response<String> {
     response(StatusCode::OK, OPEN_METRICS, page.to_string())
 }
 
@@ -111,7 +111,9 @@ pub fn text_response(status: StatusCode, text: &str) -> Response<String> {
     response(status, "text/plain; charset=utf-8", text.to_owned())
 }
 
-fn response(status: StatusCode, content_type: &'static str, body: String) -> Response<String> {
+/// A response of any type.
+#[must_use]
+pub fn response(status: StatusCode, content_type: &'static str, body: String) -> Response<String> {
     let mut response = Response::new(body);
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));

@@ -57,4 +57,4 @@ pub use spec::{
 };
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
 pub use tree_walk::walk_tree;
-pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, LayerUsage, PodUsage};
+pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, DiskIo, LayerUsage, PodUsage};

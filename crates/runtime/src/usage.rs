@@ -1,9 +1,13 @@
 //! Reads the CPU and memory usage of cgroups. CPU time is cumulative: callers compute rates from
 //! two samples.
 
+mod disk_io;
+
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+pub use self::disk_io::DiskIo;
 use crate::DiskUsage;
 use crate::cgroup::{CgroupHierarchies, read_stat};
 
@@ -17,7 +21,7 @@ pub struct CgroupUsage {
 }
 
 /// What dashboards show beyond [`CgroupUsage`]. A number that the host lacks is 0.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CgroupDetails {
     /// All memory, with the file cache.
     pub memory_bytes: u64,
@@ -29,6 +33,8 @@ pub struct CgroupDetails {
     pub cpu_periods: u64,
     /// The periods in which the limit was reached.
     pub throttled_periods: u64,
+    /// Reads and writes, by device.
+    pub disks: BTreeMap<String, DiskIo>,
 }
 
 /// The usage of a container.
@@ -91,13 +97,19 @@ impl CgroupHierarchies {
             false => ["memory.usage_in_bytes", "total_rss", "total_cache"],
         };
         let folders = self.controller_folder("cpu", path).zip(self.controller_folder("memory", path));
-        folders.map(|(cpu, memory)| read_details(&cpu, &memory, names)).unwrap_or_default()
+        let disks =
+            self.controller_folder("blkio", path).map(|folder| disk_io::read(&folder)).unwrap_or_default();
+        CgroupDetails {
+            disks,
+            ..folders.map(|(cpu, memory)| read_details(&cpu, &memory, names)).unwrap_or_default()
+        }
     }
 }
 
 fn read_details(cpu: &Path, memory: &Path, [usage_file, rss, cache]: [&str; 3]) -> CgroupDetails {
     let (cpu_stat, memory_stat) = (cpu.join("cpu.stat"), memory.join("memory.stat"));
     CgroupDetails {
+        disks: BTreeMap::new(),
         memory_bytes: read_number(&memory.join(usage_file)).unwrap_or_default(),
         rss_bytes: read_stat(&memory_stat, rss).unwrap_or_default(),
         cache_bytes: read_stat(&memory_stat, cache).unwrap_or_default(),

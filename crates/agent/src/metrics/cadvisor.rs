@@ -3,6 +3,7 @@
 use procfs::net::DeviceStatus;
 use procfs::process::Process;
 use xebec_metrics::{Labels, MetricsPage, labels};
+use xebec_runtime::DiskIo;
 
 use super::container_sample::{ContainerMetric, ContainerSample, RESOURCE_METRICS};
 use crate::node::meminfo;
@@ -32,6 +33,15 @@ const NETWORK_METRICS: [NetworkMetric; 8] = [
     ("container_network_transmit_errors_total", |it| it.sent_errs),
 ];
 
+type DiskMetric = (&'static str, fn(&DiskIo) -> u64);
+
+const DISK_METRICS: [DiskMetric; 4] = [
+    ("container_fs_reads_total", |it| it.reads),
+    ("container_fs_writes_total", |it| it.writes),
+    ("container_fs_reads_bytes_total", |it| it.read_bytes),
+    ("container_fs_writes_bytes_total", |it| it.written_bytes),
+];
+
 pub(super) fn page(containers: &[ContainerSample<'_>]) -> MetricsPage {
     let mut page = MetricsPage::default();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -40,6 +50,14 @@ pub(super) fn page(containers: &[ContainerSample<'_>]) -> MetricsPage {
     page.number("machine_memory_bytes", "Installed memory", memory as f64);
     for (name, help, value) in RESOURCE_METRICS.into_iter().chain(DETAIL_METRICS) {
         page.numbers(name, help, containers.iter().map(|sample| (container_labels(sample), value(sample))));
+    }
+    for (name, value) in DISK_METRICS {
+        let series = containers.iter().flat_map(|sample| {
+            sample.details.disks.iter().map(move |(device, io)| {
+                ([container_labels(sample), labels(&[("device", device)])].concat(), value(io) as f64)
+            })
+        });
+        page.numbers(name, "The use of a disk", series);
     }
     let pods = containers.chunk_by(|a, b| (&a.pod.namespace, &a.pod.name) == (&b.pod.namespace, &b.pod.name));
     let interfaces: Vec<_> = pods.filter_map(|pod| pod.iter().find_map(read_interface)).collect();

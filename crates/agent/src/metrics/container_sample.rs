@@ -18,10 +18,10 @@ pub(super) const RESOURCE_METRICS: [ContainerMetric; 3] = [
 ];
 
 pub(super) struct ContainerSample<'a> {
-    name: &'a str,
+    pub(super) name: &'a str,
     pub(super) pod: &'a Sandbox,
     pub(super) run: &'a ContainerState,
-    usage: CgroupUsage,
+    pub(super) usage: CgroupUsage,
     pub(super) details: CgroupDetails,
 }
 
@@ -40,7 +40,7 @@ pub(super) fn join<'a>(pods: &'a [Sandbox], usage: &[ContainerUsage]) -> Vec<Con
     runs.sort_by_key(|(_, run)| run.started_at);
     let samples = runs.into_iter().filter_map(|(pod, run)| {
         let (found, (name, _)) = (usage.get(&(&pod.pod_uid, &run.id))?, parse_run_id(&run.id)?);
-        let sample = ContainerSample { name, pod, run, usage: found.usage, details: found.details };
+        let sample = ContainerSample { name, pod, run, usage: found.usage, details: found.details.clone() };
         Some(((&pod.namespace, &pod.name, name), sample))
     });
     samples.collect::<BTreeMap<_, _>>().into_values().collect()

@@ -82,6 +82,8 @@ pub(crate) enum WorkerMessage {
     ReadinessChanged { run: String, ready: bool },
     /// One attempt of a probe failed.
     ProbeFailed { run: String, message: String },
+    /// One attempt of a probe passed, but proves little.
+    ProbeWarning { run: String, message: String },
     /// The run failed a liveness probe, a startup probe or a hook, and must stop. `check` names which.
     RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },
     /// The pod's volumes no longer follow the API.

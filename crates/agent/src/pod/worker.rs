@@ -74,6 +74,8 @@ pub(crate) struct PodWorker {
     last_reported: LastReportedStatus,
     /// The attempt of each container whose back-off has an event already.
     recorded_backoffs: BTreeMap<String, i64>,
+    /// When a new pod arrived, until it runs.
+    pending_since: Option<tokio::time::Instant>,
 }
 
 enum SyncOutcome {
@@ -137,6 +139,7 @@ impl PodWorker {
         }
         self.tasks.stop().await;
         self.reporter.finish().await;
+        self.node.counters.forget(&self.uid);
         self.uid
     }
 
@@ -251,7 +254,13 @@ impl PodWorker {
         } else {
             sandbox.and_then(|sandbox| sandbox.ips.first().copied())
         };
-        ProbeTarget { runtime: self.node.runtime.clone(), pod_uid: self.uid.clone(), run: run.to_owned(), ip }
+        ProbeTarget {
+            runtime: self.node.runtime.clone(),
+            pod_uid: self.uid.clone(),
+            run: run.to_owned(),
+            ip,
+            counters: self.node.counters.clone(),
+        }
     }
 
     /// Reports the status, and records events for containers in back-off.
@@ -278,6 +287,10 @@ impl PodWorker {
         };
         let status = status::pod_status(&input);
         self.record_backoffs(bound, &status);
+        let is_running = xebec_model::pod_status::PHASE.is(&status, PodPhase::Running);
+        if let Some(since) = self.pending_since.take_if(|_| is_running) {
+            self.node.counters.starts.observe(since.elapsed());
+        }
         self.last_reported.record(&status);
         self.reporter.report(stored, status);
     }

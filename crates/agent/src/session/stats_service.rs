@@ -47,8 +47,8 @@ impl Stats for StatsService {
     async fn scrape(&self, request: Request<ScrapeRequest>) -> Result<Response<ScrapeResponse>, Status> {
         let path =
             MetricsPath::parse(&request.get_ref().path).ok_or_else(|| Status::not_found(UNKNOWN_PATH))?;
-        let page = self.metrics.scrape(path).await.map_err(unavailable)?;
-        Ok(Response::new(ScrapeResponse { text: page.to_string() }))
+        let text = self.metrics.scrape(path).await.map_err(unavailable)?;
+        Ok(Response::new(ScrapeResponse { text }))
     }
 
     async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {

@@ -25,7 +25,6 @@ use super::test_cluster::{TestCluster, single_container};
 use crate::clock::Clock;
 use crate::join::pki::NodePki;
 use crate::kubelet_port::{KubeletServer, bind};
-use crate::metrics::NodeMetrics;
 use crate::{AgentConfig, CertificateFiles};
 
 struct TestPort {
@@ -50,7 +49,7 @@ impl TestPort {
         pki.write("ca.crt", ca.pem().as_bytes()).expect("written");
         let listener = TcpListener::bind((config.address, 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        let metrics = NodeMetrics { node_name: config.name.clone(), runtime: cluster.runtime.clone() };
+        let metrics = cluster.pod_tasks.metrics.clone();
         let server = KubeletServer::new(&config, &client_for(&[&api]), &pki, &Clock::wall(), metrics);
         tokio::spawn(server.run(listener));
         Self { cluster, api, ca, address }

@@ -44,7 +44,7 @@ pub(super) struct TestCluster {
     pub(super) host: HostMonitor,
     /// The resource levels of the fake host.
     resources: Arc<Mutex<HostResources>>,
-    pod_tasks: PodTasks,
+    pub(crate) pod_tasks: PodTasks,
     stop: CancellationToken,
     _dir: TempDir,
 }

@@ -36,9 +36,15 @@ impl PodHistory {
                 }
             }
             WorkerMessage::ReadinessChanged { run, ready } => *self.readiness.get_mut(run)? = *ready,
+            // A program that was told to stop is right to fail its probes.
+            WorkerMessage::ProbeFailed { .. } if self.terminating_since.is_some() => {}
             WorkerMessage::ProbeFailed { run, message } => {
                 let container = parse_run_id(run).map_or("", |(name, _)| name);
                 return Some(SideEffect::Warning(container, "Unhealthy", message.clone()));
+            }
+            WorkerMessage::ProbeWarning { run, message } => {
+                let container = parse_run_id(run).map_or("", |(name, _)| name);
+                return Some(SideEffect::Warning(container, "ProbeWarning", message.clone()));
             }
             WorkerMessage::VolumesNotUpdated { message } => {
                 return Some(SideEffect::Warning("", "FailedMount", message.clone()));

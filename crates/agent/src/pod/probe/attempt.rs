@@ -13,6 +13,7 @@ use xebec_model::{
 use xebec_runtime::Runtime;
 
 use super::{grpc, http};
+use crate::metrics::pod_counters::PodCounters;
 
 /// The run that a probe or a hook acts on, and the address of its pod.
 #[derive(Clone)]
@@ -21,6 +22,14 @@ pub(crate) struct ProbeTarget {
     pub(crate) pod_uid: String,
     pub(crate) run: String,
     pub(crate) ip: Option<IpAddr>,
+    pub(crate) counters: Arc<PodCounters>,
+}
+
+/// A probe that has passed.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ProbeSuccess {
+    Plain,
+    WithWarning(String),
 }
 
 /// Probes once, within the probe's timeout.
@@ -31,7 +40,7 @@ pub(super) async fn try_once(
     target: &ProbeTarget,
     container: &Container,
     probe: &Probe,
-) -> Result<(), String> {
+) -> Result<ProbeSuccess, String> {
     let timeout = seconds(probe::TIMEOUT_SECONDS.find(probe), 1).max(Duration::from_secs(1));
     if let Some(action) = probe::EXEC.find(probe) {
         return exec(target, action, timeout).await;
@@ -40,24 +49,35 @@ pub(super) async fn try_once(
     outcome.map_err(|_| format!("no answer within {timeout:?}"))?
 }
 
-async fn probe_network(target: &ProbeTarget, container: &Container, probe: &Probe) -> Result<(), String> {
+async fn probe_network(
+    target: &ProbeTarget,
+    container: &Container,
+    probe: &Probe,
+) -> Result<ProbeSuccess, String> {
     if let Some(action) = probe::HTTP_GET.find(probe) {
-        return http_get(action, container, target.ip).await;
+        let host = resolve_host(http_get_action::HOST.non_empty(action), target.ip)?;
+        return http::probe_http(action, &host, resolve_port(container, http_get_action::PORT.find(action))?)
+            .await;
     }
     if probe::TCP_SOCKET.is_set(probe) {
         let host = resolve_host(probe::tcp_socket::HOST.non_empty(probe), target.ip)?;
         let address = (host, resolve_port(container, probe::tcp_socket::PORT.find(probe))?);
-        return TcpStream::connect(address).await.map(drop).map_err(|error| error.to_string());
+        return TcpStream::connect(address)
+            .await
+            .map(|_| ProbeSuccess::Plain)
+            .map_err(|error| error.to_string());
     }
     if let Some(action) = probe::GRPC.find(probe) {
         let port = resolve_port(container, grpc_action::PORT.find(action).map(IntOrString::Int))?;
-        return grpc::probe_grpc(&resolve_host(None, target.ip)?, port, action).await;
+        return grpc::probe_grpc(&resolve_host(None, target.ip)?, port, action)
+            .await
+            .map(|()| ProbeSuccess::Plain);
     }
     // An unknown kind of probe must not keep a pod from being ready.
-    Ok(())
+    Ok(ProbeSuccess::Plain)
 }
 
-/// Sends the HTTP request of a probe or a hook. The host defaults to the pod's address.
+/// Sends the HTTP request of a hook. The host defaults to the pod's address.
 ///
 /// # Errors
 /// As for [`try_once`].
@@ -67,7 +87,7 @@ pub(crate) async fn http_get(
     ip: Option<IpAddr>,
 ) -> Result<(), String> {
     let host = resolve_host(http_get_action::HOST.non_empty(action), ip)?;
-    http::probe_http(action, &host, resolve_port(container, http_get_action::PORT.find(action))?).await
+    http::send_once(action, &host, resolve_port(container, http_get_action::PORT.find(action))?).await
 }
 
 fn resolve_host(named: Option<&str>, ip: Option<IpAddr>) -> Result<String, String> {
@@ -75,13 +95,13 @@ fn resolve_host(named: Option<&str>, ip: Option<IpAddr>) -> Result<String, Strin
     named.or_else(|| ip.map(|ip| ip.to_string())).ok_or_else(|| "the pod has no address".to_owned())
 }
 
-async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> Result<(), String> {
+async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> Result<ProbeSuccess, String> {
     let command = exec_action::COMMAND.get(action).map(str::to_owned).collect();
     let outcome = target.runtime.exec_sync(&target.pod_uid, &target.run, command, timeout).await;
     let outcome = outcome.map_err(|error| error.to_string())?;
     let output = String::from_utf8_lossy(&outcome.output);
     match (outcome.exit_code, output.trim()) {
-        (0, _) => Ok(()),
+        (0, _) => Ok(ProbeSuccess::Plain),
         (code, "") => Err(format!("command exited with code {code}")),
         (_, output) => Err(output.to_owned()),
     }

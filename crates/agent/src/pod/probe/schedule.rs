@@ -9,13 +9,16 @@ use xebec_model::{Container, Probe, container, probe};
 
 use xebec_api::excerpt::shorten;
 
-use super::attempt::{ProbeTarget, seconds, try_once};
+use super::attempt::{ProbeSuccess, ProbeTarget, seconds, try_once};
 use crate::pod::model::WorkerMessage;
 use crate::pod::status::MAX_MESSAGE_BYTES;
 
 /// The first pause between attempts while a container starts. It is short, so that the container is ready
 /// soon after its first success.
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long a container may take to become ready without a warning.
+const MIN_START_TIME: Duration = Duration::from_secs(5);
 
 /// What the worker knows about a run when its probes start.
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,6 +57,10 @@ pub(super) async fn run_probes(
     };
     let liveness = async {
         if let Some(probe) = container::LIVENESS_PROBE.find(&prober.container) {
+            // No program answers in its first moment. The kubelet's first probe also comes up to a period later.
+            if probe::INITIAL_DELAY_SECONDS.get(probe) == 0 {
+                sleep(period(probe).saturating_sub(prober.age())).await;
+            }
             prober.probe_until("Liveness", probe, ProbeGoal::TooManyFailures).await;
             prober.report_run_failure("liveness probe", probe).await;
         }
@@ -86,13 +93,28 @@ impl ContainerProber {
         sleep(seconds(probe::INITIAL_DELAY_SECONDS.find(probe), 0).saturating_sub(self.age())).await;
     }
 
+    async fn attempt(&self, kind: &'static str, probe: &Probe) -> Result<(), String> {
+        let outcome = try_once(&self.target, &self.container, probe).await;
+        self.target.counters.count_probe(
+            &self.target.pod_uid,
+            container::NAME.get(&self.container),
+            kind,
+            outcome.is_ok(),
+        );
+        if let ProbeSuccess::WithWarning(warning) = outcome? {
+            let message = shorten(format!("{kind} probe warning: {warning}"), MAX_MESSAGE_BYTES);
+            self.send(WorkerMessage::ProbeWarning { run: self.target.run.clone(), message }).await;
+        }
+        Ok(())
+    }
+
     /// Probes until the goal is reached. Returns whether that was a success, not too many failures in a row.
-    async fn probe_until(&self, kind: &str, probe: &Probe, goal: ProbeGoal) -> bool {
+    async fn probe_until(&self, kind: &'static str, probe: &Probe, goal: ProbeGoal) -> bool {
         self.initial_delay(probe).await;
         let mut failures = 0;
         loop {
             let started_at = Instant::now();
-            match try_once(&self.target, &self.container, probe).await {
+            match self.attempt(kind, probe).await {
                 Ok(()) if goal == ProbeGoal::Success => return true,
                 Ok(()) => failures = 0,
                 Err(message) => {
@@ -116,14 +138,14 @@ impl ContainerProber {
     async fn run_readiness(&self, probe: &Probe) {
         self.initial_delay(probe).await;
         let (mut is_ready, mut was_ready, mut streak) = (self.initial.ready, self.initial.ready, 0);
-        // Failures while the container starts are not reported before the first period is over.
+        // Failures while the container starts are not reported before it has had time for that.
         let mut last_reported = Instant::now();
         loop {
             let started_at = Instant::now();
-            let outcome = try_once(&self.target, &self.container, probe).await;
+            let outcome = self.attempt("Readiness", probe).await;
             streak = if outcome.is_ok() == is_ready { 0 } else { streak + 1 };
             if let Err(message) = outcome
-                && (was_ready || last_reported.elapsed() >= period(probe))
+                && (was_ready || last_reported.elapsed() >= period(probe).max(MIN_START_TIME))
             {
                 last_reported = Instant::now();
                 self.report_probe_failure("Readiness", &message).await;
@@ -217,11 +239,14 @@ mod tests {
         let port = listener.local_addr().expect("bound").port();
         let probe = json!({"httpGet": {"port": port}, "periodSeconds": 10, "timeoutSeconds": 8, "failureThreshold": 3});
         let container = |kind: &str| Container::from(json!({"name": "web", kind: probe}));
-        for (kind, expected) in [("livenessProbe", "liveness probe"), ("startupProbe", "startup probe")] {
+        for (kind, expected, first) in
+            [("livenessProbe", "liveness probe", 10), ("startupProbe", "startup probe", 0)]
+        {
             let (messages, mut inbox) = mpsc::channel(16);
             let target = ProbeTarget {
                 runtime: std::sync::Arc::new(xebec_runtime::fake::FakeRuntime::new()),
                 pod_uid: "u1".into(),
+                counters: Default::default(),
                 run: "web.0".into(),
                 ip: Some([127, 0, 0, 1].into()),
             };
@@ -238,8 +263,8 @@ mod tests {
                     other => panic!("{other:?}"),
                 }
             }
-            // The attempts are at 0, 10 and 20 seconds.
-            let elapsed = started_at.elapsed();
+            // The attempts are 10 seconds apart.
+            let elapsed = started_at.elapsed().saturating_sub(Duration::from_secs(first));
             assert!(
                 (Duration::from_secs(28)..Duration::from_secs(30)).contains(&elapsed),
                 "{kind}: {elapsed:?}"

@@ -17,14 +17,14 @@ use crate::pod::model::WorkerMessage;
 
 fn target(runtime: Arc<FakeRuntime>) -> ProbeTarget {
     let ip = Some(IpAddr::V4(Ipv4Addr::LOCALHOST));
-    ProbeTarget { runtime, pod_uid: "u1".into(), run: "web.0".into(), ip }
+    ProbeTarget { runtime, pod_uid: "u1".into(), run: "web.0".into(), ip, counters: Arc::default() }
 }
 
 async fn probe(probe: Value) -> Result<(), String> {
     let mut probe = Probe::from(probe);
     // The default of one second is too short for a busy machine.
     probe::TIMEOUT_SECONDS.set_default(&mut probe, 30);
-    try_once(&target(Arc::new(FakeRuntime::new())), &Container::default(), &probe).await
+    try_once(&target(Arc::new(FakeRuntime::new())), &Container::default(), &probe).await.map(drop)
 }
 
 /// Answers each connection by its request line: `/ok` and `/named` with success, others with 500.
@@ -177,7 +177,7 @@ async fn exec_probe_checks_the_exit_code() {
         [(vec!["check"], Ok(())), (vec!["cat", "/ready"], Err("cat: /ready: not there".into()))]
     {
         let probe = Probe::from(json!({"exec": {"command": command}}));
-        assert_eq!(try_once(&target, &Container::default(), &probe).await, expected);
+        assert_eq!(try_once(&target, &Container::default(), &probe).await.map(drop), expected);
     }
 }
 
@@ -192,4 +192,39 @@ async fn panic_is_reported_and_makes_the_run_unready() {
         inbox.recv().await,
         Some(WorkerMessage::ReadinessChanged { run: "web.0".into(), ready: false })
     );
+}
+
+#[tokio::test]
+async fn only_redirects_to_the_same_host_are_followed() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let port = listener.local_addr().expect("an address").port();
+    let _server = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut request = [0; 1024];
+            let length = stream.read(&mut request).await.expect("a request");
+            let head = match String::from_utf8_lossy(&request[..length]).split(' ').nth(1).expect("a path") {
+                "/ok" => "200 OK".to_owned(),
+                "/loop" => "302 Found\r\nlocation: loop".to_owned(),
+                path => path
+                    .strip_prefix("/to?")
+                    .map_or("500 No".to_owned(), |to| format!("307 Go\r\nlocation: {to}")),
+            };
+            stream
+                .write_all(format!("HTTP/1.1 {head}\r\ncontent-length: 2\r\n\r\nhi").as_bytes())
+                .await
+                .expect("sent");
+        }
+    }));
+    for (path, expected) in [
+        ("/to?/to?ok", "Ok(Plain)"),
+        (&format!("/to?http://127.0.0.1:{port}/bad"), r#"Err("HTTP probe failed with statuscode: 500")"#),
+        (
+            &format!("/to?//127.0.0.2:{port}/bad"),
+            r#"Ok(WithWarning("Probe terminated redirects, Response body: hi"))"#,
+        ),
+        ("/loop", r#"Err("stopped after 10 redirects")"#),
+    ] {
+        let outcome = super::http::probe_http(&json!({"path": path}).into(), "127.0.0.1", port).await;
+        assert_eq!(format!("{outcome:?}"), expected, "{path}");
+    }
 }

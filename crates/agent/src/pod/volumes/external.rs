@@ -56,6 +56,11 @@ pub(crate) struct ExternalVolumes {
 }
 
 impl ExternalVolumes {
+    /// The folder of a pod's volume, once it is set up. A raw device has none.
+    pub(crate) fn mounted_folder(&self, uid: &str, name: &str) -> Option<std::path::PathBuf> {
+        self.records.get_ready(uid, name).ok()?.filter(|record| !record.is_block).map(|record| record.path)
+    }
+
     pub(super) fn new(
         config: &AgentConfig,
         data_dir: &DataDir,

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 use tracing::Instrument as _;
 use xebec_client::{Cache, Client};
+use xebec_model::pod;
 use xebec_runtime::Runtime;
 
 use super::tasks::PodTasks;
@@ -14,6 +16,7 @@ use super::{PodWorker, pod_span};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
+use crate::metrics::pod_counters::PodCounters;
 use crate::network_policy::start_gate::StartGate;
 use crate::node::addresses::NodeAddresses;
 use crate::node::drain_order::DrainOrder;
@@ -39,6 +42,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) client: Client,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) pull_slots: PullSlots,
+    pub(crate) counters: Arc<PodCounters>,
     pub(crate) clock: Clock,
     pub(crate) events: EventRecorder,
     pub(crate) pods: Arc<Cache>,
@@ -65,7 +69,9 @@ impl WorkerFactory {
     ) -> PodWorker {
         let span = pod_span(&uid, &desired.borrow());
         let refresher = self.volumes.clone().keep_updated(desired.clone(), messages.clone());
+        let is_new = desired.borrow().object().is_some_and(|it| !pod::status::START_TIME.is_set(it));
         PodWorker {
+            pending_since: is_new.then(Instant::now),
             node: self.clone(),
             uid,
             desired,

@@ -1,0 +1,58 @@
+//! `/stats/summary`: the kubelet's JSON with the CPU, the memory and the claims of the node and its pods.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+use xebec_api::time::rfc3339;
+use xebec_runtime::RuntimeError;
+
+use super::NodeMetrics;
+use super::container_sample::{self, ContainerSample};
+use super::volume_stats::FileSystemStats;
+use crate::node::host_usage::node_usage;
+use crate::node::meminfo;
+
+/// A rate needs two samples.
+const SAMPLE_WINDOW: Duration = Duration::from_secs(1);
+
+pub(super) async fn measure(node: &NodeMetrics) -> Result<Value, RuntimeError> {
+    let (earlier, earlier_host, start) = (node.runtime.usage().await?, node_usage(), Instant::now());
+    let (volumes, ()) = tokio::join!(node.sample_volumes(), sleep(SAMPLE_WINDOW));
+    let (usage, host, window) = (node.runtime.usage().await?, node_usage(), start.elapsed());
+    let (pods, time) = (node.runtime.list().await?, rfc3339(node.clock.now()));
+    let earlier: HashMap<_, _> = earlier.iter().map(|it| ((&it.pod_uid, &it.id), it.usage.cpu_ns)).collect();
+
+    let cpu = |before: u64, now: u64| {
+        let rate = (now.saturating_sub(before) as f64 / window.as_secs_f64()) as u64;
+        json!({"time": time, "usageNanoCores": rate, "usageCoreNanoSeconds": now})
+    };
+    let totals = |samples: &[ContainerSample<'_>]| {
+        let sum = |value: &dyn Fn(&ContainerSample<'_>) -> u64| samples.iter().map(value).sum::<u64>();
+        let before = sum(&|it| earlier.get(&(&it.pod.pod_uid, &it.run.id)).copied().unwrap_or_default());
+        let memory = json!({"time": time, "workingSetBytes": sum(&|it| it.usage.working_set_bytes),
+            "usageBytes": sum(&|it| it.details.memory_bytes), "rssBytes": sum(&|it| it.details.rss_bytes)});
+        (
+            cpu(before, sum(&|it| it.usage.cpu_ns)),
+            memory,
+            samples.iter().map(|it| it.run.started_at).min().map(rfc3339),
+        )
+    };
+    let container = |sample: &ContainerSample<'_>| {
+        let (cpu, memory, start) = totals(std::slice::from_ref(sample));
+        json!({"name": sample.name, "startTime": start, "cpu": cpu, "memory": memory})
+    };
+    let samples = container_sample::join(&pods, &usage);
+    let pods = samples.chunk_by(|a, b| a.pod.pod_uid == b.pod.pod_uid).map(|samples| {
+        let (pod, (cpu, memory, start)) = (samples[0].pod, totals(samples));
+        json!({"podRef": {"name": pod.name, "namespace": pod.namespace, "uid": pod.pod_uid}, "startTime": start,
+            "cpu": cpu, "memory": memory, "containers": Value::from_iter(samples.iter().map(container)),
+            "volume": Vec::from_iter(volumes.iter().filter(|volume| volume.pod_uid == pod.pod_uid))})
+    });
+    let memory = json!({"time": time, "workingSetBytes": host.working_set_bytes,
+        "availableBytes": meminfo::field_bytes(&meminfo::read(), "MemAvailable")});
+    let node = json!({"nodeName": node.node_name, "cpu": cpu(earlier_host.cpu_ns, host.cpu_ns), "memory": memory,
+        "fs": FileSystemStats::read(&node.data_dir)});
+    Ok(json!({"node": node, "pods": Value::from_iter(pods)}))
+}
