@@ -18,6 +18,7 @@ use crate::node::cpu_topology::CpuManagerPolicy;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::network_config::NetworkConfig;
 use crate::node::system_reserved::SystemReserved;
+use crate::pod::images::credential_providers::CredentialProviderPaths;
 
 /// The default limit of processes and threads in a pod. It matches large managed Kubernetes services: far
 /// above what a server needs, and far below the limit of a host.
@@ -47,6 +48,9 @@ pub struct AgentConfig {
     /// A `registries.yaml` to read instead of the default ones.
     #[serde(default)]
     pub registries_file: Option<PathBuf>,
+    /// Programs that provide credentials for registries.
+    #[serde(default)]
+    pub image_credential_provider: Option<CredentialProviderPaths>,
     /// The way to other nodes' pods, and the host's firewall.
     #[serde(default)]
     pub network: NetworkConfig,

@@ -47,6 +47,7 @@ use crate::node::system_pods;
 use crate::node::wireguard_identity::{IdentityPublisher, new_key};
 use crate::plugins::PluginWatcher;
 use crate::pod::cpu_pinning::CpuPinning;
+use crate::pod::images::credential_providers::CredentialProviders;
 use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
@@ -247,6 +248,7 @@ pub(crate) fn spawn_pod_tasks(
         NodeMetrics::new(config, runtime, clock, Some(VolumeMeter::new(pods.clone(), volumes.clone())));
     let factory = WorkerFactory {
         counters: metrics.counters.clone(),
+        credential_providers: Arc::new(CredentialProviders::new(config.image_credential_provider.clone())),
         pull_slots: Default::default(),
         node_addresses: node_addresses.clone(),
         data_dir,

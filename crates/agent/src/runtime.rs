@@ -25,6 +25,7 @@ fn node_cgroup(config: &AgentConfig) -> String {
 /// Checks that this host can run pods as configured, and returns their common limits.
 pub(crate) fn check_host(config: &AgentConfig) -> Result<NodeLimits, AgentError> {
     check_overlay_support(&config.data_dir)?;
+    config.image_credential_provider.iter().try_for_each(|paths| paths.check())?;
     xebec_runtime::check_mount_calls()?;
     for problem in xebec_runtime::check_cgroups().into_iter().filter_map(|finding| finding.problem) {
         tracing::warn!("{problem}");

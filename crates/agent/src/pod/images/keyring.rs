@@ -30,6 +30,10 @@ impl Keyring {
             (None, Some(bytes)) => parse_json(bytes)?,
             (None, None) => return Err("it has neither the key .dockerconfigjson nor .dockercfg"),
         };
+        self.add_auths(auths)
+    }
+
+    pub(super) fn add_auths(&mut self, auths: BTreeMap<String, DockerAuth>) -> Result<(), &'static str> {
         for (key, auth) in auths {
             let credentials = auth.into_credentials()?;
             self.entries.extend(credentials.map(|credentials| (RegistryPattern::parse(&key), credentials)));
@@ -57,7 +61,7 @@ struct DockerConfig {
 }
 
 #[derive(Deserialize)]
-struct DockerAuth {
+pub(super) struct DockerAuth {
     #[serde(alias = "Username")]
     username: Option<String>,
     #[serde(alias = "Password")]
@@ -87,13 +91,13 @@ impl DockerAuth {
 /// A key of a Docker configuration, such as `https://index.docker.io/v1/` or `*.example.com:5000/team`. Of two
 /// patterns that match an image, the greater is the more specific.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct RegistryPattern {
+pub(super) struct RegistryPattern {
     registry: String,
     repository_prefix: String,
 }
 
 impl RegistryPattern {
-    fn parse(key: &str) -> Self {
+    pub(super) fn parse(key: &str) -> Self {
         let key = key.strip_prefix("https://").or_else(|| key.strip_prefix("http://")).unwrap_or(key);
         let (registry, path) = key.split_once('/').unwrap_or((key, ""));
         let registry = if registry == "index.docker.io" { "docker.io" } else { registry };
@@ -101,7 +105,7 @@ impl RegistryPattern {
         Self { registry: registry.to_owned(), repository_prefix: path.to_owned() }
     }
 
-    fn matches(&self, image: &ImageName) -> bool {
+    pub(super) fn matches(&self, image: &ImageName) -> bool {
         let (globs, own_port) = split_labels_and_port(&self.registry);
         let (labels, port) = split_labels_and_port(&image.registry);
         own_port == port

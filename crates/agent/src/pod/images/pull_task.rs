@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use xebec_runtime::image::{ImageName, PullError};
 use xebec_runtime::{Runtime, RuntimeError};
 
+use super::credential_providers::CredentialProviders;
 use super::keyring::Keyring;
 use super::pull_slots::PullSlots;
 use crate::events::EventRecorder;
@@ -23,6 +24,7 @@ const MAX_PULL_SECRET_BYTES: usize = 2 << 20;
 pub(crate) struct PullTask {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) slots: PullSlots,
+    pub(crate) providers: Arc<CredentialProviders>,
     pub(crate) sources: Arc<SourceCache>,
     pub(crate) events: EventRecorder,
     pub(crate) bound: BoundPod,
@@ -52,7 +54,9 @@ impl PullTask {
         let Self { events, bound, container, image, .. } = self;
         let requested_at = Instant::now();
         let _slot = self.slots.acquire(bound.object.namespace()).await;
-        let credentials = self.read_keyring().await.lookup(&self.normalized_name);
+        let mut credentials = self.read_keyring().await.lookup(&self.normalized_name);
+        let warn = |message| events.warning(&bound.object, container, "CredentialProviderFailed", message);
+        credentials.extend(Box::pin(self.providers.lookup(&self.normalized_name, warn)).await);
         events.normal(&bound.object, container, "Pulling", format!("Pulling image {image:?}"));
         let started_at = Instant::now();
         let pulled = self.runtime.pull_image(image, &credentials).await?;

@@ -22,6 +22,7 @@ use crate::node::addresses::NodeAddresses;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::node::start_permit::StartPermit;
+use crate::pod::images::credential_providers::CredentialProviders;
 use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
@@ -42,6 +43,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) client: Client,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) pull_slots: PullSlots,
+    pub(crate) credential_providers: Arc<CredentialProviders>,
     pub(crate) counters: Arc<PodCounters>,
     pub(crate) clock: Clock,
     pub(crate) events: EventRecorder,

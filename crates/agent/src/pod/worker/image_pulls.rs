@@ -113,6 +113,7 @@ impl PodWorker {
         self.tasks.pulls.spawn(PullTask {
             runtime: self.node.runtime.clone(),
             slots: self.node.pull_slots.clone(),
+            providers: self.node.credential_providers.clone(),
             sources: self.node.sources.clone(),
             events: self.node.events.clone(),
             bound: bound.clone(),
