@@ -26,6 +26,7 @@ use crate::node::required_lists::RequiredLists;
 use crate::run::{PodNetworkView, PodTasks, node_reporter, node_service, spawn_pod_tasks};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
+use crate::session::image_service::ImageService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
 
@@ -91,6 +92,7 @@ impl HollowNode {
         let tunnels = TunnelServer {
             node,
             stats: StatsService { runtime, metrics },
+            images: ImageService { data_dir: config.data_dir.clone() },
             csi: CsiRelayService(Arc::default()),
         };
         let [cluster_cidr, ca_certificate] = [(); 2].map(|()| watch::Sender::default());

@@ -62,6 +62,7 @@ use crate::pod::worker::factory::WorkerFactory;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
+use crate::session::image_service::ImageService;
 use crate::session::node_service::NodeService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
@@ -108,6 +109,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, &clock, &stop),
         stats: StatsService { runtime: runtime.clone(), metrics },
+        images: ImageService { data_dir: config.data_dir.clone() },
         csi: CsiRelayService(volumes.csi_drivers()),
     };
     let upgrade = system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone());

@@ -83,6 +83,9 @@ pub(crate) enum Command {
     /// Show the CPU and memory usage of nodes and pods
     #[command(subcommand)]
     Top(top::TopCommand),
+    /// Put images on nodes without a registry
+    #[command(subcommand)]
+    Image(image::ImageCommand),
     /// Cordon nodes and evict their pods
     Drain(drain::DrainArgs),
     /// Set or remove taints on nodes

@@ -26,6 +26,7 @@ pub(crate) mod exec;
 pub(crate) mod explain;
 pub(crate) mod expose;
 pub(crate) mod get;
+pub(crate) mod image;
 pub(crate) mod label;
 pub(crate) mod logs;
 pub(crate) mod net;
@@ -101,6 +102,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Patch(args) => Box::pin(patch::run(session, &args, out)).await?,
         Command::Set(command) => Box::pin(set::run(session, &command, out)).await?,
         Command::Taint(args) => Box::pin(taint::run(session, &args, out)).await?,
+        Command::Image(command) => Box::pin(image::run(session, command, out)).await?,
         Command::Top(command) => Box::pin(top::run(session, &command, out)).await?,
         Command::Wait(args) => Box::pin(wait::run(session, &args, out)).await?,
         Command::Run(args) => return Box::pin(run::run(session, &args, out)).await,

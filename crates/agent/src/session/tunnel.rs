@@ -6,12 +6,14 @@ use tokio::io::AsyncWriteExt;
 use tonic::Status;
 use xebec_client::Channel;
 use xebec_rpc::node::v1::csi_relay_server::CsiRelayServer;
+use xebec_rpc::node::v1::images_server::ImagesServer;
 use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::node::v1::stats_server::StatsServer;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
 use super::csi_relay::CsiRelayService;
+use super::image_service::ImageService;
 use super::node_service::NodeService;
 use super::stats_service::StatsService;
 
@@ -23,6 +25,7 @@ pub(crate) struct TunnelServer {
     pub(crate) node: NodeService,
     pub(crate) stats: StatsService,
     pub(crate) csi: CsiRelayService,
+    pub(crate) images: ImageService,
 }
 
 impl TunnelServer {
@@ -43,6 +46,7 @@ impl TunnelServer {
             .add_service(NodeServer::new(self.node))
             .add_service(StatsServer::new(self.stats))
             .add_service(CsiRelayServer::new(self.csi))
+            .add_service(ImagesServer::new(self.images))
             .serve_with_incoming(connections);
         let pump = async move {
             while let Some(frame) = incoming.message().await? {

@@ -95,6 +95,13 @@ impl Cluster for FakeMasters {
         Err(Status::unimplemented("not used by these tests"))
     }
 
+    async fn push_image(
+        &self,
+        _: Request<tonic::Streaming<v1::PushImageRequest>>,
+    ) -> Result<Response<v1::PushImageResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
     async fn create_token(
         &self,
         _: Request<v1::CreateTokenRequest>,

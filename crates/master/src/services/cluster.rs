@@ -1,6 +1,7 @@
 //! `xebec.v1.Cluster`: status, membership of masters, join tokens, the locks of nodes, revocations and backups.
 
 mod backup;
+mod image_push;
 mod members;
 
 use std::sync::Arc;
@@ -115,6 +116,14 @@ impl v1::cluster_server::Cluster for ClusterService {
         let context = self.authorize_admin(&request, "create join tokens")?;
         let created = self.0.create_token(&context.user.name, &request.into_inner()).await;
         created.map(Response::new).map_err(|error| to_status(&error))
+    }
+
+    async fn push_image(
+        &self,
+        request: Request<tonic::Streaming<v1::PushImageRequest>>,
+    ) -> Result<Response<v1::PushImageResponse>, Status> {
+        self.authorize_admin(&request, "push images")?;
+        image_push::relay(self.0.api.outbound(), request.into_inner()).await.map(Response::new)
     }
 
     async fn list_tokens(

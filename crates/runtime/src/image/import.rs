@@ -25,6 +25,31 @@ impl ImageStore {
     /// Imports all images of an OCI or Docker archive, and returns their normalized names. `name`
     /// replaces the name in the archive, which must then contain a single image.
     pub fn import(&self, path: &Path, name: Option<&str>) -> Result<Vec<String>, RuntimeError> {
+        self.import_selected(path, |found| apply_name(found, name))
+    }
+
+    /// Like [`ImageStore::import`], but refuses an archive with an image that this machine cannot run.
+    pub fn import_runnable(&self, path: &Path) -> Result<Vec<String>, RuntimeError> {
+        self.import_selected(path, |found| {
+            let is_foreign = |image: &ArchiveImage| {
+                decode::config(&image.config, Outside)
+                    .is_ok_and(|it| !decode::is_native(it.os(), it.architecture()))
+            };
+            if found.is_empty() || found.iter().any(|image| !image.names.is_empty() && is_foreign(image)) {
+                let arch = Arch::default();
+                return Err(io::Error::other(format!(
+                    "the archive is not for this node: build it with --platform linux/{arch}"
+                )));
+            }
+            apply_name(found, None)
+        })
+    }
+
+    fn import_selected(
+        &self,
+        path: &Path,
+        select: impl FnOnce(Vec<ArchiveImage>) -> io::Result<Vec<ArchiveImage>>,
+    ) -> Result<Vec<String>, RuntimeError> {
         let fail = |error: io::Error| RuntimeError::Image {
             image: path.display().to_string(),
             message: error.to_string(),
@@ -39,7 +64,7 @@ impl ImageStore {
         } else {
             Err(io::Error::other("the archive has neither index.json (OCI) nor manifest.json (Docker)"))
         };
-        let found = apply_name(found.map_err(fail)?, name).map_err(fail)?;
+        let found = found.and_then(select).map_err(fail)?;
         let mut names = Vec::new();
         for candidate in &found {
             self.import_image(&archive, candidate).map_err(fail)?;

@@ -158,7 +158,7 @@ fn a_docker_archive_is_imported() {
     append(&mut layer, "etc/motd", b"hello").expect("appends");
     let layer = layer.into_inner().expect("finishes");
     let config = format!(
-        r#"{{"architecture":"amd64","os":"linux","config":{{"Cmd":["sh"]}},"rootfs":{{"type":"layers","diff_ids":["{}"]}}}}"#,
+        r#"{{"architecture":"s390x","os":"linux","config":{{"Cmd":["sh"]}},"rootfs":{{"type":"layers","diff_ids":["{}"]}}}}"#,
         Digest::from_bytes(&layer)
     );
     let manifest = r#"[{"Config":"c.json","RepoTags":["motd:1"],"Layers":["l/layer.tar"]}]"#;
@@ -177,6 +177,7 @@ fn a_docker_archive_is_imported() {
     tar.into_inner().expect("finishes").finish().expect("finishes");
 
     let store = ImageStore::open(scratch.path()).expect("opens");
+    assert!(store.import_runnable(&archive).is_err_and(|error| error.to_string().contains("--platform")));
     let imported = store.import_dir(scratch.path());
     assert_eq!(imported[0].1.as_ref().expect("imports"), &["docker.io/library/motd:1"]);
     let image = store.find("motd:1").expect("reads").expect("exists");

@@ -1,0 +1,76 @@
+//! `image push`: puts the images of an archive on nodes, without a registry.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use clap::Subcommand;
+use futures::{StreamExt as _, stream};
+use tokio_util::io::ReaderStream;
+use tonic::Code;
+use xebec_client::ListParams;
+use xebec_model::node;
+use xebec_rpc::v1::PushImageRequest;
+use xebec_rpc::v1::cluster_client::ClusterClient;
+
+use crate::output::Output;
+use crate::session::Session;
+
+const PART_BYTES: usize = 256 << 10;
+const PARALLEL_NODES: usize = 4;
+
+#[derive(Subcommand)]
+pub(crate) enum ImageCommand {
+    /// Put the images of an archive on all nodes
+    Push {
+        /// The output of `docker save`, or an OCI archive
+        archive: PathBuf,
+        /// Select nodes by label, such as kubernetes.io/arch=arm64
+        #[arg(short = 'l', long, default_value = "")]
+        selector: String,
+    },
+}
+
+/// A node that fails does not keep the others from their images.
+pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Output) -> Result<()> {
+    let ImageCommand::Push { archive, selector } = command;
+    let (archive, name) = (&archive, archive.display());
+    let found = archive.metadata().with_context(|| format!("cannot read {name}"))?;
+    ensure!(found.is_file(), "{name} is not a file: write the archive with `docker save -o FILE`");
+    let params = ListParams { label_selector: selector, ..ListParams::default() };
+    let nodes = session.client.list(node::KIND, "", &params).await?.items;
+    ensure!(!nodes.is_empty(), "no nodes found");
+    let pushes =
+        nodes.iter().map(|node| async move { (node.name(), push(session, node.name(), archive).await) });
+    let (mut pushes, mut failed) = (stream::iter(pushes).buffered(PARALLEL_NODES), 0);
+    while let Some((node, pushed)) = pushes.next().await {
+        failed += usize::from(pushed.is_err());
+        match pushed {
+            Ok(images) => out.line(format!("node/{node} has {}", images.join(", ")))?,
+            Err(error) => out.error(&format!("node/{node}: {error:#}")),
+        }
+    }
+    ensure!(failed == 0, "{failed} of {} nodes did not get the images", nodes.len());
+    Ok(())
+}
+
+async fn push(session: &Session, node: &str, archive: &Path) -> Result<Vec<String>> {
+    let file = tokio::fs::File::open(archive).await?;
+    let first = PushImageRequest {
+        node: node.to_owned(),
+        size_bytes: file.metadata().await?.len(),
+        ..Default::default()
+    };
+    // A failed read ends the stream, and the node misses the rest.
+    let parts = ReaderStream::with_capacity(file, PART_BYTES)
+        .map(|data| PushImageRequest { data: data.unwrap_or_default(), ..Default::default() });
+    match ClusterClient::new(session.client.channel().await?)
+        .push_image(stream::iter([first]).chain(parts))
+        .await
+    {
+        Ok(answer) => Ok(answer.into_inner().images),
+        Err(status) if status.code() == Code::Unimplemented => {
+            Err(anyhow!("the masters are too old for this: upgrade them"))
+        }
+        Err(status) => Err(anyhow!("{}", status.message())),
+    }
+}
