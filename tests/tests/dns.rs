@@ -90,6 +90,7 @@ fn main() -> ExitCode {
             missing_records_get_negative_answers,
             external_names_are_forwarded_upstream,
             short_names_work_in_a_pod,
+            own_names_follow_their_annotation,
             names_resolve_while_a_dns_server_is_killed,
             names_resolve_while_all_masters_are_down,
             containers_restart_while_all_masters_are_down
@@ -111,6 +112,21 @@ fn boot() -> Option<Demo> {
     });
     demo.wait_for_all_pods();
     Some(demo)
+}
+
+fn own_names_follow_their_annotation(demo: &Demo) {
+    let annotate =
+        |text: &str| demo.xctl(&["annotate", "--overwrite", "-n", "kube-system", "service/kube-dns", text]);
+    for address in ["192.0.2.5", "192.0.2.6"] {
+        annotate(&format!("dns.xebec.io/names=*.home.test={address}")).expect("accepted");
+        eventually("the name to resolve", TIMEOUT, || {
+            let answer = dig("n1", &["A", "nas.home.test"])?;
+            ensure!(answer == address, "{answer}");
+            Ok(())
+        });
+    }
+    let refusal = annotate(&format!("dns.xebec.io/forwarders=corp={CLUSTER_DNS}")).expect_err("a loop");
+    assert!(format!("{refusal:#}").contains("leads back"), "{refusal:#}");
 }
 
 fn every_record_type_resolves(demo: &Demo) {

@@ -8,6 +8,7 @@
 mod dns_table;
 mod headless_budget;
 mod name;
+mod own_names;
 mod records;
 mod reverse;
 mod service;

@@ -1,5 +1,5 @@
-//! Forwards queries for names outside the cluster to the host's resolvers, in order, and caches the
-//! responses.
+//! Forwards queries for names outside the cluster to the resolvers of their zone or else of the host, in order,
+//! and caches the responses.
 //!
 //! Identical queries share one upstream request. This also contains forwarding loops: if a resolver
 //! sends our own query back to us, that query waits for itself and times out, instead of
@@ -12,13 +12,14 @@ mod resolv_conf;
 mod response_cache;
 mod upstream_response;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, timeout};
+use xebec_dataplane::dns::Name;
 
 use crate::query::{Query, bits};
 pub(crate) use resolv_conf::read_upstreams;
@@ -73,7 +74,8 @@ type SharedRequest = Arc<OnceCell<Option<Arc<UpstreamResponse>>>>;
 
 /// The upstream resolvers with their cache and the queries in flight.
 pub(crate) struct Forwarder {
-    upstreams: Vec<UpstreamResolver>,
+    host_upstreams: Arc<[UpstreamResolver]>,
+    zones: Mutex<Vec<(Name, Arc<[UpstreamResolver]>)>>,
     cache: Mutex<ResponseCache>,
     in_flight: Mutex<HashMap<UpstreamQuery, SharedRequest>>,
     waiting: Semaphore,
@@ -82,13 +84,22 @@ pub(crate) struct Forwarder {
 impl Forwarder {
     /// Forwards to these resolvers, the first one preferred.
     pub(crate) fn new(addresses: Vec<SocketAddr>) -> Self {
-        let upstream = |address| UpstreamResolver { address, avoided_until: Mutex::default() };
         Self {
-            upstreams: addresses.into_iter().map(upstream).collect(),
+            host_upstreams: UpstreamResolver::all(addresses),
+            zones: Mutex::default(),
             cache: Mutex::new(ResponseCache::default()),
             in_flight: Mutex::default(),
             waiting: Semaphore::new(MAX_WAITING_CLIENTS),
         }
+    }
+
+    /// Replaces the zones that have resolvers of their own, and forgets what the earlier ones have answered.
+    pub(crate) fn set_zones(&self, zones: BTreeMap<String, Vec<SocketAddr>>) {
+        let zones = zones
+            .into_iter()
+            .filter_map(|(zone, servers)| Some((Name::parse(&zone)?, UpstreamResolver::all(servers))));
+        *lock(&self.zones) = zones.collect();
+        *lock(&self.cache) = ResponseCache::default();
     }
 
     /// A cached response that has not expired.
@@ -127,9 +138,10 @@ impl Forwarder {
     /// Tries the resolvers in order, and once more if none responds. Returns a refusal or failure
     /// only if no resolver has a better response.
     async fn ask_upstreams(&self, question: &UpstreamQuery) -> Option<Arc<UpstreamResponse>> {
+        let upstreams = self.upstreams_for(&question.name);
         for _ in 0..ROUNDS {
             let mut fallback = None;
-            for upstream in self.upstreams_in_order() {
+            for upstream in in_order(&upstreams) {
                 match exchange::send_query(upstream.address, question).await {
                     Ok(response) if response.is_final() => {
                         upstream.avoid(None);
@@ -156,16 +168,27 @@ impl Forwarder {
         None
     }
 
-    /// The resolvers, with those that responded last time first.
-    fn upstreams_in_order(&self) -> Vec<&UpstreamResolver> {
-        let now = Instant::now();
-        let mut upstreams: Vec<&UpstreamResolver> = self.upstreams.iter().collect();
-        upstreams.sort_by_key(|upstream| upstream.is_avoided(now));
-        upstreams
+    /// The resolvers of the nearest zone. If they fail, no other one learns of the name.
+    fn upstreams_for(&self, name: &[u8]) -> Arc<[UpstreamResolver]> {
+        let zones = lock(&self.zones);
+        let nearest =
+            zones.iter().filter(|(zone, _)| zone.contains(name)).max_by_key(|(zone, _)| zone.wire().len());
+        Arc::clone(nearest.map_or(&self.host_upstreams, |(_, upstreams)| upstreams))
     }
 }
 
+/// The resolvers, with those that responded last time first.
+fn in_order(upstreams: &[UpstreamResolver]) -> Vec<&UpstreamResolver> {
+    let (now, mut upstreams) = (Instant::now(), Vec::from_iter(upstreams));
+    upstreams.sort_by_key(|upstream| upstream.is_avoided(now));
+    upstreams
+}
+
 impl UpstreamResolver {
+    fn all(addresses: Vec<SocketAddr>) -> Arc<[Self]> {
+        addresses.into_iter().map(|address| Self { address, avoided_until: Mutex::default() }).collect()
+    }
+
     fn is_avoided(&self, now: Instant) -> bool {
         lock(&self.avoided_until).is_some_and(|until| now < until)
     }

@@ -47,7 +47,7 @@ pub(crate) enum AnswerOutcome {
 /// The current table and the forwarder.
 pub(crate) struct Resolver {
     table: ArcSwap<DnsTable>,
-    forwarder: Forwarder,
+    pub(crate) forwarder: Forwarder,
     pub(crate) metrics: QueryMetrics,
 }
 

@@ -112,6 +112,7 @@ async fn serve_queries(
     let upstreams = forward::read_upstreams(&resolv_conf, &config.own_addresses);
     tracing::info!(address = %config.listen, ?upstreams, "serving DNS");
     let resolver = Resolver::new(table, Forwarder::new(upstreams));
+    watcher.publish(&resolver);
 
     let listen_error = |source| DnsError::Listen { address: config.listen, source };
     let (pending, pending_queries) = mpsc::channel(MAX_PENDING);

@@ -7,6 +7,9 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
+use xebec_api::dns_settings::{
+    DnsEntryError, FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names,
+};
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Change, Client};
 use xebec_dataplane::dns::{ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
@@ -26,6 +29,15 @@ enum ObjectData {
     Namespace,
     Service(Arc<DnsService>),
     Slice(Option<Arc<DnsSlice>>),
+    /// The Service of these servers.
+    OwnService(Arc<DnsService>, Arc<OwnSettings>),
+}
+
+/// The text of the annotations.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+struct OwnSettings {
+    names: String,
+    forwarders: String,
 }
 
 /// Extracts the part of an object that DNS needs.
@@ -34,13 +46,21 @@ type ExtractFn = fn(Object) -> WatchedObject;
 /// The watched resources, by group and plural.
 const WATCHED_RESOURCES: [(&str, &str, ExtractFn); 3] = [
     ("", "namespaces", |object| watched_object(&object, ObjectData::Namespace)),
-    ("", "services", |object| {
-        watched_object(&object, ObjectData::Service(Arc::new(DnsService::from_object(&object))))
-    }),
+    ("", "services", |object| watched_object(&object, service_data(&object))),
     ("discovery.k8s.io", "endpointslices", |object| {
         watched_object(&object, ObjectData::Slice(DnsSlice::from_object(&object).map(Arc::new)))
     }),
 ];
+
+fn service_data(object: &Object) -> ObjectData {
+    let service = Arc::new(DnsService::from_object(object));
+    if !is_dns_service(object.namespace(), object.name()) {
+        return ObjectData::Service(service);
+    }
+    let [names, forwarders] =
+        [NAMES, FORWARDERS].map(|key| object.annotation(key).unwrap_or_default().to_owned());
+    ObjectData::OwnService(service, Arc::new(OwnSettings { names, forwarders }))
+}
 
 fn watched_object(object: &Object, part: ObjectData) -> WatchedObject {
     WatchedObject { namespace: object.namespace().into(), name: object.name().into(), part }
@@ -58,6 +78,8 @@ pub(crate) struct ZoneWatcher {
     caches: CacheGroup,
     watches: Vec<ResourceWatch>,
     settings: ZoneSettings,
+    /// `None` while the zone has not got them.
+    published: Option<Arc<OwnSettings>>,
 }
 
 impl ZoneWatcher {
@@ -68,7 +90,13 @@ impl ZoneWatcher {
             let cache = caches.start_with(client, selection, extract);
             ResourceWatch { changes: cache.changes(), cache }
         });
-        Self { zone: ClusterZone::new(settings.clone()), caches, watches: watches.into(), settings }
+        Self {
+            zone: ClusterZone::new(settings.clone()),
+            caches,
+            watches: watches.into(),
+            settings,
+            published: None,
+        }
     }
 
     /// Waits for the first complete table. Returns `None` if `stop` fires first.
@@ -84,9 +112,29 @@ impl ZoneWatcher {
     pub(crate) async fn run(mut self, resolver: &Resolver, stop: &CancellationToken) {
         while self.caches.changed(stop).await {
             self.apply_pending_changes();
-            resolver.set_table(self.zone.publish(serial_now()));
+            self.publish(resolver);
         }
         self.caches.stop().await;
+    }
+
+    /// Gives the resolver the current table and forwarders. Invalid settings, which only an older master accepts,
+    /// count as none.
+    pub(crate) fn publish(&mut self, resolver: &Resolver) {
+        let own =
+            self.watches.iter().find_map(|watch| match &watch.cache.get("kube-system", "kube-dns")?.part {
+                ObjectData::OwnService(_, own) => Some(Arc::clone(own)),
+                _ => None,
+            });
+        let own = own.unwrap_or_default();
+        if self.published.as_ref() != Some(&own) {
+            let warn = |error: &DnsEntryError| tracing::warn!(%error, "ignoring an annotation of the Service kube-dns");
+            self.zone.set_own_names(parse_names(&own.names).inspect_err(warn).unwrap_or_default());
+            resolver
+                .forwarder
+                .set_zones(parse_forwarders(&own.forwarders).inspect_err(warn).unwrap_or_default());
+            self.published = Some(own);
+        }
+        resolver.set_table(self.zone.publish(serial_now()));
     }
 
     /// Applies all changes that have arrived.
@@ -110,6 +158,7 @@ impl ZoneWatcher {
     /// changes.
     fn rebuild(&mut self) {
         self.zone = ClusterZone::new(self.settings.clone());
+        self.published = None;
         for watch in &mut self.watches {
             // Changes before this point are in the list that is read next.
             watch.changes = watch.changes.resubscribe();
@@ -128,7 +177,7 @@ fn apply_change(zone: &mut ClusterZone, change: &Change<WatchedObject>) {
     let (namespace, name) = (&object.namespace, &object.name);
     match &object.part {
         ObjectData::Namespace => zone.set_namespace(name, exists),
-        ObjectData::Service(service) => {
+        ObjectData::Service(service) | ObjectData::OwnService(service, _) => {
             zone.set_service(namespace, name, exists.then(|| Arc::clone(service)))
         }
         ObjectData::Slice(slice) => zone.set_slice(namespace, name, slice.clone().filter(|_| exists)),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use imbl::{HashMap, HashSet, OrdSet};
 
 use super::name::{Labels, Name};
+use super::own_names::OwnNames;
 use super::records::{Addresses, Protocol, ServiceRecords, SrvPort};
 use super::reverse::{self, ReverseZone};
 
@@ -124,6 +125,7 @@ pub struct DnsTable {
     pub(super) namespaces: HashSet<Box<[u8]>>,
     /// The PTR records. Any number of Services may name one address, and each changes only its own.
     pub(super) pointers: OrdSet<(IpAddr, Name)>,
+    pub(super) own_names: Arc<OwnNames>,
     pub(super) serial: u32,
 }
 
@@ -135,6 +137,9 @@ impl DnsTable {
         let labels = Labels::parse(name);
         if let Some(prefix_labels) = labels.count_before(&self.zone) {
             return self.lookup_cluster_name(&labels, prefix_labels, kind);
+        }
+        if let Some(own) = self.own_names.lookup(name, &labels, kind) {
+            return own;
         }
         if labels.count() >= 2 && labels.get(labels.count() - 1) == b"arpa" {
             return self.lookup_reverse_name(&labels, kind);
@@ -211,9 +216,9 @@ impl DnsTable {
         };
         match (&**service, at) {
             (ServiceRecords::Alias(name), 0) => LookupResult::Alias(name),
-            (ServiceRecords::Hosted { addresses, .. }, 0) => self.select_addresses(addresses, kind),
+            (ServiceRecords::Hosted { addresses, .. }, 0) => select_addresses(&self.zone, addresses, kind),
             (_, 1) => match service.host(labels.get(0)) {
-                Some(host) => self.select_addresses(&host.addresses, kind),
+                Some(host) => select_addresses(&self.zone, &host.addresses, kind),
                 None if Protocol::from_label(labels.get(0))
                     .is_some_and(|protocol| service.has_protocol(protocol)) =>
                 {
@@ -232,20 +237,6 @@ impl DnsTable {
                     (Some(_), _) => LookupResult::NoData(&self.zone),
                 }
             }
-        }
-    }
-
-    fn select_addresses<'a>(&'a self, addresses: &'a Addresses, kind: RecordType) -> LookupResult<'a> {
-        let (family, has_records) = match kind {
-            RecordType::A => (AddressFamily::V4, !addresses.v4.is_empty()),
-            RecordType::Aaaa => (AddressFamily::V6, !addresses.v6.is_empty()),
-            RecordType::Any => (AddressFamily::Any, true),
-            _ => return LookupResult::NoData(&self.zone),
-        };
-        if has_records {
-            LookupResult::Found(Records::Addresses(addresses, family))
-        } else {
-            LookupResult::NoData(&self.zone)
         }
     }
 
@@ -276,5 +267,23 @@ impl DnsTable {
         let pointers =
             self.pointers.range((address, Name::root())..).take_while(|(other, _)| *other == address);
         pointers.map(|(_, name)| name).take(MAX_NAMES_PER_ADDRESS).collect()
+    }
+}
+
+pub(super) fn select_addresses<'a>(
+    zone: &'a Name,
+    addresses: &'a Addresses,
+    kind: RecordType,
+) -> LookupResult<'a> {
+    let (family, has_records) = match kind {
+        RecordType::A => (AddressFamily::V4, !addresses.v4.is_empty()),
+        RecordType::Aaaa => (AddressFamily::V6, !addresses.v6.is_empty()),
+        RecordType::Any => (AddressFamily::Any, true),
+        _ => return LookupResult::NoData(zone),
+    };
+    if has_records {
+        LookupResult::Found(Records::Addresses(addresses, family))
+    } else {
+        LookupResult::NoData(zone)
     }
 }

@@ -45,6 +45,12 @@ impl Name {
         (wire.len() <= MAX_NAME_BYTES).then(|| Self(wire.into()))
     }
 
+    /// Whether a name in wire form is this one or below it.
+    #[must_use]
+    pub fn contains(&self, name: &[u8]) -> bool {
+        Labels::parse(name).count_before(self).is_some()
+    }
+
     /// The wire form.
     #[must_use]
     pub fn wire(&self) -> &[u8] {

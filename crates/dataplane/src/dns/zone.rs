@@ -6,10 +6,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use xebec_api::dns_settings::NameTarget;
 
 use super::dns_table::DnsTable;
 use super::headless_budget::{HeadlessBudget, ServiceKey};
 use super::name::{Name, push_label};
+use super::own_names::OwnNames;
 use super::records::ServiceRecords;
 use super::reverse::ReverseZone;
 use super::service::DnsService;
@@ -64,6 +66,7 @@ impl ClusterZone {
             services: imbl::HashMap::default(),
             namespaces: imbl::HashSet::default(),
             pointers: imbl::OrdSet::default(),
+            own_names: Arc::default(),
             serial: 0,
         };
         Self {
@@ -83,6 +86,11 @@ impl ClusterZone {
             self.sources.entry(key.clone()).or_default().service = service;
             self.changed.insert(key);
         }
+    }
+
+    /// Replaces the administrator's own names.
+    pub fn set_own_names(&mut self, names: BTreeMap<String, NameTarget>) {
+        self.table.own_names = Arc::new(OwnNames::new(names));
     }
 
     /// Sets an EndpointSlice, or deletes it with `None`. A slice that belongs to no Service counts

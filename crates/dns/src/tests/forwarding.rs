@@ -306,3 +306,30 @@ async fn a_response_that_is_cut_anywhere_is_asked_for_over_tcp() {
         assert_eq!(answer(behavior).await, whole);
     }
 }
+
+#[tokio::test]
+async fn only_the_resolvers_of_the_nearest_zone_are_asked() {
+    let start = TestUpstream::start;
+    let (host, corp, lab) = (
+        start(UpstreamBehavior::Answers).await,
+        start(UpstreamBehavior::Answers).await,
+        start(UpstreamBehavior::Fails).await,
+    );
+    let resolver = resolver(vec![host.address]);
+    let (nested, root) =
+        (format!("corp={}, lab.corp={}", corp.address, lab.address), format!(".={}", corp.address));
+    for (zones, name, expected) in [
+        (&nested, "a.CORP", [0, 1, 0]),
+        (&nested, "lab.corp", [0, 0, 1]),
+        (&nested, "acorp", [1, 0, 0]),
+        (&root, "acorp", [0, 1, 0]),
+    ] {
+        resolver.forwarder.set_zones(xebec_api::dns_settings::parse_forwarders(zones).expect("valid"));
+        resolver.answer(&bytes(&query(&format!("A {name}"))), Transport::Udp).await.expect("a response");
+        assert_eq!(
+            [&host, &corp, &lab].map(|it| it.query_count.swap(0, Ordering::Relaxed)),
+            expected,
+            "{name}"
+        );
+    }
+}

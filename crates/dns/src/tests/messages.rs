@@ -185,3 +185,26 @@ fn unsupported_messages_are_refused() {
     "#]]
     .assert_eq(&texts);
 }
+
+#[test]
+fn own_names_come_before_their_wildcard() {
+    let ask = |question| {
+        answer_to(&bytes(&query(question)), Transport::Udp)
+            .map_or("forwarded\n".into(), |it| format_response(&it))
+    };
+    expect![[r#"
+        No Error aa rd ra
+        ? NAS.home.arpa. A
+          NAS.home.arpa. 5 IN A 192.0.2.5
+        No Error aa rd ra
+        ? nas.home.arpa. AAAA
+        ! nas.home.arpa. 5 IN SOA kube-dns.kube-system.svc.cluster.local. hostmaster.kube-dns.kube-system.svc.cluster.local. 7 7200 1800 86400 5
+        No Error aa rd ra
+        ? a.b.home.arpa. A
+          a.b.home.arpa. 5 IN CNAME web.default.svc.cluster.local.
+          web.default.svc.cluster.local. 5 IN A 10.43.0.5
+        forwarded
+    "#]].assert_eq(
+        &["A NAS.home.arpa", "AAAA nas.home.arpa", "A a.b.home.arpa", "A home.arpa"].map(ask).concat(),
+    );
+}

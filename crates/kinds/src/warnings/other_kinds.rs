@@ -1,5 +1,6 @@
 //! Warnings for kinds with only one or two rules.
 
+use xebec_api::dns_settings::{FORWARDERS, NAMES};
 use xebec_api::object::Object;
 use xebec_model::tls_secret;
 use xebec_model::well_known::INGRESS_CLASS;
@@ -26,6 +27,12 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         }
         "Secret" if secret::TYPE.get(object) == tls_secret::TLS_SECRET_TYPE => {
             warnings.extend(tls_secret::read(object).err().map(|error| format!("data: {error}")));
+        }
+        "ConfigMap" if (object.namespace(), object.name()) == ("kube-system", "coredns-custom") => {
+            warnings.push(format!(
+                "the built-in DNS does not read this ConfigMap: use the annotations {NAMES} and {FORWARDERS} of the \
+                 Service kube-system/kube-dns"
+            ));
         }
         "ServiceAccount" => {
             check_annotation(

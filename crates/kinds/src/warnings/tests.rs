@@ -390,3 +390,14 @@ fn examples_cause_no_warnings() {
     }
     assert!(count > 20, "{count} objects");
 }
+
+#[test]
+fn settings_for_coredns_name_their_counterpart() {
+    check(
+        "configmaps",
+        json!({"metadata": {"namespace": "kube-system", "name": "coredns-custom"}}),
+        &expect![[r#"
+            the built-in DNS does not read this ConfigMap: use the annotations dns.xebec.io/names and dns.xebec.io/forwarders of the Service kube-system/kube-dns
+        "#]],
+    );
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use xebec_api::dns_settings::{FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names};
 use xebec_api::error::FieldError;
 use xebec_api::ingress_switches;
 use xebec_api::name;
@@ -38,6 +39,9 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
     if let Err(error) = proxies.text().parse::<TrustedProxies>() {
         errors.push(proxies.invalid(&error.to_string()));
     }
+    if is_dns_service(object.namespace(), object.name()) {
+        validate_dns_settings(object, &mut errors);
+    }
     for key in ingress_switches::ALL {
         let switch = FieldRef::in_object(object, object::metadata::ANNOTATIONS).key(key);
         if !matches!(switch.text(), "" | "true" | "false") {
@@ -45,6 +49,25 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
         }
     }
     errors
+}
+
+fn validate_dns_settings(service: &Object, errors: &mut Vec<FieldError>) {
+    let [names, forwarders] =
+        [NAMES, FORWARDERS].map(|key| FieldRef::in_object(service, object::metadata::ANNOTATIONS).key(key));
+    errors.extend(parse_names(names.text()).err().map(|error| names.invalid(&error.to_string())));
+    let leads_back = |address: IpAddr| {
+        address.is_loopback()
+            || address.is_unspecified()
+            || service::spec::CLUSTER_IP.get(service).parse() == Ok(address)
+    };
+    match parse_forwarders(forwarders.text()) {
+        Err(error) => errors.push(forwarders.invalid(&error.to_string())),
+        Ok(zones) => {
+            errors.extend(zones.values().flatten().find(|server| leads_back(server.ip())).map(|server| {
+                forwarders.invalid(&format!("{server} leads back to the cluster's DNS: name another server"))
+            }))
+        }
+    }
 }
 
 fn validate_addresses(service: &Object, spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>) {

@@ -1,0 +1,62 @@
+//! The names that the administrator has added outside the cluster's domain.
+
+use std::collections::BTreeMap;
+
+use xebec_api::dns_settings::NameTarget;
+
+use super::dns_table::{LookupResult, RecordType, select_addresses};
+use super::name::{Labels, Name};
+use super::records::Addresses;
+
+/// By name in wire form. A wildcard has the name of its zone.
+#[derive(Debug, Default)]
+pub(super) struct OwnNames {
+    exact: BTreeMap<Box<[u8]>, OwnRecords>,
+    wildcards: BTreeMap<Box<[u8]>, OwnRecords>,
+}
+
+#[derive(Debug)]
+enum OwnRecords {
+    Addresses { zone: Name, addresses: Addresses },
+    Alias(Name),
+}
+
+impl OwnNames {
+    pub(super) fn new(entries: BTreeMap<String, NameTarget>) -> Self {
+        let mut names = Self::default();
+        for (name, target) in entries {
+            let (table, name) = match name.strip_prefix("*.") {
+                Some(zone) => (&mut names.wildcards, zone),
+                None => (&mut names.exact, name.as_str()),
+            };
+            table.extend(compile(name, target));
+        }
+        names
+    }
+
+    /// The name's own entry counts, or else the nearest wildcard.
+    pub(super) fn lookup(
+        &self,
+        name: &[u8],
+        labels: &Labels<'_>,
+        kind: RecordType,
+    ) -> Option<LookupResult<'_>> {
+        let wildcard =
+            || (1..labels.count()).find_map(|index| self.wildcards.get(name.get(labels.start(index)..)?));
+        Some(match self.exact.get(name).or_else(wildcard)? {
+            OwnRecords::Addresses { zone, addresses } => select_addresses(zone, addresses, kind),
+            OwnRecords::Alias(name) => LookupResult::Alias(name),
+        })
+    }
+}
+
+fn compile(name: &str, target: NameTarget) -> Option<(Box<[u8]>, OwnRecords)> {
+    let zone = Name::parse(name)?;
+    let key = zone.wire().into();
+    Some(match target {
+        NameTarget::Addresses(all) => {
+            (key, OwnRecords::Addresses { zone, addresses: Addresses::collect(all) })
+        }
+        NameTarget::Alias(alias) => (key, OwnRecords::Alias(Name::parse(&alias)?)),
+    })
+}
