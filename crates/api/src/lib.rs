@@ -4,6 +4,7 @@
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
+pub mod built_in_part;
 pub mod dns_settings;
 pub mod error;
 pub mod excerpt;

@@ -34,6 +34,8 @@ pub struct ApiServerSettings {
     pub external_ip_ranges: Option<Vec<AddressRange>>,
     /// The Pod Security levels of namespaces without labels.
     pub pod_security: PodSecurityDefaults,
+    /// Whether the masters serve `metrics.k8s.io` themselves.
+    pub serves_metrics: bool,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// The id generator.
@@ -75,6 +77,7 @@ impl Default for ApiServerSettings {
             shared_addresses: Vec::new(),
             external_ip_ranges: None,
             pod_security: PodSecurityDefaults::default(),
+            serves_metrics: true,
             clock: Arc::new(SystemClock),
             ids: Arc::new(RandomIds),
             token_keys: None,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::ip::DualStackCidr;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
@@ -163,11 +164,17 @@ pub struct ClusterSettings {
     pub ca_pem: String,
     /// The image of the system's pods, such as `xebec.local/system:0.1.0`.
     pub system_image: String,
+    /// The parts that `cluster.disable` names.
+    pub disabled_parts: Vec<BuiltInPart>,
 }
 
 impl ClusterSettings {
     /// The prefix length of a node's IPv6 pod CIDR.
     pub const IPV6_NODE_PREFIX: u8 = 64;
+
+    pub(crate) fn disables(&self, part: BuiltInPart) -> bool {
+        self.disabled_parts.contains(&part)
+    }
 }
 
 impl Default for ClusterSettings {
@@ -181,6 +188,7 @@ impl Default for ClusterSettings {
             node_timeout: Duration::from_secs(5),
             eviction_timeout: Duration::from_secs(10),
             ca_pem: String::new(),
+            disabled_parts: Vec::new(),
             system_image: format!("{SYSTEM_IMAGE_PREFIX}{SYSTEM_IMAGE_TAG}"),
         }
     }

@@ -18,7 +18,7 @@ use crate::json_record::put_json;
 use crate::master::MasterContext;
 
 /// The pause between two attempts to store the settings, and between two checks for changes.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The operation that stores the settings of a new cluster.
 pub(crate) fn initial_record(own_id: u64, configured: &ClusterConfig) -> Result<Operation, MasterError> {

@@ -40,12 +40,14 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_apiserver::ApiServer;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_controllers::ClusterSettings;
 use xebec_raft::Leadership;
 
 use crate::agents::returned_nodes::ReturnedNodes;
+use crate::cluster_settings;
 use crate::events::EventRecorder;
 use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
@@ -74,6 +76,8 @@ pub(crate) struct LeaderContext {
     pub(crate) settings: ClusterSettings,
     /// The cluster's keys. The loops start anew when they change.
     pub(crate) keys: watch::Receiver<Arc<ClusterKeys>>,
+    /// `cluster.disable` as it is stored. A leader with an older list would bring replaced parts back.
+    pub(crate) disabled_parts: Arc<dyn Fn() -> Vec<BuiltInPart> + Send + Sync>,
     /// The clock.
     pub(crate) clock: Arc<dyn Clock>,
     /// When each node was last heard from.
@@ -119,6 +123,12 @@ pub(crate) async fn run(shared: Arc<MasterContext>, threads: OwnThreads) {
 }
 
 impl LeaderContext {
+    async fn wait_for_other_parts(&self, known: Vec<BuiltInPart>) {
+        while (self.disabled_parts)() == known {
+            tokio::time::sleep(cluster_settings::CHECK_INTERVAL).await;
+        }
+    }
+
     fn from_master(shared: &Arc<MasterContext>, revisions: watch::Receiver<u64>) -> Self {
         let (node_timeout, eviction_timeout) = shared.config.node_timeouts();
         let [pod_cidr, service_cidr] =
@@ -134,13 +144,17 @@ impl LeaderContext {
             eviction_timeout,
             ..ClusterSettings::default()
         };
-        let for_peers = shared.clone();
+        let (for_peers, for_parts) = (shared.clone(), shared.clone());
         let (for_liveness, for_reception, members) = (shared.clone(), shared.clone(), shared.clone());
         Self {
             api: shared.api.clone(),
             revisions,
             settings,
             keys: shared.keys.subscribe(),
+            disabled_parts: Arc::new(move || {
+                let stored = cluster_settings::stored(&for_parts.node);
+                stored.as_ref().unwrap_or(&for_parts.config.cluster).disabled_parts().to_vec()
+            }),
             clock: Arc::new(SystemClock),
             last_seen: Arc::new(move |node| {
                 Some(time_before(SystemClock.now(), for_liveness.liveness.silence(node)?))
@@ -187,8 +201,10 @@ pub(crate) async fn lead(
         };
         let cancellation = stop.child_token();
         let ca_pem = keys.borrow_and_update().client_bundle();
+        let disabled_parts = (context.disabled_parts)();
+        let parts_change = context.wait_for_other_parts(disabled_parts.clone());
         let mut loops = start(&LeaderTerm {
-            settings: Arc::new(ClusterSettings { ca_pem, ..context.settings.clone() }),
+            settings: Arc::new(ClusterSettings { ca_pem, disabled_parts, ..context.settings.clone() }),
             number: term,
             since: Instant::now(),
             context: context.clone(),
@@ -205,6 +221,7 @@ pub(crate) async fn lead(
             () = stop.cancelled() => false,
             _ = leadership.wait_for(|leadership| leadership.leading != Some(term)) => false,
             Ok(()) = keys.changed() => false,
+            () = parts_change => false,
             ended = loops.join_next() => {
                 tracing::error!(term, ?ended, "a leader loop failed; restarting all loops");
                 true

@@ -27,6 +27,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
 use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode};
@@ -317,6 +318,7 @@ fn create_api_server(
         shared_addresses: config.cluster.shared_addresses(),
         external_ip_ranges: parse_setting(config.cluster.external_ip_ranges())?,
         pod_security: config.cluster.pod_security.clone().unwrap_or_default(),
+        serves_metrics: !config.cluster.disabled_parts().contains(&BuiltInPart::Metrics),
         token_keys: Some(keys.token_keys()?),
         shutdown: stop.clone(),
         ..access

@@ -12,6 +12,15 @@ pub(crate) const VERSION: &str = "metrics.k8s.io/v1beta1";
 /// The duration of a measurement by the agent.
 const WINDOW: &str = "1s";
 
+fn agents(server: &ApiServer) -> Result<&dyn super::NodeUsage, ApiError> {
+    if !server.settings().serves_metrics {
+        let message =
+            "the metrics API is switched off: install metrics-server, or remove it from cluster.disable";
+        return Err(ApiError::new(Reason::NotFound, message));
+    }
+    server.node_usage().ok_or_else(no_agents)
+}
+
 fn no_agents() -> ApiError {
     ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
 }
@@ -26,7 +35,7 @@ pub(crate) async fn node_metrics_list(
     ctx: &RequestContext,
     name: &str,
 ) -> Result<Value, ApiError> {
-    let measured = node_metrics(server, ctx, server.node_usage().ok_or_else(no_agents)?, name).await?;
+    let measured = node_metrics(server, ctx, agents(server)?, name).await?;
     let now = rfc3339(server.settings().clock.now());
     let items = measured.iter().filter_map(|node: &node_metrics_response::Node| {
         let usage = amounts(node.usage.as_ref()?);
@@ -43,7 +52,7 @@ pub(crate) async fn pod_metrics_list(
     [namespace, name]: [&str; 2],
     labels: &str,
 ) -> Result<Value, ApiError> {
-    let agents = server.node_usage().ok_or_else(no_agents)?;
+    let agents = agents(server)?;
     let (measured, _) = pod_metrics(server, ctx, agents, namespace, name, labels).await?;
     let now = rfc3339(server.settings().clock.now());
     let items = measured.iter().map(|pod: &pod_metrics_response::Pod| {

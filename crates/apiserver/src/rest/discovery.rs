@@ -46,13 +46,14 @@ async fn core(request: Request) -> Response {
         json!({"kind": "APIVersions", "versions": ["v1"],
             "serverAddressByClientCIDRs": [{"clientCIDR": "0.0.0.0/0", "serverAddress": ""}]})
     };
-    let catalog = Catalog::new(&KindRegistry::default(), Vec::new());
+    let catalog = Catalog::new(&KindRegistry::default(), Vec::new(), false);
     negotiate_form(&request, catalog.group("").map(|group| ("", group)).as_slice(), plain)
 }
 
 async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     let external = api.server.aggregator().external_versions().await;
-    let catalog = Catalog::new(&api.server.kinds(&api.server.state()), external);
+    let catalog =
+        Catalog::new(&api.server.kinds(&api.server.state()), external, api.server.settings().serves_metrics);
     let groups = catalog.named_groups();
     let plain = || {
         let groups: Vec<Value> = groups.iter().map(|(name, group)| describe(name, group)).collect();
@@ -64,8 +65,12 @@ async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
 async fn group(State(api): State<Arc<RestApi>>, Path(name): Path<String>, request: Request) -> Response {
     let external = api.server.aggregator().external_versions().await;
     serve_found(&api.server, Reply::for_request(&request), &|kinds| {
-        let mut group =
-            describe(&name, Catalog::new(kinds, external.clone()).group(&name).filter(|_| !name.is_empty())?);
+        let mut group = describe(
+            &name,
+            Catalog::new(kinds, external.clone(), api.server.settings().serves_metrics)
+                .group(&name)
+                .filter(|_| !name.is_empty())?,
+        );
         api_group::KIND.in_json().set(&mut group, "APIGroup");
         api_group::API_VERSION.in_json().set(&mut group, "v1");
         Some(group)
@@ -93,7 +98,7 @@ async fn resources(
         let answer = aggregated_api::serve(&api.server, &ctx, &remote, request).await;
         return answer.unwrap_or_else(|error| reply.fail(&error));
     }
-    serve_found(&api.server, reply, &|kinds| resource_list(kinds, &group, &version)).await
+    serve_found(&api.server, reply, &|kinds| resource_list(&api.server, kinds, &group, &version)).await
 }
 
 /// Answers with a document that exists only if the cluster has its group.
@@ -133,11 +138,13 @@ fn describe(name: &str, group: &CatalogGroup) -> Value {
     json!({"name": name, "versions": versions, "preferredVersion": versions.first()})
 }
 
-fn resource_list(kinds: &KindRegistry, group: &str, version: &str) -> Option<Value> {
+fn resource_list(server: &ApiServer, kinds: &KindRegistry, group: &str, version: &str) -> Option<Value> {
     let mut rows: Vec<&Arc<Resource>> =
         resource_table::served().filter(|row| row.group() == group).collect::<Vec<_>>();
     rows.extend(kinds.custom_group(group).flat_map(CustomKind::served));
-    rows.retain(|row| row.version() == version);
+    rows.retain(|row| {
+        row.version() == version && (server.settings().serves_metrics || !resource_table::is_metrics(row))
+    });
     let group_version = rows.first()?.api_version();
     let resources: Vec<Value> = rows.iter().flat_map(|row| api_resources(row, version)).collect();
     Some(

@@ -12,6 +12,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::is_ingress_service;
 use xebec_dataplane::load_balancer::{claim_order, declared_ports, pool_addresses, wants_node_addresses};
@@ -59,9 +60,10 @@ impl Controller for LoadBalancer {
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let services = view.related(&ObjectLink::EdgeServices);
-        let (mut balanced, others): (Vec<&Object>, Vec<&Object>) = services
-            .iter()
-            .partition(|service| wants_node_addresses(service) || !pool_addresses(service).is_empty());
+        let is_on = !view.settings().disables(BuiltInPart::LoadBalancer);
+        let (mut balanced, others): (Vec<&Object>, Vec<&Object>) = services.iter().partition(|service| {
+            is_on && (wants_node_addresses(service) || !pool_addresses(service).is_empty())
+        });
         for service in others.into_iter().filter(|service| service_status::is_written(service)) {
             plan.update_status(service, service_status::without_grant(service));
         }

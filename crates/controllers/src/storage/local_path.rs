@@ -5,6 +5,7 @@
 
 use jiff::Timestamp;
 use serde_json::json;
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::object::metadata;
@@ -39,7 +40,14 @@ impl Controller for LocalPathClass {
 
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        if view.get(STORAGE_CLASSES, "", LOCAL_PATH_CLASS).is_none() {
+        let stored = view.get(STORAGE_CLASSES, "", LOCAL_PATH_CLASS);
+        if view.settings().disables(BuiltInPart::LocalPath) {
+            if let Some(own) =
+                stored.filter(|class| storage_class::PROVISIONER.get(class) == LOCAL_PATH_PROVISIONER)
+            {
+                plan.delete(STORAGE_CLASSES, &own);
+            }
+        } else if stored.is_none() {
             let is_default = default_class(view.list(STORAGE_CLASSES, None)).is_none();
             plan.create(crate::ensure::object(json!({
                 "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
@@ -58,6 +66,10 @@ impl Controller for LocalPathClass {
 
 /// Creates the volume of a claim once its node is known.
 pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, plan: &mut Plan) {
+    if view.settings().disables(BuiltInPart::LocalPath) {
+        let message = "local-path is switched off: use another class, or remove it from cluster.disable";
+        return warn(view, claim, "ProvisioningFailed", message.to_owned(), plan);
+    }
     if let Some(demand) = find_unmet_demand(claim, class) {
         return warn(view, claim, "ProvisioningFailed", format!("{}; {}", demand.cause, demand.fix), plan);
     }

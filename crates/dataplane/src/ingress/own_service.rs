@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::ingress_switches::{COMPRESSION, DISABLED, EXCLUSIVE_HOSTS};
+use xebec_api::ingress_switches::{COMPRESSION, DISABLED, DISABLED_BY_CONFIG, EXCLUSIVE_HOSTS};
 use xebec_api::object::Object;
 use xebec_api::trusted_proxies::TRUSTED_PROXIES;
 
@@ -12,7 +12,7 @@ use super::IngressTable;
 pub const SHARED_GATEWAY: &str = "ingress.xebec.io/gateway";
 
 /// What an Ingress or a Gateway reports while the ingress is switched off.
-pub const DISABLED_MESSAGE: &str = "the built-in ingress is switched off: use another class, or run `xctl annotate -n kube-system service ingress ingress.xebec.io/disabled-`";
+pub const DISABLED_MESSAGE: &str = "the built-in ingress is switched off: use another class, or remove it from cluster.disable and run `xctl annotate -n kube-system service ingress ingress.xebec.io/disabled-`";
 
 /// Whether this is the Service `kube-system/ingress`.
 #[must_use]
@@ -30,7 +30,7 @@ pub fn needs_true_peers(service: &Object) -> bool {
 /// Whether the ingress's Service says that it is switched off.
 #[must_use]
 pub fn is_disabled(service: &Object) -> bool {
-    service.annotation(DISABLED) == Some("true")
+    [DISABLED, DISABLED_BY_CONFIG].iter().any(|key| service.annotation(key) == Some("true"))
 }
 
 /// A table with the settings and no rules. An invalid list of proxies, which only an older master accepts, trusts

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::ip::{DualStackCidr, IpFamily, is_special};
 use xebec_api::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
@@ -47,6 +48,8 @@ pub struct ClusterConfig {
     pub load_balancer_pool: Option<Vec<String>>,
     /// Whether the packets between pods of different nodes go through WireGuard.
     pub encrypt_pod_traffic: Option<bool>,
+    /// The built-in parts that are switched off.
+    pub disable: Option<Vec<BuiltInPart>>,
 }
 
 impl ClusterConfig {
@@ -65,6 +68,10 @@ impl ClusterConfig {
     /// The prefix length of a node's pod range, or its default.
     pub(crate) fn node_cidr_mask_size(&self) -> u8 {
         self.node_cidr_mask_size.unwrap_or_else(|| ClusterSettings::default().node_prefix)
+    }
+
+    pub(crate) fn disabled_parts(&self) -> &[BuiltInPart] {
+        self.disable.as_deref().unwrap_or_default()
     }
 
     /// Validates the settings.

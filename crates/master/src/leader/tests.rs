@@ -75,6 +75,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         listening_since: Arc::new(Instant::now),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
         peers: Arc::new(Vec::new),
+        disabled_parts: Arc::new(Vec::new),
         returned_nodes: Arc::default(),
     })
 }

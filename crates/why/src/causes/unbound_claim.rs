@@ -126,6 +126,10 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
 }
 
 fn missing_class(facts: &ClusterFacts, name: &str) -> Obstacle {
+    if name == LOCAL_PATH_CLASS {
+        let fix = "Remove it from cluster.disable, or create the claim again with another class.";
+        return (format!("its StorageClass {name} is switched off"), fix.to_owned());
+    }
     let other =
         similar_name(name, facts.objects("StorageClass").map(Object::name)).unwrap_or(LOCAL_PATH_CLASS);
     (

@@ -33,6 +33,7 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
             _ if cause.contains("missing request for") => {
                 "Add this request to the target's pod template.".to_owned()
             }
+            _ if cause.contains("cluster.disable") => "Install metrics-server.".to_owned(),
             _ if cause.contains("APIService") => {
                 "Check the metrics adapter with `xctl get apiservices`.".to_owned()
             }

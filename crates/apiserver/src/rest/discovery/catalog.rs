@@ -33,10 +33,12 @@ pub(super) struct CatalogVersion {
 }
 
 impl Catalog {
-    pub(super) fn new(kinds: &KindRegistry, external: Vec<ExternalVersion>) -> Self {
+    pub(super) fn new(kinds: &KindRegistry, external: Vec<ExternalVersion>, serves_metrics: bool) -> Self {
         let mut catalog = Self::default();
         // Built-in groups come first, in the order of the table.
-        for (row, priority) in resource_table::served().zip((0..i64::MAX).rev()) {
+        let served =
+            resource_table::served().filter(|row| serves_metrics || !resource_table::is_metrics(row));
+        for (row, priority) in served.zip((0..i64::MAX).rev()) {
             catalog.entry(row.group(), row.version(), priority).rows.push(row.clone());
         }
         for row in kinds.custom_versions() {

@@ -201,3 +201,17 @@ fn the_pool_waits_for_proxies_that_can_announce() {
     assert_eq!(settle(&mut cluster), "");
     assert!(summary(&cluster, SERVICES, "a").starts_with("10.0.0.3"));
 }
+
+#[test]
+fn a_disabled_balancer_takes_its_addresses_back() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "web", &[81]);
+    for (disabled, has_address) in [(vec![], true), (vec![BuiltInPart::LoadBalancer], false)] {
+        cluster.settings.disabled_parts = disabled;
+        settle(&mut cluster);
+        assert_eq!(
+            cluster.get(SERVICES, "default", "web").expect("it exists").get(ENTRIES).is_some(),
+            has_address
+        );
+    }
+}

@@ -6,9 +6,10 @@
 
 use jiff::Timestamp;
 use serde_json::json;
+use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::ip::address_at;
 use xebec_api::object::Object;
-use xebec_model::PodSpec;
+use xebec_model::{PodSpec, container, workload};
 
 use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_port, spread_deployment};
 use super::pod_templates::ensure_workload;
@@ -25,6 +26,7 @@ const PER_NODE: &str = "kube-dns-per-node";
 const ADDRESS_OFFSET: u32 = 10;
 /// Two, so that DNS works while one pod is replaced.
 const REPLICAS: u32 = 2;
+const COMMAND: [&str; 2] = ["/xebec", "dns"];
 const HEALTH_PORT: u16 = 8080;
 const METRICS_PORT: u16 = 9153;
 
@@ -36,6 +38,9 @@ pub(super) fn is_managed(object: &Object) -> bool {
 /// Creates missing objects and corrects changed ones.
 pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan) {
     let settings = view.settings();
+    if settings.disables(BuiltInPart::Dns) {
+        return remove_servers(view, plan);
+    }
     ensure(view, SERVICES, service(settings), plan);
     // The built-in role `system:kube-dns` is bound to it.
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
@@ -51,6 +56,22 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
         plan.delete(DAEMON_SETS, &stored);
     }
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
+}
+
+/// The Service stays, because pods have its address. A replacement may change it, and may use the same names.
+fn remove_servers(view: &dyn ClusterView, plan: &mut Plan) {
+    if view.get(SERVICES, KUBE_SYSTEM, NAME).is_none() {
+        plan.create(service(view.settings()));
+    }
+    let is_own = |stored: &Object| {
+        let mut containers = workload::spec::template::spec::CONTAINERS.get(stored);
+        containers.any(|it| container::COMMAND.get(it).eq(COMMAND))
+    };
+    for (resource, name) in [(DEPLOYMENTS, NAME), (DAEMON_SETS, PER_NODE)] {
+        if let Some(own) = view.get(resource, KUBE_SYSTEM, name).filter(is_own) {
+            plan.delete(resource, &own);
+        }
+    }
 }
 
 fn service(settings: &ClusterSettings) -> Object {
@@ -75,7 +96,7 @@ fn server_spec(settings: &ClusterSettings) -> PodSpec {
     let probe = |path: &str| json!({"path": path, "port": HEALTH_PORT, "scheme": "HTTP"});
     let container = json!({
         "name": "dns", "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
-        "command": ["/xebec", "dns"],
+        "command": COMMAND,
         "env": [
             {"name": "XEBEC_SERVICE_CIDR", "value": settings.service_cidr.to_string()},
             {"name": "XEBEC_POD_CIDR", "value": settings.pod_cidr.to_string()},

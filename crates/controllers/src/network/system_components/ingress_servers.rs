@@ -6,9 +6,12 @@
 
 use jiff::Timestamp;
 use serde_json::json;
+use xebec_api::built_in_part::BuiltInPart;
+use xebec_api::ingress_switches::DISABLED_BY_CONFIG;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, is_disabled, needs_true_peers};
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_model::object::metadata;
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
 use xebec_model::{Container, PodSpec, container};
 
@@ -49,6 +52,20 @@ pub(super) fn is_managed(resource: &str, object: &Object) -> bool {
 /// Creates missing objects and corrects changed ones.
 pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan) {
     let settings = ingress_service(view).unwrap_or_default();
+    // The proxies and `why` learn of the setting through the Service.
+    match (view.settings().disables(BuiltInPart::Ingress), settings.annotation(DISABLED_BY_CONFIG)) {
+        (true, Some("true")) | (false, None) => {}
+        (false, Some(_)) => {
+            let mut unmarked = settings.clone();
+            metadata::ANNOTATIONS.remove_key(&mut unmarked, DISABLED_BY_CONFIG);
+            return plan.update(&settings, unmarked);
+        }
+        (true, _) => {
+            let mut marked = service(view.settings());
+            metadata::ANNOTATIONS.insert(&mut marked, DISABLED_BY_CONFIG, "true");
+            return ensure(view, SERVICES, marked, plan);
+        }
+    }
     if is_disabled(&settings) {
         for (resource, namespace, name) in [
             (INGRESS_CLASSES, "", CLASS),

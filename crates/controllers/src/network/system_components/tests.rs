@@ -205,3 +205,32 @@ fn an_ingress_in_use_runs_on_every_node_of_a_larger_cluster() {
     annotate(&mut cluster, "unused");
     assert!(!is_everywhere(&cluster));
 }
+
+#[test]
+fn disabled_parts_leave_and_return() {
+    use xebec_api::built_in_part::BuiltInPart::{Dns, Ingress, LocalPath};
+    let mut cluster = TestCluster::new();
+    let controllers: [&dyn Controller; 2] = [&SystemComponents, &crate::storage::LocalPathClass];
+    cluster.run_controllers(&controllers);
+    cluster.settings.disabled_parts = vec![Dns, Ingress, LocalPath];
+    expect![[r#"
+        delete Deployment kube-dns
+        update Service ingress
+        delete StorageClass local-path
+        delete IngressClass xebec
+        delete Deployment ingress
+    "#]]
+    .assert_eq(&cluster.run_controllers(&controllers));
+    cluster.edit_unchecked(SERVICES, "kube-system", "kube-dns", |it| {
+        it.set(&["spec", "selector"], json!({"a": "b"}))
+    });
+    assert_eq!(cluster.run_controllers(&controllers), "", "a replacement stays");
+    cluster.settings.disabled_parts = vec![Dns];
+    expect![[r#"
+        update Service ingress
+        create StorageClass local-path
+        create IngressClass xebec
+        create Deployment ingress
+    "#]]
+    .assert_eq(&cluster.run_controllers(&controllers));
+}
