@@ -1,7 +1,6 @@
 //! Reads manifests from files, directories, URLs and standard input. Each document is parsed independently:
 //! an invalid document yields an error with its number and line, and the others stay usable.
 
-mod documents;
 mod download;
 pub(crate) mod merge;
 pub(crate) mod private_dir;
@@ -15,25 +14,15 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use xebec_api::object::Object;
 use xebec_files::text_file;
+pub(crate) use xebec_kinds::manifest::parse_value;
+use xebec_kinds::manifest::{DocumentPosition, ParsedDocument, ParsedManifest, is_manifest};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::object::{self, metadata};
 
-pub(crate) use self::documents::parse_value;
-use self::documents::{ParsedDocument, ParsedManifest};
 use self::download::{Downloader, is_url};
 use crate::output::warning;
 use crate::session::Session;
-
-/// The position of a document, for error messages: `web.yaml: document 2 (line 14)`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DocumentPosition(String);
-
-impl std::fmt::Display for DocumentPosition {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 /// An object of a manifest with its kind, or an error message.
 pub(crate) type ManifestDocument = Result<(&'static Resource, Object), String>;
@@ -119,12 +108,6 @@ fn list_manifest_files(source: &Path, recursive: bool) -> Result<Vec<PathBuf>> {
         }
     }
     Ok(files)
-}
-
-/// Checks the file extension. Some systems write it in upper case.
-fn is_manifest(path: &Path) -> bool {
-    let extension = path.extension().unwrap_or_default();
-    ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
 /// Looks up the kind of a document and sets its namespace.

@@ -17,6 +17,7 @@ pub mod decoding;
 mod field_ref;
 pub mod field_selector;
 pub mod local_path;
+pub mod manifest;
 pub mod metadata;
 pub mod metric_query;
 pub mod object_part;

@@ -48,6 +48,8 @@ pub struct MasterConfig {
     pub audit: Option<AuditConfig>,
     /// The file with the `EncryptionConfiguration` for this master's data folder.
     pub encryption_provider_config: Option<PathBuf>,
+    /// A folder of manifests that this master keeps applied.
+    pub manifests_dir: Option<PathBuf>,
     /// Settings of the whole cluster.
     #[serde(default)]
     pub cluster: ClusterConfig,

@@ -17,6 +17,7 @@ mod error;
 mod events;
 mod json_record;
 mod leader;
+mod manifests;
 mod master;
 mod own_threads;
 mod pki;

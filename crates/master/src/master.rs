@@ -43,6 +43,7 @@ use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::events::webhook_failures;
 use crate::leader;
+use crate::manifests;
 use crate::master::key_upkeep::{SavedKeys, unless_disk_is_full};
 use crate::master::replica::{RunningReplica, start_replica};
 use crate::master::store_adapter::RaftStore;
@@ -248,6 +249,10 @@ async fn start(
     tasks.spawn(until_stopped(&stop, address_publisher::warn_if_unrecorded(shared.clone())));
     tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
     tasks.spawn(until_stopped(&stop, webhook_failures::record(shared.api.clone())));
+    if let Some(dir) = shared.config.manifests_dir.clone() {
+        tasks
+            .spawn(until_stopped(&stop, manifests::run(shared.api.clone(), shared.config.name.clone(), dir)));
+    }
     tasks.spawn_on(virtual_ip::run(shared.clone()), node_threads);
     tasks.spawn_on(heartbeat_reports::run(shared.clone()), node_threads);
     tasks.spawn(leader::run(shared.clone(), OwnThreads::start("xebec-leader", leader::THREADS)?));

@@ -28,6 +28,20 @@ pub(crate) struct AppliedObject {
 }
 
 impl ApiServer {
+    /// Applies a configuration for the context's manager, which takes the fields that others own.
+    ///
+    /// # Errors
+    /// As for a create or an update.
+    pub async fn force_apply(
+        &self,
+        ctx: &RequestContext,
+        target: &Target,
+        configuration: Object,
+    ) -> Result<Object, ApiError> {
+        let body = std::future::ready(Ok(ReceivedBody::object(false, || Ok(configuration))));
+        Ok(self.apply_from(ctx, target, true, body).await?.object)
+    }
+
     /// Applies the configuration in `body` for the context's manager, which the client must have named.
     /// With `force`, the manager takes the fields that others own.
     pub(crate) async fn apply_from<'b>(

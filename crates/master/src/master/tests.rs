@@ -76,6 +76,7 @@ fn config(dir: &TempDir) -> MasterConfig {
         token_webhook: None,
         audit: None,
         encryption_provider_config: None,
+        manifests_dir: None,
         cluster: ClusterConfig::default(),
     }
 }

@@ -29,6 +29,7 @@ pub(crate) struct UpConfig {
     pub(crate) token_webhook: Option<TokenWebhookConfig>,
     pub(crate) audit: Option<AuditConfig>,
     pub(crate) encryption_provider_config: Option<PathBuf>,
+    pub(crate) manifests_dir: Option<PathBuf>,
     pub(crate) cluster: ClusterConfig,
     /// Any keys of a node's configuration, except those that tie it to the master.
     pub(crate) node: toml::Table,
@@ -52,6 +53,7 @@ impl Default for UpConfig {
             token_webhook: None,
             audit: None,
             encryption_provider_config: None,
+            manifests_dir: None,
             cluster: ClusterConfig::default(),
             node: toml::Table::new(),
             images_dir: None,
@@ -91,6 +93,7 @@ impl UpConfig {
             token_webhook: self.token_webhook.clone(),
             audit: self.audit.clone(),
             encryption_provider_config: self.encryption_provider_config.clone(),
+            manifests_dir: self.manifests_dir.clone(),
             cluster: self.cluster.clone(),
         }
     }

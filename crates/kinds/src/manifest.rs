@@ -1,27 +1,45 @@
 //! Splits a text into YAML documents or consecutive JSON objects and parses them. An invalid document does
 //! not affect the others.
 
+use std::path::Path;
+
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_kinds::resource::Resource;
-use xebec_kinds::resource_table;
 use xebec_model::{list, object};
 use xebec_schema::schema_table;
 use xebec_schema::text_format::{ParsedValue, json, yaml};
 
-use super::DocumentPosition;
+use crate::resource::Resource;
+use crate::resource_table;
 
 /// Minimum of the size limit for expanded YAML. Aliases can expand a short text to a huge value.
 const MAX_EXPANDED_BYTES: usize = 16 << 20;
 /// Larger texts may grow by this factor when converted to JSON.
 const MAX_GROWTH_FACTOR: usize = 4;
 
+/// The position of a document, for error messages: `web.yaml: document 2 (line 14)`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DocumentPosition(pub String);
+
+impl std::fmt::Display for DocumentPosition {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// Checks the file extension. Some systems write it in upper case.
+#[must_use]
+pub fn is_manifest(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
 /// Parses a JSON or YAML value, such as a patch. For YAML, the field types of the kind decide how scalars are
 /// read.
 ///
 /// # Errors
 /// The message names the error and its line.
-pub(crate) fn parse_value(text: &str, resource: Option<&Resource>) -> Result<ParsedValue, String> {
+pub fn parse_value(text: &str, resource: Option<&Resource>) -> Result<ParsedValue, String> {
     let is_json = text.trim_start().starts_with(['{', '[']);
     if let Some(parsed) = is_json.then(|| json::parse(text.as_bytes()).ok()).flatten() {
         return Ok(parsed);
@@ -32,20 +50,22 @@ pub(crate) fn parse_value(text: &str, resource: Option<&Resource>) -> Result<Par
 }
 
 /// An object, or an error message, with its position.
-pub(super) type ParsedDocument = Result<(DocumentPosition, Object), (DocumentPosition, String)>;
+pub type ParsedDocument = Result<(DocumentPosition, Object), (DocumentPosition, String)>;
 
 /// The objects and warnings of one text.
 #[derive(Debug, Default)]
-pub(super) struct ParsedManifest {
-    pub(super) objects: Vec<ParsedDocument>,
+pub struct ParsedManifest {
+    /// The documents in their order.
+    pub objects: Vec<ParsedDocument>,
     /// Warnings about text that is valid but probably a mistake.
-    pub(super) warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl ParsedManifest {
     /// Parses the text of a source. The items of lists become separate documents. Empty documents are
     /// skipped.
-    pub(super) fn parse(source: &str, text: &str) -> Self {
+    #[must_use]
+    pub fn parse(source: &str, text: &str) -> Self {
         let mut reader = ManifestReader { source, count: 0, documents: Self::default() };
         if is_web_page(text) {
             let reason = "this is a web page, not a manifest: use the URL of the raw file";

@@ -1,0 +1,121 @@
+//! Folders on disk, applied to an API server with its store in memory.
+
+use std::fs::{self, File};
+use std::time::SystemTime;
+
+use expect_test::expect;
+use serde_json::json;
+use tempfile::TempDir;
+use tokio::task::JoinSet;
+use xebec_apiserver::fake::MemoryStore;
+use xebec_apiserver::{ApiServerSettings, DeleteOptions, ListOptions, Patch};
+
+use super::*;
+
+struct TestMasters {
+    api: Arc<ApiServer>,
+    admin: RequestContext,
+    dir: TempDir,
+    _tasks: JoinSet<()>,
+}
+
+impl TestMasters {
+    async fn start() -> Self {
+        let api = Arc::new(ApiServer::new(Arc::new(MemoryStore::default()), ApiServerSettings::default()));
+        let (admin, dir) = (RequestContext::internal("admin"), tempfile::tempdir().expect("a folder"));
+        xebec_apiserver::system_objects::reconcile(&api, &admin).await.expect("created");
+        let tasks = ["m1", "m2"].map(|master| {
+            fs::create_dir(dir.path().join(master)).expect("a folder");
+            run(api.clone(), master.into(), dir.path().join(master))
+        });
+        Self { api, admin, dir, _tasks: JoinSet::from_iter(tasks) }
+    }
+
+    fn write(&self, name: &str, text: &str, second: u64) {
+        let path = self.dir.path().join(name);
+        fs::write(&path, text).expect("written");
+        File::open(path)
+            .and_then(|file| file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(second)))
+            .expect("set");
+    }
+
+    /// The color that the cluster settles on. Nothing is written after that.
+    async fn color(&self) -> String {
+        tokio::time::sleep(4 * INTERVAL).await;
+        let revision = self.api.state().revision();
+        tokio::time::sleep(4 * INTERVAL).await;
+        assert_eq!(self.api.state().revision(), revision);
+        self.api.get(&self.admin, &target()).await.expect("it exists").text(&["data", "color"]).to_owned()
+    }
+}
+
+fn target() -> Target {
+    Target::new("", "v1", "configmaps", "default", "paint", "").expect("a target")
+}
+
+fn paint(color: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: paint, uid: exported}}\ndata: {{color: {color}}}\n"
+    )
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_object_follows_its_file_and_outlives_it() {
+    let masters = TestMasters::start().await;
+    masters.write("m1/a.yaml", &format!("\u{feff}{}", paint("red").replace('\n', "\r\n")), 2);
+    assert_eq!(masters.color().await, "red");
+    let edit = Patch::Merge(json!({"data": {"color": "gray"}}));
+    masters.api.patch(&masters.admin, &target(), &edit).await.expect("patched");
+    assert_eq!(masters.color().await, "red");
+    masters.api.delete(&masters.admin, &target(), &DeleteOptions::default()).await.expect("deleted");
+    assert_eq!(masters.color().await, "red");
+    masters.write("m1/a.yaml", &paint("blue"), 1);
+    assert_eq!(masters.color().await, "blue");
+    masters.write("m1/a.yaml", "[", 3);
+    masters.write("m1/old.yaml", &paint("red"), 3);
+    assert_eq!(masters.color().await, "blue");
+    fs::remove_dir_all(masters.dir.path().join("m1")).expect("removed");
+    assert_eq!(masters.color().await, "blue");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_newest_file_of_all_masters_counts() {
+    let masters = TestMasters::start().await;
+    masters.write("m1/a.yaml", &paint("red"), 1);
+    masters.write("m2/a.yaml", &paint("blue"), 2);
+    assert_eq!(masters.color().await, "blue");
+    masters.write("m1/a.yaml", &paint("green"), 3);
+    assert_eq!(masters.color().await, "green");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_lasting_problems_become_events() {
+    let masters = TestMasters::start().await;
+    let documents = [
+        "a: [",
+        "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {ttlSecondsAfterFinished: 0}}",
+        "{apiVersion: helm.cattle.io/v1, kind: HelmChart, metadata: {name: a}}",
+        "{apiVersion: v1, kind: Secret, metadata: {name: typo}, dta: {}}",
+        "{apiVersion: v1, kind: Secret, metadata: {name: early, namespace: late}, stringData: {a: b}}",
+        "{apiVersion: v1, kind: Namespace, metadata: {name: late}}",
+        &paint("red"),
+        &paint("blue"),
+    ];
+    masters.write("m1/a.yaml", &documents.join("\n---\n"), 1);
+    for ignored in [".a.yaml", "a.yaml~", "b.yaml", "b.yaml.skip"] {
+        masters.write(&format!("m1/{ignored}"), "[", 1);
+    }
+    assert_eq!(masters.color().await, "red");
+    let events = Target::new("", "v1", "events", "kube-system", "", "").expect("a target");
+    let events =
+        masters.api.list(&masters.admin, &events, &ListOptions::default()).await.expect("listed").items;
+    let messages = BTreeSet::from_iter(
+        events.iter().filter_map(|event| Some(event.text(&["message"]).split_once("/m1/")?.1)),
+    );
+    expect![[r#"
+        a.yaml: document 1 (line 2): did not find expected node content
+        a.yaml: document 2 (line 3): spec.ttlSecondsAfterFinished: the Job would run again and again: remove the field
+        a.yaml: document 3 (line 5): unknown kind "HelmChart" in "helm.cattle.io/v1": put the output of `helm template` here instead
+        a.yaml: document 4 (line 7): failed to create typed patch object (default/typo; v1, Kind=Secret): .dta: field not declared in schema
+        a.yaml: document 8 (line 19): an earlier document has this object too: remove one of them"#]].assert_eq(&Vec::from_iter(messages).join("\n"));
+}
