@@ -1,6 +1,7 @@
 //! kubectl on the demo cluster: authorization queries, streams to and from pods, rollouts, descriptions,
 //! events and draining a node.
 
+mod add_ons;
 mod auth;
 mod commands;
 mod live_changes;
@@ -48,6 +49,11 @@ fn main() -> ExitCode {
             metrics::kubelet_port_verifies_after_an_approval,
             metrics::node_proxy_shows_containers,
             metrics::system_pods_have_named_ports,
+            add_ons::a_shipper_finds_logs_until_their_pod_is_gone,
+            add_ons::claims_probes_and_starts_are_measured,
+            add_ons::a_pushed_image_runs_on_every_node,
+            add_ons::a_label_leaves_a_service_to_another_proxy,
+            add_ons::check_names_what_a_host_lacks,
             live_changes::debug_opens_a_shell_in_a_pod_without_one,
             live_changes::xctl_debug_returns_output_and_exit_code,
             live_changes::resize_changes_the_limit_of_a_running_container,
