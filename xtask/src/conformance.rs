@@ -29,6 +29,9 @@ pub(crate) struct ConformanceArgs {
     /// Run the tests of tests/conformance/quick.txt.
     #[arg(long, conflicts_with = "names")]
     quick: bool,
+    /// Choose among the ordinary tests beyond conformance instead.
+    #[arg(long, conflicts_with = "quick")]
+    extended: bool,
     /// A binary to use instead of a release build, with `guestbook` beside it.
     #[arg(long)]
     binary: Option<PathBuf>,
@@ -43,7 +46,14 @@ pub(crate) struct ConformanceArgs {
 impl ConformanceArgs {
     pub(crate) fn whole_suite(binary: &Path) -> Self {
         let binary = Some(binary.to_owned());
-        Self { names: Vec::new(), quick: false, binary, jobs: DEFAULT_JOBS, minutes: DEFAULT_MINUTES }
+        Self {
+            names: Vec::new(),
+            quick: false,
+            extended: false,
+            binary,
+            jobs: DEFAULT_JOBS,
+            minutes: DEFAULT_MINUTES,
+        }
     }
 }
 
@@ -55,8 +65,8 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let (scripts, reports) = (dirs.root.join("scripts"), dirs.target.join("conformance"));
     let suite = ConformanceSuite::build(&scripts)?;
-    let mut all = suite.test_names()?;
-    for api in &API_SUITES {
+    let mut all = if args.extended { suite.extended_names()? } else { suite.test_names()? };
+    for api in API_SUITES.iter().filter(|_| !args.extended) {
         all.extend(api.test_names(&suite.programs)?);
     }
     let selected = selection::select(&all, &args.names, args.quick)?;

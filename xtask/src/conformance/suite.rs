@@ -16,6 +16,28 @@ const MAX_MESSAGE_WORDS: usize = 60;
 /// Optional parts of Kubernetes that Xebec has.
 const FEATURES: [&str; 2] = ["[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
 
+/// Parts of names that keep a test out of the extended set: labels, clouds, a mock driver, and the host's process 1.
+const NOT_EXTENDED: [&str; 18] = [
+    "[Conformance]",
+    "[Feature:",
+    "[Serial]",
+    "[Disruptive]",
+    "[Slow]",
+    "[Flaky]",
+    "[Driver",
+    "[Alpha]",
+    "[Provider:",
+    "[sig-windows]",
+    "CSI Mock",
+    "MutableCSINode",
+    "PersistentVolumes",
+    "Volume metrics",
+    "Mount propagation",
+    "kubelet host cleanup",
+    "AppArmor",
+    "KubeProxy",
+];
+
 /// The result of each test that ran, by name.
 pub(super) type TestResults = BTreeMap<String, Result<(), String>>;
 
@@ -39,12 +61,25 @@ impl ConformanceSuite {
     pub(super) fn test_names(&self) -> Result<Vec<String>> {
         let list = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-conformance-tests"))?;
         let tests: Vec<Value> = serde_yaml_ng::from_str(&list)?;
-        let all = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-tests"))?;
-        let all = all.lines().filter_map(|line| Some(line.split_once(": ")?.1));
-        let of_features = all.filter(|name| {
+        let all = self.all_names()?;
+        let of_features = all.iter().map(String::as_str).filter(|name| {
             FEATURES.iter().any(|it| name.contains(it)) && !name.contains("[Feature:SCTPConnectivity]")
         });
         Ok(tests.iter().map(|test| text(&test["codename"])).chain(of_features).map(str::to_owned).collect())
+    }
+
+    /// The ordinary tests beyond conformance.
+    pub(super) fn extended_names(&self) -> Result<Vec<String>> {
+        Ok(self
+            .all_names()?
+            .into_iter()
+            .filter(|name| !NOT_EXTENDED.iter().any(|part| name.contains(part)))
+            .collect())
+    }
+
+    fn all_names(&self) -> Result<Vec<String>> {
+        let list = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-tests"))?;
+        Ok(list.lines().filter_map(|line| Some(line.split_once(": ")?.1.to_owned())).collect())
     }
 
     /// Runs tests and writes `output` with the extensions `log` and `json`.
