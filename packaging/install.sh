@@ -17,8 +17,10 @@ umask 022
 if [ -z "${1:-}" ]; then
     find usr ! -type d | while read -r file; do
         mkdir -p "/${file%/*}"
-        # A running binary cannot be overwritten, only replaced.
-        cp --no-dereference --remove-destination "$file" "/$file"
+        # A full disk or a power loss must not leave half a binary.
+        cp --no-dereference --remove-destination "$file" "/$file.new" || { rm -f "/$file.new" && exit 1; }
+        [ -L "$file" ] || sync "/$file.new"
+        mv "/$file.new" "/$file"
     done
     sh hooks/postinst configure
 else

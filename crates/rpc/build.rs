@@ -18,6 +18,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "xebec/node/v1/csi_relay.proto",
         "xebec/node/v1/images.proto",
         "xebec/node/v1/node.proto",
+        "xebec/node/v1/packages.proto",
         "xebec/node/v1/stats.proto",
         "xebec/raft/v1/raft.proto",
     ];

@@ -87,6 +87,9 @@ pub struct AgentConfig {
     /// Whether new pods get SELinux labels, on a host with SELinux.
     #[serde(default)]
     pub enable_selinux: bool,
+    /// Whether `xctl cluster upgrade` may install packages on this host.
+    #[serde(default)]
+    pub allow_upgrades: bool,
 }
 
 fn default_pids_limit() -> i64 {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use xebec_client::Client;
+use xebec_package::PackageInstaller;
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
@@ -94,6 +95,7 @@ impl HollowNode {
             stats: StatsService { runtime, metrics },
             images: ImageService { data_dir: config.data_dir.clone() },
             csi: CsiRelayService(Arc::default()),
+            packages: PackageInstaller { is_allowed: false },
         };
         let [cluster_cidr, ca_certificate] = [(); 2].map(|()| watch::Sender::default());
         let session = MasterSession {

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_model::{object, pod};
+use xebec_package::PackageInstaller;
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
@@ -111,6 +112,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         stats: StatsService { runtime: runtime.clone(), metrics },
         images: ImageService { data_dir: config.data_dir.clone() },
         csi: CsiRelayService(volumes.csi_drivers()),
+        packages: PackageInstaller { is_allowed: config.allow_upgrades },
     };
     let upgrade = system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone());
     tasks.spawn(until_stopped(&stop, upgrade));

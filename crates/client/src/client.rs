@@ -99,6 +99,12 @@ impl Client {
         self.pool.servers()
     }
 
+    /// A client with the same credentials that calls only this master.
+    #[must_use]
+    pub fn for_server(&self, server: Server) -> Self {
+        Self { pool: Arc::new(self.pool.for_server(server)), ..self.clone() }
+    }
+
     /// Replaces the list of masters. An empty list changes nothing.
     pub fn set_servers(&self, servers: Vec<Server>) {
         self.pool.set_servers(servers);

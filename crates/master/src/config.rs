@@ -50,6 +50,9 @@ pub struct MasterConfig {
     pub encryption_provider_config: Option<PathBuf>,
     /// A folder of manifests that this master keeps applied.
     pub manifests_dir: Option<PathBuf>,
+    /// Whether `xctl cluster upgrade` may install packages on this host.
+    #[serde(default)]
+    pub allow_upgrades: bool,
     /// Settings of the whole cluster.
     #[serde(default)]
     pub cluster: ClusterConfig,

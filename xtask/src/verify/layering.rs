@@ -33,6 +33,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("netlink", &[]),
     ("announcer", &["netlink"]),
     ("backup", &["state"]),
+    ("package", &["rpc"]),
     ("raft", &["rpc", "schema", "state"]),
     ("runtime", &["netlink", "rpc", "schema"]),
     ("apiserver", &["admission", "apply", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"]),
@@ -46,17 +47,18 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "dataplane",
             "kinds",
             "netlink",
+            "package",
             "raft",
             "rpc",
             "scheduler",
             "state",
         ],
     ),
-    ("agent", &["client", "dataplane", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
+    ("agent", &["client", "dataplane", "kinds", "metrics", "netlink", "package", "rpc", "runtime", "schema"]),
     ("proxy", &["announcer", "client", "datagram", "dataplane", "metrics", "netlink"]),
     ("ingress", &["client", "dataplane", "metrics", "rpc", "tls"]),
     ("dns", &["client", "datagram", "dataplane", "metrics"]),
-    ("ctl", &["backup", "client", "kinds", "rpc", "schema", "why"]),
+    ("ctl", &["backup", "client", "kinds", "package", "rpc", "schema", "why"]),
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.

@@ -168,6 +168,7 @@ impl TestNode {
             container_logs: Default::default(),
             cpu_manager_policy: Default::default(),
             enable_selinux: false,
+            allow_upgrades: false,
             image_credential_provider: None,
             system_reserved: Default::default(),
             eviction: Default::default(),

@@ -5,9 +5,11 @@ use futures::{StreamExt, stream};
 use tokio::io::AsyncWriteExt;
 use tonic::Status;
 use xebec_client::Channel;
+use xebec_package::PackageInstaller;
 use xebec_rpc::node::v1::csi_relay_server::CsiRelayServer;
 use xebec_rpc::node::v1::images_server::ImagesServer;
 use xebec_rpc::node::v1::node_server::NodeServer;
+use xebec_rpc::node::v1::packages_server::PackagesServer;
 use xebec_rpc::node::v1::stats_server::StatsServer;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
@@ -26,6 +28,7 @@ pub(crate) struct TunnelServer {
     pub(crate) stats: StatsService,
     pub(crate) csi: CsiRelayService,
     pub(crate) images: ImageService,
+    pub(crate) packages: PackageInstaller,
 }
 
 impl TunnelServer {
@@ -47,6 +50,7 @@ impl TunnelServer {
             .add_service(StatsServer::new(self.stats))
             .add_service(CsiRelayServer::new(self.csi))
             .add_service(ImagesServer::new(self.images))
+            .add_service(PackagesServer::new(self.packages))
             .serve_with_incoming(connections);
         let pump = async move {
             while let Some(frame) = incoming.message().await? {

@@ -81,6 +81,7 @@ impl TestCluster {
             container_logs: Default::default(),
             cpu_manager_policy: Default::default(),
             enable_selinux: false,
+            allow_upgrades: false,
             image_credential_provider: None,
         };
         std::fs::create_dir(dir.path().join("pki")).expect("a folder");

@@ -74,6 +74,18 @@ impl MasterPool {
         Ok(Self { state: Mutex::new(PoolState { masters, current: 0, tls, bearer }) })
     }
 
+    pub(crate) fn for_server(&self, server: Server) -> Self {
+        let (own, masters) = (self.lock(), vec![MasterConnection::new(server)]);
+        Self {
+            state: Mutex::new(PoolState {
+                masters,
+                current: 0,
+                tls: own.tls.clone(),
+                bearer: own.bearer.clone(),
+            }),
+        }
+    }
+
     fn lock(&self) -> MutexGuard<'_, PoolState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

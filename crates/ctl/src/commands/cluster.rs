@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(super) mod diagnosis;
 mod passphrase;
 pub(super) mod restore;
+mod upgrade;
 
 use std::process::ExitCode;
 
@@ -32,6 +33,8 @@ pub(crate) enum ClusterCommand {
     Restore(restore::RestoreArgs),
     /// Remove a master permanently, even if it is unreachable
     RemoveMaster(RemoveMasterArgs),
+    /// Install a package on all masters and nodes, one host at a time
+    Upgrade(upgrade::UpgradeArgs),
     /// After all masters are upgraded, give up the way back to the previous release
     FinishUpgrade,
 }
@@ -49,6 +52,7 @@ pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut O
         ClusterCommand::Backup(args) => Box::pin(backup::run(session, args, out)).await?,
         ClusterCommand::Restore(args) => restore::run(args, out).await?,
         ClusterCommand::RemoveMaster(args) => remove_master(session, &args.name, out).await?,
+        ClusterCommand::Upgrade(args) => Box::pin(upgrade::run(session, args, out)).await?,
         ClusterCommand::FinishUpgrade => finish_upgrade(session, out).await?,
     }
     Ok(ExitCode::SUCCESS)

@@ -95,6 +95,20 @@ impl Cluster for FakeMasters {
         Err(Status::unimplemented("not used by these tests"))
     }
 
+    async fn describe_host(
+        &self,
+        _: Request<v1::DescribeHostRequest>,
+    ) -> Result<Response<v1::DescribeHostResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn install_package(
+        &self,
+        _: Request<tonic::Streaming<v1::InstallPackageRequest>>,
+    ) -> Result<Response<v1::InstallPackageResponse>, Status> {
+        Err(Status::unimplemented(""))
+    }
+
     async fn push_image(
         &self,
         _: Request<tonic::Streaming<v1::PushImageRequest>>,

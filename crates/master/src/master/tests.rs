@@ -77,6 +77,7 @@ fn config(dir: &TempDir) -> MasterConfig {
         audit: None,
         encryption_provider_config: None,
         manifests_dir: None,
+        allow_upgrades: false,
         cluster: ClusterConfig::default(),
     }
 }

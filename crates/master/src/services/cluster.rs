@@ -3,6 +3,7 @@
 mod backup;
 mod image_push;
 mod members;
+mod packages;
 
 use std::sync::Arc;
 
@@ -191,6 +192,22 @@ impl v1::cluster_server::Cluster for ClusterService {
         self.authorize_admin(&request, "list revocations")?;
         let revocations = self.0.list_revocations().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListRevocationsResponse { revocations }))
+    }
+
+    async fn describe_host(
+        &self,
+        request: Request<v1::DescribeHostRequest>,
+    ) -> Result<Response<v1::DescribeHostResponse>, Status> {
+        self.authorize_admin(&request, "upgrade hosts")?;
+        packages::describe_host(&self.0, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn install_package(
+        &self,
+        request: Request<tonic::Streaming<v1::InstallPackageRequest>>,
+    ) -> Result<Response<v1::InstallPackageResponse>, Status> {
+        let context = self.authorize_admin(&request, "upgrade hosts")?;
+        packages::install(&self.0, &context.user.name, request.into_inner()).await.map(Response::new)
     }
 
     async fn finish_upgrade(

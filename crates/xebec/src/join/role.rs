@@ -6,10 +6,10 @@ use anyhow::Result;
 use xebec_agent::AgentConfig;
 use xebec_api::ip::join_host_port;
 use xebec_master::MasterConfig;
+use xebec_package::SystemdService;
 
 use crate::config_file::{ConfigParser, MASTER_CONFIG, NODE_CONFIG};
 use crate::master::{CLIENT_PORT, PEER_PORT};
-use crate::systemd::SystemdService;
 
 /// A role in the cluster, implemented by its configuration.
 pub(super) trait HostRole: Sized {

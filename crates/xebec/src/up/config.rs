@@ -30,6 +30,7 @@ pub(crate) struct UpConfig {
     pub(crate) audit: Option<AuditConfig>,
     pub(crate) encryption_provider_config: Option<PathBuf>,
     pub(crate) manifests_dir: Option<PathBuf>,
+    pub(crate) allow_upgrades: bool,
     pub(crate) cluster: ClusterConfig,
     /// Any keys of a node's configuration, except those that tie it to the master.
     pub(crate) node: toml::Table,
@@ -54,6 +55,7 @@ impl Default for UpConfig {
             audit: None,
             encryption_provider_config: None,
             manifests_dir: None,
+            allow_upgrades: false,
             cluster: ClusterConfig::default(),
             node: toml::Table::new(),
             images_dir: None,
@@ -94,6 +96,7 @@ impl UpConfig {
             audit: self.audit.clone(),
             encryption_provider_config: self.encryption_provider_config.clone(),
             manifests_dir: self.manifests_dir.clone(),
+            allow_upgrades: self.allow_upgrades,
             cluster: self.cluster.clone(),
         }
     }
@@ -113,6 +116,7 @@ impl UpConfig {
             images_dir: self.images_dir.clone().or(node.images_dir),
             registries_file: self.registries_file.clone().or(node.registries_file),
             eviction: if has_thresholds { node.eviction } else { EvictionConfig::for_shared_disk() },
+            allow_upgrades: self.allow_upgrades,
             ..node
         };
         node.check().map_err(|message| format!("node.{message}"))?;
@@ -126,6 +130,7 @@ impl UpConfig {
             address = "0.0.0.0"
             masters = []
             token_file = ""
+            allow_upgrades = false
         };
         if let Some(key) = table.keys().find(|key| self.node.contains_key(*key)) {
             return Err(format!("node.{key}: `xebec up` sets this key itself: remove it"));

@@ -1,0 +1,134 @@
+//! Decides whether a host has come back from its upgrade. One good answer is not enough: a process that
+//! crashes every few seconds gives some, and a node replaces its system pods only after a moment.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, bail, ensure};
+use tokio::time::{Instant, sleep, timeout};
+use xebec_api::object::Object;
+use xebec_client::ListParams;
+use xebec_model::well_known::SYSTEM_IMAGE_PREFIX;
+use xebec_model::{condition, container, node, pod};
+use xebec_rpc::v1::ClusterStatusResponse;
+
+use super::member::Member;
+use super::plan::HostUpgrade;
+use crate::commands::cluster::diagnosis::diagnose;
+use crate::commands::cluster::fetch_status;
+use crate::session::Session;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const STEADY_TIME: Duration = Duration::from_secs(10);
+/// Masters answer at different moments, so a busy cluster always shows some lag.
+const MAX_LAG_ENTRIES: u64 = 1000;
+
+#[derive(PartialEq, Eq)]
+enum HostState {
+    Healthy { process_ids: Vec<u32>, system_pod_uids: Vec<String> },
+    InstallationFailed(String),
+}
+
+pub(super) struct HealthCheck<'a> {
+    session: &'a Session,
+    host: &'a HostUpgrade<'a>,
+    /// The UIDs of the pods that must be ready again, unless they end.
+    ready_before: BTreeSet<String>,
+}
+
+impl<'a> HealthCheck<'a> {
+    pub(super) async fn before_installation(session: &'a Session, host: &'a HostUpgrade<'a>) -> Result<Self> {
+        check_masters(session).await?;
+        let mut ready_before = BTreeSet::new();
+        for member in &host.members {
+            let pods = check_member(session, member).await?;
+            ready_before.extend(pods.iter().filter(|pod| pod::is_ready(pod)).map(|pod| pod.uid().to_owned()));
+        }
+        Ok(Self { session, host, ready_before })
+    }
+
+    pub(super) async fn wait(&self, limit: Duration) -> Result<()> {
+        let mut last_problem = anyhow!("it did not stay healthy for {STEADY_TIME:?}");
+        let outcome =
+            timeout(limit.saturating_add(STEADY_TIME), self.wait_until_steady(&mut last_problem)).await;
+        outcome.unwrap_or_else(|_| Err(last_problem.context(format!("it is not healthy after {limit:?}"))))
+    }
+
+    async fn wait_until_steady(&self, last_problem: &mut anyhow::Error) -> Result<()> {
+        let (mut last_state, mut since) = (None, Instant::now());
+        loop {
+            match self.observe().await {
+                Ok(HostState::InstallationFailed(log)) => bail!("the installation has failed: {log}"),
+                Err(problem) => (last_state, *last_problem) = (None, problem),
+                Ok(state) if last_state.as_ref() != Some(&state) => {
+                    (last_state, since) = (Some(state), Instant::now())
+                }
+                Ok(_) if since.elapsed() >= STEADY_TIME => return Ok(()),
+                Ok(_) => {}
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    async fn observe(&self) -> Result<HostState> {
+        // This also moves the client away from a master that restarts.
+        check_masters(self.session).await?;
+        let (mut process_ids, mut system_pod_uids) = (Vec::new(), Vec::new());
+        for member in &self.host.members {
+            let release = member.describe(self.session).await?;
+            if let Some(log) = release.failure {
+                return Ok(HostState::InstallationFailed(log));
+            }
+            ensure!(!release.is_installing, "the installation has not ended");
+            ensure!(
+                release.binary_sha256 == self.host.package.contents.binary_sha256,
+                "{member} still runs the old binary"
+            );
+            let pods = check_member(self.session, member).await?;
+            check_ready(
+                pods.iter().filter(|pod| self.ready_before.contains(pod.uid()) && !pod.is_terminating()),
+            )?;
+            let system_pods = pods.iter().filter(|pod| is_system_pod(pod));
+            ensure!(
+                !system_pods.clone().any(Object::is_terminating),
+                "{member} is replacing its system pods"
+            );
+            check_ready(system_pods.clone())?;
+            system_pod_uids.extend(system_pods.map(|pod| pod.uid().to_owned()));
+            process_ids.push(release.process_id);
+        }
+        Ok(HostState::Healthy { process_ids, system_pod_uids })
+    }
+}
+
+pub(super) async fn check_masters(session: &Session) -> Result<ClusterStatusResponse> {
+    let status = fetch_status(session).await?;
+    let (_, explanation) = diagnose(&status);
+    ensure!(explanation.healthy, "{}", explanation.paragraph());
+    if let Some(master) = status.masters.iter().find(|master| master.lag > MAX_LAG_ENTRIES) {
+        bail!("master {} is {} entries behind: wait until it has caught up", master.name, master.lag);
+    }
+    Ok(status)
+}
+
+/// Checks that a node is ready, and returns its pods that have not ended. A master has none.
+pub(super) async fn check_member(session: &Session, member: &Member) -> Result<Vec<Object>> {
+    let Some(name) = member.node_name() else { return Ok(Vec::new()) };
+    let node = session.client.get(node::KIND, "", name).await?;
+    ensure!(condition::is_true(&node, "Ready"), "{member} is not ready: see `xctl why node/{name}`");
+    let on_node =
+        ListParams { field_selector: format!("{}={name}", pod::spec::NODE_NAME), ..ListParams::default() };
+    let mut pods = session.client.list(pod::KIND, "", &on_node).await?.items;
+    pods.retain(|pod| !pod::is_terminal(pod));
+    Ok(pods)
+}
+
+fn check_ready<'a>(mut pods: impl Iterator<Item = &'a Object>) -> Result<()> {
+    let Some(pod) = pods.find(|pod| !pod::is_ready(pod)) else { return Ok(()) };
+    bail!("a pod is not ready: see `xctl why -n {} pod/{}`", pod.namespace(), pod.name())
+}
+
+fn is_system_pod(pod: &Object) -> bool {
+    let mut images = pod::spec::CONTAINERS.get(pod).map(|it| container::IMAGE.get(it));
+    pod.namespace() == "kube-system" && images.all(|image| image.starts_with(SYSTEM_IMAGE_PREFIX))
+}

@@ -1,0 +1,83 @@
+//! The calls to one master or node. A master is called directly, and a node through any master.
+
+use std::fmt;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow};
+use futures::{StreamExt as _, stream};
+use tokio_util::io::ReaderStream;
+use tonic::{Code, Status};
+use xebec_client::Channel;
+use xebec_rpc::v1::cluster_client::ClusterClient;
+use xebec_rpc::v1::{DescribeHostRequest, DescribeHostResponse, InstallPackageRequest};
+
+use crate::session::Session;
+
+const PART_BYTES: usize = 256 << 10;
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) enum Member {
+    Master { name: String, address: String },
+    Node(String),
+}
+
+impl Member {
+    pub(super) fn node_name(&self) -> Option<&str> {
+        match self {
+            Self::Master { .. } => None,
+            Self::Node(name) => Some(name),
+        }
+    }
+
+    pub(super) async fn describe(&self, session: &Session) -> Result<DescribeHostResponse> {
+        let request = DescribeHostRequest { node: self.node_name().unwrap_or_default().to_owned() };
+        let call = async { self.connect(session).await?.describe_host(request).await.map_err(explain) };
+        let answer = tokio::time::timeout(ANSWER_TIMEOUT, call)
+            .await
+            .with_context(|| format!("{self} does not answer"))?;
+        Ok(answer.with_context(|| self.to_string())?.into_inner())
+    }
+
+    pub(super) async fn install(&self, session: &Session, package: &Path) -> Result<()> {
+        let (file, node) =
+            (tokio::fs::File::open(package).await?, self.node_name().unwrap_or_default().to_owned());
+        let first =
+            InstallPackageRequest { node, size_bytes: file.metadata().await?.len(), ..Default::default() };
+        // A failed read ends the stream, and the host misses the rest.
+        let parts = ReaderStream::with_capacity(file, PART_BYTES)
+            .map(|data| InstallPackageRequest { data: data.unwrap_or_default(), ..Default::default() });
+        self.connect(session)
+            .await?
+            .install_package(stream::iter([first]).chain(parts))
+            .await
+            .map(drop)
+            .map_err(explain)
+    }
+
+    async fn connect(&self, session: &Session) -> Result<ClusterClient<Channel>> {
+        let client = match self {
+            Self::Master { address, .. } => session.client.for_server(address.parse()?),
+            Self::Node(_) => session.client.clone(),
+        };
+        Ok(ClusterClient::new(client.channel().await?))
+    }
+}
+
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Master { name, .. } => write!(f, "master {name}"),
+            Self::Node(name) => write!(f, "node {name}"),
+        }
+    }
+}
+
+fn explain(status: Status) -> anyhow::Error {
+    match status.code() {
+        Code::Unimplemented => {
+            anyhow!("release 0.2.0 and earlier take no packages: install this one by hand")
+        }
+        _ => anyhow!("{}", status.message()),
+    }
+}
