@@ -1,42 +1,52 @@
 # shellcheck shell=bash
 # Two stock Debian hosts under QEMU, for scripts/host-test.sh. Guest N is 10.0.2.1N, on a bridge
-# where this side is 10.0.2.1.
+# where this side is 10.0.2.1. It runs GUEST_SYSTEMS[N], such as bookworm-amd64.
 
 GUEST_IMAGE=${XEBEC_GUEST_IMAGE:-${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest}
 # The guests reach no mirror, so the image has everything that the cases use.
 GUEST_PACKAGES=(
-    linux-image-cloud-amd64 systemd-sysv udev kmod dbus apparmor ca-certificates
+    systemd-sysv udev kmod dbus apparmor ca-certificates
     ifupdown isc-dhcp-client iproute2 iputils-ping iptables nftables openssh-server nfs-kernel-server
     busybox-static curl jq procps
 )
 
-# Makes the disk, the kernel and the ssh key of the guests, once for each user.
+# make_guest_image SYSTEM: makes its disk and its kernel, once for each user.
 make_guest_image() {
-    local root=$GUEST_IMAGE/root
-    [ ! -e "$GUEST_IMAGE/complete" ] || return 0
-    echo "making the guests' disk: this takes some minutes"
-    mkdir -p "$GUEST_IMAGE"
-    rm -rf --one-file-system "$root" "$GUEST_IMAGE"/{key,disk.img}
+    local suite=${1%-*} arch=${1#*-} image=$GUEST_IMAGE/$1 root=$GUEST_IMAGE/$1/root kernel=linux-image-cloud emulate=:
+    [ ! -e "$image/complete" ] || return 0
+    echo "making the disk of $1: this takes some minutes"
+    # Debian 11's default kernel is too old for a node.
+    [ "$suite" != bullseye ] || kernel=linux-image-6.1-cloud
+    if [ "$arch" = arm64 ]; then
+        install_packages qemu-system-arm:qemu-system-aarch64 qemu-user-static:qemu-aarch64-static
+        # The packages run their scripts. Without systemd, nothing has registered the emulator.
+        emulate='cd /proc/sys/fs/binfmt_misc; [ -e register ] || mount -t binfmt_misc none .; cd ../binfmt_misc
+            [ -e qemu-aarch64 ] || cat /usr/lib/binfmt.d/qemu-aarch64.conf >register'
+    fi
+    rm -rf --one-file-system "$image"
+    mkdir -p "$image"
     # With mounts of its own, an interrupted run leaves none behind.
-    unshare --mount debootstrap --variant=minbase --include="$(IFS=, && echo "${GUEST_PACKAGES[*]}")" \
-        bookworm "$root" >"$GUEST_IMAGE/log" || die "debootstrap has failed: see $GUEST_IMAGE/log"
+    unshare --mount sh -ec "($emulate); exec \"\$@\"" sh mmdebstrap --variant=minbase --arch="$arch" --skip=check/qemu \
+        --include="$kernel-$arch ${GUEST_PACKAGES[*]}" "$suite" "$root" &>"$image/log" ||
+        die "mmdebstrap has failed: see $image/log"
     configure_guest "$root"
-    cp --dereference "$root/vmlinuz" "$GUEST_IMAGE/vmlinuz"
-    cp --dereference "$root/initrd.img" "$GUEST_IMAGE/initrd"
-    mkfs.ext4 -q -d "$root" "$GUEST_IMAGE/disk.img" 20G
+    cp --dereference "$root/vmlinuz" "$image/vmlinuz"
+    cp --dereference "$root/initrd.img" "$image/initrd"
+    mkfs.ext4 -q -d "$root" "$image/disk.img" 20G
     rm -rf --one-file-system "$root"
-    touch "$GUEST_IMAGE/complete"
+    touch "$image/complete"
 }
 
 # configure_guest ROOT
 configure_guest() {
-    ssh-keygen -q -t ed25519 -N '' -f "$GUEST_IMAGE/key"
+    [ -e "$GUEST_IMAGE/key" ] || ssh-keygen -q -t ed25519 -N '' -f "$GUEST_IMAGE/key"
     install -D -m 600 "$GUEST_IMAGE/key.pub" "$1/root/.ssh/authorized_keys"
     echo guest >"$1/etc/hostname"
+    echo '127.0.0.1 localhost' >"$1/etc/hosts"
     echo '/dev/vda / ext4 defaults 0 1' >"$1/etc/fstab"
     printf '%s\n' 'auto lo eth0' 'iface lo inet loopback' 'iface eth0 inet dhcp' >"$1/etc/network/interfaces"
     # The NFS server runs only when a case starts it.
-    chroot "$1" systemctl --quiet disable nfs-server rpcbind rpcbind.socket nfs-client.target nfs-blkmap
+    rm -f "$1"/etc/systemd/system/*.wants/{nfs-,rpcbind}*
 }
 
 # on GUEST COMMAND…: runs a command line there. Standard input is passed on.
@@ -44,7 +54,7 @@ on() {
     local guest=$1
     shift
     # One connection serves all commands, because a handshake takes seconds under emulation.
-    timeout 300 ssh -q -o ConnectTimeout=20 -o ServerAliveInterval=10 -o StrictHostKeyChecking=no \
+    timeout 600 ssh -q -o ConnectTimeout=20 -o ServerAliveInterval=10 -o StrictHostKeyChecking=no \
         -o UserKnownHostsFile=/dev/null -o ControlMaster=auto -o ControlPersist=60 -o "ControlPath=$WORK/ssh$guest" \
         -i "$GUEST_IMAGE/key" "root@10.0.2.1$guest" "set -eo pipefail; $*"
 }
@@ -71,15 +81,21 @@ EOF
 }
 
 boot_guests() {
-    local guest
+    local guest image machine console
     for guest in 1 2; do
         ip tuntap add guest$guest mode tap
         ip link set guest$guest master lan up
-        qemu-system-x86_64 -accel tcg -cpu Westmere -smp 2 -m 2048 -display none -serial "file:$WORK/console$guest" \
-            -kernel "$GUEST_IMAGE/vmlinuz" -initrd "$GUEST_IMAGE/initrd" \
-            -append 'root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off' \
-            -drive "file=$GUEST_IMAGE/disk.img,if=virtio,format=raw,snapshot=on" -device virtio-rng-pci \
-            -nic "tap,ifname=guest$guest,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$guest" </dev/null &
+        image=$GUEST_IMAGE/${GUEST_SYSTEMS[guest]}
+        case $image in
+        *-arm64) machine=(qemu-system-aarch64 -M virt -cpu cortex-a72) console=ttyAMA0 ;;
+        *) machine=(qemu-system-x86_64 -cpu Westmere) console=ttyS0 ;;
+        esac
+        "${machine[@]}" -accel tcg -smp 2 -m 2048 -display none -serial "file:$WORK/console$guest" \
+            -kernel "$image/vmlinuz" -initrd "$image/initrd" \
+            -append "root=/dev/vda rw console=$console net.ifnames=0 mitigations=off" \
+            -drive "file=$image/disk.img,if=virtio,format=raw,snapshot=on" -device virtio-rng-pci \
+            -netdev "tap,id=lan,ifname=guest$guest,script=no,downscript=no" \
+            -device "virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:00:00:0$guest" </dev/null &
     done
     for guest in 1 2; do
         await "guest $guest answers" on $guest true

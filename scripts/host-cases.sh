@@ -14,6 +14,7 @@ HOST_CASES=(
     network_policy_closes_and_opens_the_pods
     kernel_wireguard_carries_the_pods
     package_upgrade_keeps_the_pods
+    "${UPGRADE_CASES[@]}"
     service_takes_a_backup
     reboot_stops_pods_gracefully_and_brings_them_back
     second_master_joins_and_leaves
@@ -24,6 +25,7 @@ HOST_CASES=(
     archive_purge_leaves_nothing
     archive_upgrades_release_0_2
     old_pod_restarts_its_container
+    one_command_installs_an_archive
 )
 
 serves_port_80() { [ "$(curl -sS --max-time 10 "http://10.0.2.1$1")" = welcome ]; }
@@ -259,7 +261,7 @@ OLD_XCTL='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
 # start_release COMMIT: runs its binary on guest 2, with a Deployment.
 start_release() {
     on 2 install /dev/stdin /usr/local/bin/xebec <"$("$ROOT/scripts/released-binary.sh" "$1")"
-    on 2 install -D /dev/stdin images/nginx.tar <"$WORK/nginx.tar"
+    on 2 install -D nginx.tar images/nginx.tar
     on 2 'cat >/etc/systemd/system/xebec.service; iptables -P FORWARD ACCEPT; systemctl daemon-reload; systemctl start xebec' \
         <<<$'[Service]\nExecStart=/usr/local/bin/xebec up --images /root/images'
     await "the release answers" on 2 "$OLD_XCTL create deployment nginx --image=nginx"

@@ -2,7 +2,10 @@
 # Tries the packages on two stock Debian hosts with systemd, as docs/start/install.md describes.
 # `cargo xtask host-test` builds the packages and runs this script.
 #
-#   host-test.sh DEB ARCHIVE
+#   host-test.sh DEB ARCHIVE [FIRST_DEB]
+#
+# DEB and ARCHIVE are for amd64. The first guest gets FIRST_DEB instead, which may be for arm64.
+# XEBEC_GUEST_SUITES names the guests' releases of Debian: by default "bookworm trixie".
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -10,19 +13,23 @@ source "$(dirname "$0")/lib.sh"
 source "$ROOT/scripts/guests.sh"
 # shellcheck source=scripts/host-pod-cases.sh
 source "$ROOT/scripts/host-pod-cases.sh"
+# shellcheck source=scripts/host-upgrade-cases.sh
+source "$ROOT/scripts/host-upgrade-cases.sh"
 # shellcheck source=scripts/host-cases.sh
 source "$ROOT/scripts/host-cases.sh"
 
-[ $# = 2 ] || { usage && exit 2; }
-DEB=$1 ARCHIVE=$2
+[[ $# = [23] ]] || { usage && exit 2; }
+DEBS=([1]=${3:-$1} [2]=$1) ARCHIVE=$2
+read -r first second <<<"${XEBEC_GUEST_SUITES:-bookworm trixie}"
+GUEST_SYSTEMS=([1]=$first-$(dpkg-deb --field "${DEBS[1]}" Architecture) [2]=${second:-$first}-amd64)
 need_root
 
 # The test runs in namespaces of its own: its ports are free, the guests reach nothing else, and
 # every process ends with it.
 if [ $$ != 1 ]; then
-    install_packages qemu-system-x86:qemu-system-x86_64 debootstrap:debootstrap openssh-client:ssh \
+    install_packages qemu-system-x86:qemu-system-x86_64 mmdebstrap:mmdebstrap openssh-client:ssh \
         e2fsprogs:mkfs.ext4 zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
-    make_guest_image
+    for system in "${GUEST_SYSTEMS[@]}"; do make_guest_image "$system"; done
     # A build needs the network.
     for commit in $RELEASE_0_1 $RELEASE_0_2; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
     exec unshare --net --pid --kill-child "$0" "$@"
@@ -43,39 +50,41 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
-# A mirror of Docker Hub whose `nginx` is busybox's web server. /cgi-bin/peer answers with the client's address.
+# start_registry GUEST: its mirror of Docker Hub, whose `nginx` is the guest's own busybox as a web server.
+# /cgi-bin/peer answers with the client's address.
 start_registry() {
-    local image=$WORK/image applet
-    mkdir -p "$image/bin" "$image/www/cgi-bin"
-    cp /bin/busybox "$image/bin"
-    for applet in sh httpd wget sleep cat mkdir timeout seq grep mount mountpoint fallocate; do ln -s busybox "$image/bin/$applet"; done
-    echo welcome >"$image/www/index.html"
-    # shellcheck disable=SC2016  # the web server sets the variable
-    printf '#!/bin/sh\necho\necho "$REMOTE_ADDR"\n' >"$image/www/cgi-bin/peer"
-    printf '#!/bin/sh\ntrap exit TERM\nhttpd -f -p 0.0.0.0:80 -h /www &\nwait\n' >"$image/serve"
-    chmod +x "$image/www/cgi-bin/peer" "$image/serve"
-    dpkg-deb --extract "$DEB" "$WORK/deb"
-    "$WORK/deb/usr/bin/xebec" image pack "$image" --name nginx --cmd=/serve --output "$WORK/nginx.tar"
-
-    echo "{version: 0.1, http: {addr: '10.0.2.1:5000'}, storage: {inmemory: {}}}" >"$WORK/registry.yml"
-    docker-registry serve "$WORK/registry.yml" >"$WORK/registry.log" 2>&1 &
+    local address=10.0.2.1:500$1
+    on "$1" bash -eu >"$WORK/nginx$1.tar" <<'EOF'
+mkdir -p image/bin image/www/cgi-bin
+cp /bin/busybox image/bin
+for applet in sh httpd wget sleep cat mkdir timeout seq grep mount mountpoint fallocate; do ln -s busybox image/bin/$applet; done
+echo welcome >image/www/index.html
+printf '#!/bin/sh\necho\necho "$REMOTE_ADDR"\n' >image/www/cgi-bin/peer
+printf '#!/bin/sh\ntrap exit TERM\nhttpd -f -p 0.0.0.0:80 -h /www &\nwait\n' >image/serve
+chmod +x image/www/cgi-bin/peer image/serve
+dpkg-deb --extract xebec.deb deb
+deb/usr/bin/xebec image pack image --name nginx --cmd=/serve --output nginx.tar >/dev/null
+cat nginx.tar
+EOF
+    echo "{version: 0.1, http: {addr: '$address'}, storage: {inmemory: {}}}" >"$WORK/registry$1.yml"
+    docker-registry serve "$WORK/registry$1.yml" >"$WORK/registry$1.log" 2>&1 &
     await "the registry has the image" skopeo --insecure-policy copy --dest-tls-verify=false \
-        "oci-archive:$WORK/nginx.tar" docker://10.0.2.1:5000/library/nginx
+        "oci-archive:$WORK/nginx$1.tar" "docker://$address/library/nginx"
+    on "$1" 'mkdir /etc/xebec; cat >/etc/xebec/registries.yaml' <<<"mirrors: {docker.io: {endpoint: ['http://$address']}}"
 }
 
-copy_packages() {
+prepare_guests() {
     local guest
     for guest in 1 2; do
-        on $guest 'cat >xebec.deb' <"$DEB"
-        on $guest 'mkdir /etc/xebec; cat >/etc/xebec/registries.yaml' \
-            <<<'mirrors: {docker.io: {endpoint: ["http://10.0.2.1:5000"]}}'
+        on $guest 'cat >xebec.deb' <"${DEBS[guest]}"
+        start_registry $guest
     done
     on 2 'mkdir archive; tar -xz -C archive --strip-components=1' <"$ARCHIVE"
 }
 
-for name in start_network start_registry boot_guests copy_packages "${HOST_CASES[@]}"; do
+for name in start_network boot_guests prepare_guests "${HOST_CASES[@]}"; do
     step "${name//_/ }"
     "$name" >/dev/null
     done_step
 done
-echo "all ${#HOST_CASES[@]} cases passed"
+echo "all ${#HOST_CASES[@]} cases passed on ${GUEST_SYSTEMS[*]}"

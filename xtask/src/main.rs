@@ -33,7 +33,7 @@ enum Task {
     /// Make the Debian package and the tar archive in target/package.
     Package(package::PackageArgs),
     /// Install, upgrade, reboot and remove the packages on two virtual hosts. Needs root.
-    HostTest(package::PackageArgs),
+    HostTest(package::HostTestArgs),
     /// Run Kubernetes' conformance tests on three masters and two nodes. Needs root and `go`.
     Conformance(conformance::ConformanceArgs),
     /// Measure speed and size of the release binary, beside its peers. Needs root.

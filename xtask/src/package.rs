@@ -15,7 +15,7 @@ use crate::commands::{WorkspaceDirs, build_release, named_or_release_binary, run
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The arguments of `package` and `host-test`.
+/// The arguments of `package`.
 #[derive(clap::Args)]
 pub(crate) struct PackageArgs {
     /// Package this binary instead of building one.
@@ -26,9 +26,20 @@ pub(crate) struct PackageArgs {
     arch: Option<Architecture>,
 }
 
-impl PackageArgs {
+/// The arguments of `host-test`.
+#[derive(clap::Args)]
+pub(crate) struct HostTestArgs {
+    /// Package this x86-64 binary instead of building one.
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+    /// Give the first guest this package, and with it its architecture.
+    #[arg(long, value_name = "FILE")]
+    first_deb: Option<PathBuf>,
+}
+
+impl HostTestArgs {
     pub(crate) fn with_binary(binary: &Path) -> Self {
-        Self { binary: Some(binary.to_owned()), arch: None }
+        Self { binary: Some(binary.to_owned()), first_deb: None }
     }
 }
 
@@ -46,8 +57,13 @@ pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
 }
 
 /// `cargo xtask host-test`: tries both files on virtual hosts.
-pub(crate) fn test_on_hosts(args: PackageArgs) -> Result<()> {
-    run_checked(Command::new(WorkspaceDirs::locate()?.root.join("scripts/host-test.sh")).args(run(args)?))
+pub(crate) fn test_on_hosts(args: HostTestArgs) -> Result<()> {
+    let packages = run(PackageArgs { binary: args.binary, arch: None })?;
+    run_checked(
+        Command::new(WorkspaceDirs::locate()?.root.join("scripts/host-test.sh"))
+            .args(packages)
+            .args(args.first_deb),
+    )
 }
 
 fn make_deb(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {

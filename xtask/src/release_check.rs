@@ -54,7 +54,7 @@ pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
             CheckPart::ReleasedData => released_data::check(&dirs, &binary),
             CheckPart::Faults => test_faults(&dirs, &binary),
             CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
-            CheckPart::HostTest => package::test_on_hosts(package::PackageArgs::with_binary(&binary)),
+            CheckPart::HostTest => package::test_on_hosts(package::HostTestArgs::with_binary(&binary)),
         });
     }
     checklist.finish()
