@@ -5,8 +5,9 @@
 #   kubernetes-programs.sh NAME…
 #
 # NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver, etcd,
-# informer, network-policy-api.test, gateway-api.test, echo-basic, or kubectl-VERSION or helm-VERSION
-# with a version such as v4.3.2. gateway-api is the folder with that API's CRDs.
+# informer, sample-device-plugin, regression-issue-74839, network-policy-api.test, gateway-api.test,
+# echo-basic, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2. gateway-api is the
+# folder with that API's CRDs.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -49,7 +50,7 @@ extend_module() {
 package_of() {
     case $1 in
     e2e.test) echo k8s.io/kubernetes/test/e2e ;;
-    agnhost | nonewprivs) echo "k8s.io/kubernetes/test/images/$1" ;;
+    agnhost | nonewprivs | regression-issue-74839 | sample-device-plugin) echo "k8s.io/kubernetes/test/images/$1" ;;
     kubectl | kubectl-v1.* | kube-apiserver) echo "k8s.io/kubernetes/cmd/${1%-v1.*}" ;;
     sample-apiserver) echo k8s.io/sample-apiserver ;;
     ginkgo) echo github.com/onsi/ginkgo/v2/ginkgo ;;

@@ -12,6 +12,8 @@
 //!   local-path/VOLUME                            the data of a claim; only its reclaim policy removes it
 //!   local-path-created/VOLUME                    the mark that this folder has existed
 //!   device-claims/CLAIM_UID.json                 a ResourceClaim that a driver may have prepared
+//!   device-resources                             the resources that device plugins have registered
+//!   device-allocations.json                      which container has which of their devices
 //!   cdi/                                         CDI files that are for this node only
 //!   seccomp/                                     profiles that the administrator provides
 //!   drained                                      the boot ID during which `xebec drain` ran
@@ -80,6 +82,14 @@ impl DataDir {
 
     pub(crate) fn device_claim_records(&self) -> PathBuf {
         self.0.join("device-claims")
+    }
+
+    pub(crate) fn device_resources(&self) -> PathBuf {
+        self.0.join("device-resources")
+    }
+
+    pub(crate) fn device_allocations(&self) -> PathBuf {
+        self.0.join("device-allocations.json")
     }
 
     pub(crate) fn cdi_specs(&self) -> PathBuf {

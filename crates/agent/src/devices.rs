@@ -3,12 +3,11 @@
 //! No container of a pod starts before all its claims are reserved for it and prepared. A claim is on
 //! record before its driver hears of it, so it is unprepared also after a restart of the agent.
 
-mod cdi;
+pub(crate) mod cdi;
 mod claim_records;
 mod drivers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ use xebec_model::{
     Container, container, container_claim, container_extended_resource_request as mapping, resource_claim,
     resource_claim_consumer_reference as consumer,
 };
-use xebec_runtime::{ContainerSpec, Runtime};
+use xebec_runtime::{ContainerSpec, Runtime, RuntimeError};
 
 use self::claim_records::{ClaimRecord, ClaimRecords};
 use self::drivers::DeviceDrivers;
@@ -40,7 +39,7 @@ pub(crate) struct DeviceClaims {
     pods: Arc<Cache>,
     drivers: Arc<DeviceDrivers>,
     records: ClaimRecords,
-    cdi_folders: [PathBuf; 3],
+    data_dir: DataDir,
     /// By the pod's uid. Locked during calls to drivers, so that preparing and unpreparing never overlap.
     prepared: Mutex<BTreeMap<String, PodDevices>>,
 }
@@ -58,7 +57,7 @@ impl DeviceClaims {
             pods,
             drivers: Arc::default(),
             records: ClaimRecords::new(data_dir.device_claim_records()),
-            cdi_folders: ["/etc/cdi".into(), "/var/run/cdi".into(), data_dir.cdi_specs()],
+            data_dir: data_dir.clone(),
             prepared: Mutex::default(),
         }
     }
@@ -85,7 +84,7 @@ impl DeviceClaims {
             let selected = of_claim.filter(|device| serves_request(device, request));
             ids.extend(selected.flat_map(|device| &device.cdi_device_ids).map(String::as_str));
         }
-        cdi::apply(&self.cdi_folders, &ids, spec)
+        cdi::apply(&self.data_dir, &ids, spec)
     }
 
     async fn prepare_pod(&self, pod: &Object) -> Result<PodDevices, String> {
@@ -133,12 +132,8 @@ impl DeviceClaims {
         if records.is_empty() {
             return;
         }
-        let Ok(sandboxes) = self.runtime.list().await else { return };
-        let pods = self.pods.list();
-        let is_active = |uid: &String| {
-            pods.iter().any(|pod| pod.uid() == uid && !is_terminal(pod))
-                || sandboxes.iter().any(|sandbox| sandbox.pod_uid == *uid && !sandbox.stopped)
-        };
+        let Ok(active) = active_pod_uids(&*self.runtime, &self.pods).await else { return };
+        let is_active = |uid: &String| active.contains(uid);
         prepared.retain(|uid, _| is_active(uid));
         for mut record in records {
             let users = record.pods.len();
@@ -158,6 +153,21 @@ impl DeviceClaims {
         self.drivers.unprepare(record).await?;
         self.records.remove(record)
     }
+}
+
+/// The pods that may still use a device.
+pub(crate) async fn active_pod_uids(
+    runtime: &dyn Runtime,
+    pods: &Cache,
+) -> Result<BTreeSet<String>, RuntimeError> {
+    let running = runtime.list().await?.into_iter().filter(|it| !it.stopped).map(|it| it.pod_uid);
+    Ok(pods
+        .list()
+        .iter()
+        .filter(|pod| !is_terminal(pod))
+        .map(|pod| pod.uid().to_owned())
+        .chain(running)
+        .collect())
 }
 
 /// The entries of the pod's claims that a container uses, each with its request unless it uses all.

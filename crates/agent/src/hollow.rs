@@ -78,7 +78,14 @@ impl HollowNode {
     pub async fn run_without_pods(self) {
         let (pressure, drain_orders) = (watch::channel(NodePressure::default()).1, watch::channel(None).1);
         let own_node = watch_own_node(&self.client, &self.config.name);
-        self.report(NodeHealth { own_node, pressure, drain_orders, lists: RequiredLists(Vec::new()) }).await;
+        self.report(NodeHealth {
+            own_node,
+            pressure,
+            drain_orders,
+            lists: RequiredLists(Vec::new()),
+            devices: Default::default(),
+        })
+        .await;
     }
 
     async fn report(self, health: NodeHealth) {

@@ -16,6 +16,7 @@ mod clock;
 mod cluster_caches;
 mod config;
 mod data_dir;
+mod device_plugins;
 mod devices;
 mod drain;
 mod error;

@@ -20,6 +20,8 @@ use crate::cluster_caches::{watch_nodes, watch_own_node, watch_services};
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
+use crate::device_plugins::DeviceAllocator;
+use crate::device_plugins::registration::DeviceRegistrar;
 use crate::devices::DeviceClaims;
 use crate::drain::logind::ShutdownInhibitor;
 use crate::drain::requests::DrainRequests;
@@ -101,7 +103,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
     tasks
         .spawn(until_stopped(&stop, PolicyEnforcer::new(gate_requests, runtime.clone(), pods, events).run()));
-    spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health.own_node, &stop);
+    spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health, &stop);
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
         let server = KubeletServer::new(&config, &client, &pki, &clock, metrics.clone());
@@ -231,6 +233,7 @@ pub(crate) fn spawn_pod_tasks(
     };
     let container_specs = container_spec_builder(config, client, runtime, clock, host, services, &pods);
     let devices = container_specs.devices.clone();
+    let inventory = container_specs.plugin_devices.inventory.clone();
     let node_addresses = container_specs.environment.node_addresses.clone();
     let cpu_pinning = container_specs.node_policy.cpu_pinning.clone();
     let volumes = container_specs.volumes.external.clone();
@@ -294,7 +297,13 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(drain_loop.run(stop.clone()));
     PodTasks {
         tasks,
-        health: NodeHealth { pressure, drain_orders, lists, own_node: node_addresses.own_node },
+        health: NodeHealth {
+            pressure,
+            drain_orders,
+            lists,
+            own_node: node_addresses.own_node,
+            devices: inventory,
+        },
         drains,
         volumes,
         devices,
@@ -311,13 +320,15 @@ pub(crate) fn spawn_storage_tasks(
     config: &AgentConfig,
     volumes: &Arc<ExternalVolumes>,
     devices: &DeviceClaims,
-    own_node: &Arc<Cache>,
+    health: &NodeHealth,
     stop: &CancellationToken,
 ) {
     let kubelet_dir = DataDir::new(&config.data_dir).kubelet_dir();
-    let plugins = PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler()]);
+    let registrar = DeviceRegistrar::new(kubelet_dir.device_plugins(), health.devices.clone());
+    tasks.spawn(until_stopped(stop, registrar.clone().serve()));
+    let plugins = PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler(), registrar]);
     tasks.spawn(until_stopped(stop, plugins.run()));
-    tasks.spawn(until_stopped(stop, volumes.clone().report_to_node(own_node.clone())));
+    tasks.spawn(until_stopped(stop, volumes.clone().report_to_node(health.own_node.clone())));
     tasks.spawn(until_stopped(stop, volumes.clone().reclaim_local_paths()));
 }
 
@@ -376,6 +387,7 @@ fn container_spec_builder(
     let devices = Arc::new(DeviceClaims::new(&data_dir, client.clone(), runtime.clone(), pods.clone()));
     ContainerSpecBuilder {
         node_name: config.name.clone(),
+        plugin_devices: DeviceAllocator::new(data_dir.clone(), runtime.clone(), pods.clone()),
         data_dir,
         devices,
         sources,

@@ -112,9 +112,8 @@ pub(crate) fn a_label_leaves_a_service_to_another_proxy(demo: &Demo) {
         demo.xctl(&["label", "service", "box", &format!("service.kubernetes.io/service-proxy-name{label}")])
             .expect("labeled");
         eventually("the proxy to follow", TIMEOUT, || {
-            let answer = demo.xctl(&[
-                "exec", "box", "-c", "server", "--", "busybox", "timeout", "2", "wget", "-qO-", "box",
-            ]);
+            let line = "exec box -c server -- busybox timeout 2 wget -qO- box.default";
+            let answer = demo.xctl(&Vec::from_iter(line.split(' ')));
             ensure!(answer.is_ok() == is_served, "{answer:?}");
             Ok(())
         });
@@ -140,4 +139,17 @@ pub(crate) fn check_names_what_a_host_lacks(demo: &Demo) {
         "cd /sys/fs/cgroup; mount -t tmpfs none memory || mount --bind /dev/null cgroup.controllers;";
     let (has_passed, text) = check(hide_memory);
     assert!(!has_passed && text.contains("cgroup_enable=memory"), "{text}");
+}
+
+/// The host test installs packages. No host of the demo allows that.
+pub(crate) fn upgrades_are_off_unless_a_host_allows_them(demo: &Demo) {
+    let pack = "install -D /dev/null $0/usr/local/bin/xebec; tar -czf package $0";
+    expect_success(Command::new("sh").args(["-ec", pack, "xebec-0.3.0-linux-amd64"]).current_dir(demo.dir()));
+    let package = demo.dir().join("package");
+    let refusal =
+        Xctl::new(&demo.kubeconfig()).expect_failure(&["cluster", "upgrade", &package.to_string_lossy()]);
+    for member in ["master m1", "master m2", "master m3", "node n1", "node n2"] {
+        assert!(refusal.contains(&format!("{member}: upgrades are off: set allow_upgrades")), "{refusal}");
+    }
+    assert!(refusal.contains("nothing was installed"), "{refusal}");
 }

@@ -4,6 +4,7 @@
 mod add_ons;
 mod auth;
 mod commands;
+mod device_plugins;
 mod live_changes;
 mod logs;
 mod metrics;
@@ -54,6 +55,8 @@ fn main() -> ExitCode {
             add_ons::a_pushed_image_runs_on_every_node,
             add_ons::a_label_leaves_a_service_to_another_proxy,
             add_ons::check_names_what_a_host_lacks,
+            add_ons::upgrades_are_off_unless_a_host_allows_them,
+            device_plugins::pods_get_devices_of_their_own_or_wait,
             live_changes::debug_opens_a_shell_in_a_pod_without_one,
             live_changes::xctl_debug_returns_output_and_exit_code,
             live_changes::resize_changes_the_limit_of_a_running_container,

@@ -5,26 +5,32 @@
 #![allow(clippy::disallowed_methods, reason = "a CDI file is no Kubernetes object")]
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use nix::errno::Errno;
+use nix::sys::stat::{Mode, SFlag, makedev, mknod};
 use serde_json::Value;
 use xebec_files::text_file;
 use xebec_runtime::{BlockDevice, ContainerHook, ContainerSpec, Mount};
 use xebec_schema::text_format::yaml;
 
+use crate::data_dir::DataDir;
+
 const MAX_SPEC_BYTES: u64 = 4 << 20;
 const SUPPORTED_EDITS: [&str; 5] = ["env", "deviceNodes", "mounts", "hooks", "additionalGids"];
 
 /// Adds devices such as `example.com/gpu=0` to a container. The last folder with a device counts.
-pub(super) fn apply(
-    folders: &[PathBuf],
+pub(crate) fn apply(
+    data_dir: &DataDir,
     ids: &BTreeSet<&str>,
     container: &mut ContainerSpec,
 ) -> Result<(), String> {
     if ids.is_empty() {
         return Ok(());
     }
+    let folders = ["/etc/cdi".into(), "/var/run/cdi".into(), data_dir.cdi_specs()];
     let files = folders.iter().rev().flat_map(|folder| fs::read_dir(folder).into_iter().flatten().flatten());
     let specs: Vec<Value> = files.filter_map(|file| read_spec(&file.path())).collect();
     let mut used_specs = BTreeSet::new();
@@ -34,7 +40,7 @@ pub(super) fn apply(
         // The edits of a file apply once, for any number of its devices.
         let holders = used_specs.insert(index).then_some(&specs[index]).into_iter().chain([device]);
         for holder in holders {
-            apply_edits(&holder["containerEdits"], container)
+            apply_edits(&holder["containerEdits"], data_dir, container)
                 .map_err(|error| format!("CDI device {id}: {error}"))?;
         }
     }
@@ -59,7 +65,7 @@ fn find_device<'a>(specs: &'a [Value], id: &str) -> Option<(usize, &'a Value)> {
     })
 }
 
-fn apply_edits(edits: &Value, container: &mut ContainerSpec) -> Result<(), String> {
+fn apply_edits(edits: &Value, data_dir: &DataDir, container: &mut ContainerSpec) -> Result<(), String> {
     let is_used = |value: &Value| value.is_object() || items(value).next().is_some();
     let mut used = edits.as_object().into_iter().flatten().filter(|(_, value)| is_used(value));
     if let Some((field, _)) = used.find(|(field, _)| !SUPPORTED_EDITS.contains(&field.as_str())) {
@@ -71,8 +77,12 @@ fn apply_edits(edits: &Value, container: &mut ContainerSpec) -> Result<(), Strin
     }
     for node in items(&edits["deviceNodes"]) {
         let container_path = absolute_path(node, "path")?;
-        let host_path = absolute_path(node, "hostPath").unwrap_or_else(|_| container_path.clone());
-        let read_only = node["permissions"].as_str().is_some_and(|it| !it.is_empty() && !it.contains('w'));
+        let mut host_path = absolute_path(node, "hostPath").unwrap_or_else(|_| container_path.clone());
+        if let Some(major) = node["major"].as_u64().filter(|major| *major > 0 && !host_path.exists()) {
+            host_path = create_device_file(&data_dir.cdi_specs().join("dev"), node, major)
+                .map_err(|error| format!("cannot create {}: {error}", container_path.display()))?;
+        }
+        let read_only = node["permissions"].as_str().is_some_and(forbids_writes);
         container.devices.retain(|other| other.container_path != container_path);
         container.devices.push(BlockDevice { host_path, container_path, read_only });
     }
@@ -94,6 +104,26 @@ fn apply_edits(edits: &Value, container: &mut ContainerSpec) -> Result<(), Strin
     let groups = items(&edits["additionalGids"]).filter_map(|gid| u32::try_from(gid.as_u64()?).ok());
     container.security.supplemental_groups.extend(groups.filter(|gid| *gid != 0));
     Ok(())
+}
+
+/// `permissions` are letters of `rwm`. None stands for all.
+pub(crate) fn forbids_writes(permissions: &str) -> bool {
+    !permissions.is_empty() && !permissions.contains('w')
+}
+
+/// For a device that has numbers, and no file on the host.
+fn create_device_file(folder: &Path, node: &Value, major: u64) -> io::Result<PathBuf> {
+    let (letter, kind) = if node["type"] == "b" { ('b', SFlag::S_IFBLK) } else { ('c', SFlag::S_IFCHR) };
+    let (minor, mode) =
+        (node["minor"].as_u64().unwrap_or(0), node["fileMode"].as_u64().unwrap_or(0o666) as u32 & 0o777);
+    let path = folder.join(format!("{letter}{major}-{minor}-{mode:o}"));
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+    match mknod(&path, kind, Mode::empty(), makedev(major, minor)) {
+        Ok(()) | Err(Errno::EEXIST) => {
+            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).map(|()| path)
+        }
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn parse_hook(hook: &Value) -> Result<ContainerHook, String> {
@@ -140,11 +170,13 @@ devices:
     #[test]
     fn edits_are_made_or_the_device_is_refused() {
         let folder = tempfile::tempdir().expect("a folder");
-        fs::write(folder.path().join("gpu.yaml"), SPEC).expect("written");
-        fs::write(folder.path().join("broken.json"), "{").expect("written");
+        let data_dir = DataDir::new(folder.path());
+        fs::create_dir(data_dir.cdi_specs()).expect("created");
+        fs::write(data_dir.cdi_specs().join("gpu.yaml"), SPEC).expect("written");
+        fs::write(data_dir.cdi_specs().join("broken.json"), "{").expect("written");
         let with = |ids: &[&str]| {
             let mut spec = ContainerSpec::default();
-            apply(&[folder.path().to_owned()], &ids.iter().copied().collect(), &mut spec).map(|()| spec)
+            apply(&data_dir, &ids.iter().copied().collect(), &mut spec).map(|()| spec)
         };
         let spec = with(&["example.com/gpu=a", "example.com/gpu=b"]).expect("both are described");
         assert_eq!(spec.env, [("GPU".to_owned(), "b".to_owned())]);

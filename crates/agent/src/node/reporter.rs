@@ -24,6 +24,7 @@ use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
 use super::{RUNTIME_HANDLER, boot_id};
 use crate::clock::Clock;
+use crate::device_plugins::inventory::Inventory;
 
 /// How often the status is checked without a change.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -46,7 +47,7 @@ pub(crate) struct NodeReporter {
     pub(crate) check_interval: Duration,
 }
 
-/// What the node's conditions follow.
+/// What the node's status follows.
 #[derive(Clone)]
 pub(crate) struct NodeHealth {
     /// The node pressure that the eviction task measures.
@@ -54,6 +55,7 @@ pub(crate) struct NodeHealth {
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) lists: RequiredLists,
     pub(crate) own_node: Arc<Cache>,
+    pub(crate) devices: Inventory,
 }
 
 impl NodeReporter {
@@ -69,8 +71,10 @@ impl NodeReporter {
         }
         let (mut pressure, mut drain_orders) =
             (self.health.pressure.clone(), self.health.drain_orders.clone());
+        let mut devices = self.health.devices.changes();
         loop {
             pressure.mark_unchanged();
+            devices.mark_unchanged();
             drain_orders.mark_unchanged();
             let reported = self
                 .report()
@@ -88,6 +92,7 @@ impl NodeReporter {
                 // Pressure is reported at once: the scheduler may be about to send more pods.
                 Ok(()) = pressure.changed() => {}
                 Ok(()) = drain_orders.changed() => {}
+                Ok(()) = devices.changed() => {}
             }
         }
     }
@@ -185,8 +190,10 @@ impl NodeReporter {
     }
 
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
-        let [capacity, allocatable] =
+        let [mut capacity, allocatable] =
             self.resources.status_lists().map(|list| within_pod_range(list, stored));
+        let mut allocatable = with_extended_resources(allocatable, stored);
+        self.health.devices.report(&mut capacity, &mut allocatable);
         let missing_list = self.health.lists.describe_missing();
         let drain = self.health.drain_orders.borrow().map(DrainOrder::ready_condition);
         let not_ready = |cause| ("Ready", ConditionStatus::False, "KubeletNotReady", cause);
@@ -195,7 +202,7 @@ impl NodeReporter {
         let addresses = addresses.map(|address| json!({"type": "InternalIP", "address": address}));
         json!({
             "capacity": capacity,
-            "allocatable": with_extended_resources(allocatable, stored),
+            "allocatable": allocatable,
             "addresses": Value::from_iter(addresses.chain([json!({"type": "Hostname", "address": self.name})])),
             "daemonEndpoints": self.kubelet_port.map(|port| json!({"kubeletEndpoint": {"Port": port}})),
             "nodeInfo": self.node_info(),

@@ -10,7 +10,8 @@ use crate::host_mounts;
 
 const PLUGIN_VIEW: &str = "/var/lib/kubelet";
 const REGISTRY: &str = "plugins_registry";
-const FOLDERS: [&str; 3] = ["plugins", REGISTRY, "pods"];
+const DEVICE_PLUGINS: &str = "device-plugins";
+const FOLDERS: [&str; 4] = [DEVICE_PLUGINS, "plugins", REGISTRY, "pods"];
 
 /// The node's own `/var/lib/kubelet`.
 #[derive(Clone, Debug)]
@@ -23,6 +24,10 @@ impl KubeletDir {
 
     pub(crate) fn registry(&self) -> PathBuf {
         self.0.join(REGISTRY)
+    }
+
+    pub(crate) fn device_plugins(&self) -> PathBuf {
+        self.0.join(DEVICE_PLUGINS)
     }
 
     /// Where a volume of a pod is mounted, or the parent of that place.

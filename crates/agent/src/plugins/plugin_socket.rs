@@ -22,7 +22,7 @@ pub(crate) enum PluginError {
     Timeout { method: &'static str, limit: Duration },
 }
 
-/// A connection for a few calls. A plugin that restarts has a new socket, so connections are not kept.
+/// A connection to one run of a plugin. A plugin that restarts has a new socket.
 pub(crate) struct PluginConnection {
     channel: Channel,
     /// The channel's address names this descriptor, because the address of a socket has at most 108 bytes.

@@ -6,3 +6,8 @@ pub(crate) use xebec_rpc::plugins::{csi, registration};
 pub(crate) mod dra {
     tonic::include_proto!("k8s.io.kubelet.pkg.apis.dra.v1");
 }
+
+#[allow(unreachable_pub, dead_code)]
+pub(crate) mod device_plugin {
+    tonic::include_proto!("v1beta1");
+}

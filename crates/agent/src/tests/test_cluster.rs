@@ -156,7 +156,7 @@ impl TestCluster {
     /// Starts the tasks for plugins and local-path volumes. They end with the agent.
     pub(super) fn spawn_storage_tasks(&mut self) {
         let PodTasks { tasks, volumes, devices, health, .. } = &mut self.pod_tasks;
-        run::spawn_storage_tasks(tasks, &self.config, volumes, devices, &health.own_node, &self.stop);
+        run::spawn_storage_tasks(tasks, &self.config, volumes, devices, health, &self.stop);
     }
 
     pub(super) fn drains(&self) -> &DrainRequests {

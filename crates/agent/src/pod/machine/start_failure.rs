@@ -8,7 +8,7 @@ pub(crate) enum StartFailure {
     /// This node cannot create the container as specified.
     CannotCreate,
     VolumeNotReady,
-    /// The devices of a ResourceClaim are not ready.
+    /// The devices of a ResourceClaim or a device plugin are not ready.
     DevicesNotReady,
     /// The rules of NetworkPolicies are not in place.
     PoliciesNotReady,

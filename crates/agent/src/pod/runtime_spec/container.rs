@@ -11,6 +11,7 @@ use super::selinux::{self, SelinuxPolicy};
 use super::start_error::StartError;
 use super::{resources, security_context};
 use crate::data_dir::DataDir;
+use crate::device_plugins::DeviceAllocator;
 use crate::devices::DeviceClaims;
 use crate::pod::container_run::run_id;
 use crate::pod::model::BoundPod;
@@ -28,6 +29,7 @@ pub(crate) struct ContainerSpecBuilder {
     pub(crate) environment: EnvResolver,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) devices: Arc<DeviceClaims>,
+    pub(crate) plugin_devices: DeviceAllocator,
     pub(crate) node_policy: NodePolicy,
     /// Whether pods get SELinux labels.
     pub(crate) labels_pods: bool,
@@ -96,6 +98,7 @@ impl ContainerSpecBuilder {
             env: env.into_variables(),
         };
         self.volumes.restart_records.write_variables(bound, name, &spec.env);
+        self.plugin_devices.attach(pod, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         self.devices.attach(pod, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         Ok(spec)
     }

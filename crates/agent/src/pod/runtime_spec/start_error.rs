@@ -27,7 +27,7 @@ impl StartError {
         Self { cause: StartFailure::VolumeNotReady, message: error.to_string() }
     }
 
-    pub(super) fn devices_not_ready(message: String) -> Self {
+    pub(crate) fn devices_not_ready(message: String) -> Self {
         Self { cause: StartFailure::DevicesNotReady, message }
     }
 

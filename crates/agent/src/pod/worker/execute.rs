@@ -321,6 +321,9 @@ impl PodWorker {
             return Ok(Poll::Pending);
         }
         if let Some(container) = find_regular_container(&bound.object, container) {
+            let announced =
+                self.node.container_specs.plugin_devices.announce_start(&bound.object, container).await;
+            announced.map_err(StartError::devices_not_ready)?;
             self.sizing.record_run(&spec.id, &bound.object, container);
         }
         let started = self.node.runtime.start_container(&self.uid, spec).await;
