@@ -183,6 +183,14 @@ fn extra(claims: &TokenClaims) -> BTreeMap<String, Vec<String>> {
     fields.map(|(key, value)| (extra_key(key), vec![value])).collect()
 }
 
+/// The node of the pod whose token a ServiceAccount has shown.
+pub(crate) fn token_node(user: &User) -> Option<&str> {
+    match user.extra.get(&extra_key(NODE_NAME))?.as_slice() {
+        [node] if user.name.starts_with(ACCOUNT_USER_PREFIX) => Some(node),
+        _ => None,
+    }
+}
+
 fn extra_key(key: &str) -> String {
     format!("authentication.kubernetes.io/{key}")
 }

@@ -45,9 +45,9 @@ pub use write_request::AdmissionControl;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
-    external_ips, ingress_class, limits, node_restriction, param_access, pod_certificates, pod_security,
-    policy_expressions, pull_secrets, requestor, resize, runtime_class, signer_access, signing_request,
-    storage_class,
+    device_access, external_ips, ingress_class, limits, node_restriction, param_access, pod_certificates,
+    pod_security, policy_expressions, pull_secrets, requestor, resize, runtime_class, signer_access,
+    signing_request, storage_class,
 };
 use crate::authorizer::RBAC_GROUP;
 use crate::object_rules::metadata;
@@ -80,6 +80,7 @@ pub(crate) async fn admit(
     long_work::run(has_long_rules, || validation::run(admission, new, old))?;
     pod_security::check(admission, new, old)?;
     external_ips::check(admission, new, old)?;
+    device_access::check(admission, new, old)?;
     limits::check(admission, new, old)?;
     resize::admit(admission, new, old)?;
     storage_class::check_expansion(admission, new, old)?;
@@ -119,6 +120,7 @@ pub(crate) async fn admit_subresource(
 ) -> Result<(), ApiError> {
     node_restriction::run(admission, new, Some(old))?;
     signer_access::check(admission, new, Some(old))?;
+    device_access::check(admission, new, Some(old))?;
     signing_request::admit_status(admission, new, old)?;
     validation::check_subresource(admission, new, old)
 }

@@ -7,6 +7,7 @@ mod call_gate;
 mod cluster_policy;
 mod default_access;
 mod deletion;
+mod device_access;
 mod grpc;
 mod lists;
 mod matrix;

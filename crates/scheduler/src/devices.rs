@@ -1,7 +1,7 @@
 //! Dynamic resource allocation: picks devices from ResourceSlices for the ResourceClaims of a pod.
 //!
-//! A device belongs to at most one claim. The only record of that is the claim's `status.allocation`,
-//! so a new leader needs nothing else.
+//! A device belongs to at most one claim, apart from those with `adminAccess`. The only record of that is the
+//! claim's `status.allocation`, so a new leader needs nothing else.
 
 mod allocation_result;
 mod deallocation;
@@ -27,6 +27,7 @@ pub(crate) use self::inventory::DEVICE_CLAIMS;
 pub use self::inventory::DeviceInventory;
 pub use self::pod_claims::PodDeviceClaims;
 use self::request_options::request_options;
+use crate::FilterFailure;
 
 /// The number of pods that may share a claim, as in Kubernetes.
 const MAX_RESERVATIONS: usize = 256;
@@ -55,12 +56,15 @@ impl DeviceInventory {
         pod: &PodDeviceClaims,
         node: &str,
         labels: &BTreeMap<String, String>,
-    ) -> Result<Vec<Object>, String> {
-        let (allocated, pending): (Vec<&Object>, Vec<&Object>) =
-            self.claims_of(pod)?.into_iter().partition(|claim| ALLOCATION.is_set(claim));
+    ) -> Result<Vec<Object>, FilterFailure> {
+        let (allocated, pending): (Vec<&Object>, Vec<&Object>) = self
+            .claims_of(pod)
+            .map_err(FilterFailure::DeviceClaim)?
+            .into_iter()
+            .partition(|claim| ALLOCATION.is_set(claim));
         let node_selectors = allocated.iter().filter_map(|claim| allocation::NODE_SELECTOR.find(claim));
         if !node_selectors.map(NodeAffinity::from_node_selector).all(|nodes| nodes.matches(node, labels)) {
-            return Err("resourceclaim not available on the node".to_owned());
+            return Err(FilterFailure::Devices("resourceclaim not available on the node".to_owned()));
         }
         let mut changed: Vec<Object> =
             allocated.into_iter().filter(|claim| !pod.has_reserved(claim)).cloned().collect();

@@ -3,7 +3,7 @@
 //! Each search goes on where the last one ended, so all nodes get their turn.
 
 use crate::filter::PodFilters;
-use crate::{PodInfo, SchedulingCache};
+use crate::{FilterFailure, PodInfo, SchedulingCache};
 
 /// The number of feasible nodes at which the search for a pod without preferences ends.
 const SAMPLE_SIZE: usize = 100;
@@ -16,20 +16,28 @@ pub(crate) struct NodeSample {
     pub(crate) next_node: usize,
 }
 
-pub(crate) fn sample_nodes(pod: &PodInfo, cache: &SchedulingCache, filters: &PodFilters<'_>) -> NodeSample {
-    let fits = |index: &usize| filters.check(&cache.nodes[*index]).is_empty();
+/// Fails as soon as a node shows a defect of the pod itself.
+pub(crate) fn sample_nodes(
+    pod: &PodInfo,
+    cache: &SchedulingCache,
+    filters: &PodFilters<'_>,
+) -> Result<NodeSample, FilterFailure> {
+    let try_node = |index: usize| match filters.check(&cache.nodes[index]).pop() {
+        None => Some(Ok(index)),
+        Some(failure) => failure.rejects_every_node().then_some(Err(failure)),
+    };
     let (count, mut next_node) = (cache.nodes.len(), cache.next_node);
     if let Some(names) = pod.affinity.names() {
         let named = names.into_iter().filter_map(|name| cache.node_index(name));
-        return NodeSample { feasible: named.filter(fits).collect(), next_node };
+        return Ok(NodeSample { feasible: named.filter_map(try_node).collect::<Result<_, _>>()?, next_node });
     }
     let stride = stride(count);
     let visited = (0..count).map(|_| {
         next_node = (next_node + stride) % count;
         next_node
     });
-    let feasible = visited.filter(fits).take(sample_size(pod, count)).collect();
-    NodeSample { feasible, next_node }
+    let feasible = visited.filter_map(try_node).take(sample_size(pod, count)).collect::<Result<_, _>>()?;
+    Ok(NodeSample { feasible, next_node })
 }
 
 /// A pod with preferences gets Kubernetes' share of the nodes: 50% of a small cluster, down to 5%.

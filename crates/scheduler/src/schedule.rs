@@ -87,7 +87,7 @@ fn find_node(pod: &PodInfo, cache: &mut SchedulingCache) -> Result<SchedulingOut
     if let Some(node) = nominated.filter(|node| filters.check(node).is_empty()) {
         return Ok(filters.outcome_on(node));
     }
-    let sample = sample_nodes(pod, cache, &filters);
+    let sample = sample_nodes(pod, cache, &filters).map_err(|failure| vec![failure])?;
     let Some(index) = pick_node(pod, cache, &sample.feasible) else {
         let failures: Vec<_> = cache.nodes.iter().flat_map(|node| filters.check(node)).collect();
         debug_assert!(failures.len() >= cache.nodes.len(), "every rejected node has a reason");

@@ -1,6 +1,7 @@
 //! The admission plugins, one per file. [`super::admit`] defines their order.
 
 pub(super) mod account_token;
+pub(super) mod device_access;
 pub(super) mod external_ips;
 pub(super) mod ingress_class;
 pub(super) mod limits;

@@ -12,7 +12,8 @@ use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};
 use xebec_model::resources::qos_class;
 use xebec_model::{
-    QosClass, ServiceType, container, persistent_volume_claim as claim, pod, pod_affinity_term,
+    AllocationMode, ExactDeviceRequest, QosClass, ServiceType, container, device_request,
+    exact_device_request, persistent_volume_claim as claim, pod, pod_affinity_term, resource_claim,
     resource_quota, scoped_resource_selector_requirement as requirement, service, weighted_pod_affinity_term,
 };
 
@@ -22,6 +23,10 @@ use crate::resource::Resource;
 
 /// Resource names and quantities.
 pub type ResourceList = BTreeMap<String, Quantity>;
+
+const DEVICE_CLAIMS: &str = "resource.k8s.io/resourceclaims";
+const DEVICES_OF_CLASS: &str = ".deviceclass.resource.k8s.io/devices";
+const MAX_DEVICES_PER_CLAIM: i64 = 32;
 
 /// The resources that each container must specify if a quota limits them.
 const REQUIRED_RESOURCES: [(&str, Requirement, &str); 6] = [
@@ -78,6 +83,7 @@ fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
             *name == count_name(row)
                 || match row.storage_name().as_str() {
                     "pods" => is_pod_resource(name),
+                    DEVICE_CLAIMS => name.ends_with(DEVICES_OF_CLASS),
                     "services" => name == "services" || name.starts_with("services."),
                     "persistentvolumeclaims" => name == row.plural() || is_claim_resource(name),
                     "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
@@ -113,6 +119,7 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
             add_service_usage(object, &mut usage);
         }
         "persistentvolumeclaims" => add_claim_usage(object, &mut usage),
+        DEVICE_CLAIMS => add_device_usage(object, &mut usage),
         "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
             usage.insert(row.plural().to_owned(), one);
         }
@@ -165,6 +172,26 @@ fn add_claim_usage(claim: &Object, usage: &mut ResourceList) {
         if !class.is_empty() {
             usage.insert(format!("{class}.storageclass.storage.k8s.io/{name}"), amount);
         }
+    }
+}
+
+/// Counts the most that each request could get of each class.
+fn add_device_usage(claim: &Object, usage: &mut ResourceList) {
+    for request in resource_claim::spec::devices::REQUESTS.get(claim) {
+        let ranked =
+            device_request::FIRST_AVAILABLE.get(request).map(|it| ExactDeviceRequest::from_json(it.json()));
+        let mut most = ResourceList::new();
+        for option in device_request::EXACTLY.find(request).into_iter().chain(ranked) {
+            let takes_all = exact_device_request::ALLOCATION_MODE.is(option, AllocationMode::All);
+            let count = if takes_all {
+                MAX_DEVICES_PER_CLAIM
+            } else {
+                exact_device_request::COUNT.get(option).max(1)
+            };
+            let name = [exact_device_request::DEVICE_CLASS_NAME.get(option), DEVICES_OF_CLASS].concat();
+            raise_to(&mut most, &[(name, Quantity::from_value(count))].into());
+        }
+        add(usage, &most);
     }
 }
 

@@ -34,6 +34,9 @@ fn result(choice: &DeviceChoice<'_>) -> DeviceRequestAllocationResult {
         device_request_allocation_result::TOLERATIONS,
         &mut result,
     );
+    if choice.option.has_admin_access() {
+        device_request_allocation_result::ADMIN_ACCESS.set(&mut result, true);
+    }
     result
 }
 

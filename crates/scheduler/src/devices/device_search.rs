@@ -13,6 +13,7 @@ use xebec_model::resource_claim::spec;
 use super::inventory::{DeviceInventory, NodeDevices};
 use super::request_options::{RequestOption, request_options};
 use super::resource_slice::PublishedDevice;
+use crate::FilterFailure;
 
 const MAX_STEPS: usize = 20_000;
 /// As in Kubernetes.
@@ -51,22 +52,23 @@ impl<'a> DeviceSearch<'a> {
         inventory: &'a DeviceInventory,
         claims: &'a [&'a Object],
         node: &NodeDevices<'a>,
-    ) -> Result<Vec<Vec<DeviceChoice<'a>>>, String> {
+    ) -> Result<Vec<Vec<DeviceChoice<'a>>>, FilterFailure> {
         let mut search = Self { inventory, claims, chosen: Vec::new(), steps: 0, obstacle: None };
         let mut requests = Vec::new();
         for (index, claim) in claims.iter().enumerate() {
-            for options in request_options(inventory, claim)? {
+            for options in request_options(inventory, claim).map_err(FilterFailure::DeviceClaim)? {
                 let candidates =
                     options.into_iter().map(|option| search.find_candidates(index, option, node));
-                requests.push(candidates.collect::<Result<Vec<_>, _>>()?);
+                // A selector that fails on one node is wrong. Placing the pod elsewhere would hide that.
+                requests.push(candidates.collect::<Result<Vec<_>, _>>().map_err(FilterFailure::DeviceClaim)?);
             }
         }
         if !search.meet(&requests) {
             let gave_up =
                 (search.steps > MAX_STEPS).then(|| "there are too many combinations to try".to_owned());
-            return Err(gave_up
-                .or(search.obstacle)
-                .map_or(NO_FIT.to_owned(), |why| format!("{NO_FIT}: {why}")));
+            let message =
+                gave_up.or(search.obstacle).map_or(NO_FIT.to_owned(), |why| format!("{NO_FIT}: {why}"));
+            return Err(FilterFailure::Devices(message));
         }
         let mut by_claim: Vec<Vec<_>> = claims.iter().map(|_| Vec::new()).collect();
         search.chosen.into_iter().for_each(|choice| by_claim[choice.claim_index].push(choice));
@@ -81,6 +83,10 @@ impl<'a> DeviceSearch<'a> {
     ) -> Result<CandidateDevices<'a>, String> {
         let (mut selected, mut devices) = (0, Vec::new());
         for device in node.devices.iter().copied() {
+            let is_available = option.has_admin_access() || !self.inventory.is_held(&device.id);
+            if !is_available && option.count.is_some() {
+                continue;
+            }
             if !option.selects(device).map_err(|error| format!("request {}: {error}", option.name))? {
                 continue;
             }
@@ -89,7 +95,7 @@ impl<'a> DeviceSearch<'a> {
                 self.obstacle = Some(format!("devices with {field} are not supported"));
             } else if let Some(taint) = self.inventory.taints(device).find(|taint| !option.tolerates(taint)) {
                 self.obstacle = Some(format!("a device has the untolerated taint {}", taint.key));
-            } else if !self.inventory.is_held(&device.id) {
+            } else if is_available {
                 devices.push(device);
             }
         }
@@ -138,10 +144,14 @@ impl<'a> DeviceSearch<'a> {
 
     fn fits(&self, choice: &DeviceChoice<'a>) -> bool {
         let siblings = || self.chosen.iter().filter(|other| other.claim_index == choice.claim_index);
+        let may_share = |other: &DeviceChoice<'_>| {
+            other.claim_index != choice.claim_index
+                && (other.option.has_admin_access() || choice.option.has_admin_access())
+        };
         let mut constraints = spec::devices::CONSTRAINTS.get(self.claims[choice.claim_index]);
         self.chosen.len() < MAX_DEVICES_PER_POD
             && siblings().count() < MAX_DEVICES_PER_CLAIM
-            && self.chosen.iter().all(|other| other.device.id != choice.device.id)
+            && self.chosen.iter().all(|other| other.device.id != choice.device.id || may_share(other))
             && constraints.all(|constraint| {
                 let requests = REQUESTS.get(constraint);
                 let bound = siblings().filter(|other| other.option.is_among(requests.clone()));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::object::Object;
-use xebec_model::device_request_allocation_result::{DEVICE, DRIVER, POOL};
+use xebec_model::device_request_allocation_result::{ADMIN_ACCESS, DEVICE, DRIVER, POOL};
 use xebec_model::resource_claim::status;
 use xebec_model::taint::Taint;
 use xebec_model::{
@@ -160,7 +160,7 @@ impl DeviceInventory {
 }
 
 fn held_devices(claim: &Object) -> impl Iterator<Item = DeviceId> {
-    status::allocation::devices::RESULTS.get(claim).map(|result| {
+    status::allocation::devices::RESULTS.get(claim).filter(|result| !ADMIN_ACCESS.get(result)).map(|result| {
         let [driver, pool, name] = [DRIVER, POOL, DEVICE].map(|field| field.get(result).to_owned());
         DeviceId { driver, pool, name }
     })

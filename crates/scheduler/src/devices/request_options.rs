@@ -57,7 +57,6 @@ impl<'a> RequestOption<'a> {
         spec: &'a ExactDeviceRequest,
     ) -> Result<Self, String> {
         let unsupported = [
-            (ADMIN_ACCESS.name(), ADMIN_ACCESS.get(spec)),
             (CAPACITY.name(), capacity::REQUESTS.is_set(spec)),
             (DERIVED_ATTRIBUTES.name(), !DERIVED_ATTRIBUTES.get(spec).is_empty()),
         ];
@@ -70,6 +69,11 @@ impl<'a> RequestOption<'a> {
         let count = COUNT.find(spec).and_then(|count| usize::try_from(count).ok()).unwrap_or(1);
         let count = (!ALLOCATION_MODE.is(spec, AllocationMode::All)).then_some(count);
         Ok(Self { name, spec, class, count, selector: DeviceSelector::parse(SELECTORS.get(spec))? })
+    }
+
+    /// Such a request shares devices with other claims.
+    pub(super) fn has_admin_access(&self) -> bool {
+        ADMIN_ACCESS.get(self.spec)
     }
 
     pub(super) fn selects(&self, device: &PublishedDevice) -> Result<bool, String> {

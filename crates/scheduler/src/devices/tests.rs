@@ -57,7 +57,7 @@ fn allocate(inventory: &mut DeviceInventory, name: &str, devices: Value) -> Stri
     apply(inventory, "resourceclaims", name, json!({"devices": devices}));
     let claim = match inventory.allocate(&pod(name, name), "n1", &BTreeMap::new()) {
         Ok(mut claims) => claims.remove(0),
-        Err(reason) => return reason,
+        Err(reason) => return reason.to_string(),
     };
     inventory.apply("resource.k8s.io/resourceclaims", &claim, false);
     let results = allocation::devices::RESULTS.get(&claim);
@@ -78,7 +78,7 @@ fn a_device_has_one_claim_and_a_claim_may_have_several_pods() {
     );
     assert_eq!(inventory.allocate(&pod("first", "first"), "n1", &labels), Ok(Vec::new()));
     let elsewhere = inventory.allocate(&pod("guest", "first"), "n2", &labels);
-    assert_eq!(elsewhere, Err("resourceclaim not available on the node".to_owned()));
+    assert_eq!(elsewhere, Err(FilterFailure::Devices("resourceclaim not available on the node".into())));
     let shared =
         inventory.allocate(&pod("guest", "first"), "n1", &labels).expect("the claim is on n1").remove(0);
     expect![[r#"{"allocation":{"devices":{"config":[{"opaque":{"driver":"gpu.example.com","parameters":{"mode":"fast"}},"requests":["r"],"source":"FromClass"}],"results":[{"device":"a","driver":"gpu.example.com","pool":"n1","request":"r"},{"device":"b","driver":"gpu.example.com","pool":"n1","request":"r"}]},"nodeSelector":{"nodeSelectorTerms":[{"matchFields":[{"key":"metadata.name","operator":"In","values":["n1"]}]}]}},"reservedFor":[{"name":"first","resource":"pods","uid":"first"},{"name":"guest","resource":"pods","uid":"guest"}]}"#]].assert_eq(&shared.get(&["status"]).expect("a status").to_string());
@@ -169,7 +169,10 @@ fn a_device_that_binds_to_its_node_keeps_the_claim_there() {
     };
     assert_eq!(share_on("n2", false), Ok(()));
     assert_eq!(share_on("n1", true), Ok(()));
-    assert_eq!(share_on("n2", true), Err("resourceclaim not available on the node".to_owned()));
+    assert_eq!(
+        share_on("n2", true),
+        Err(FilterFailure::Devices("resourceclaim not available on the node".into()))
+    );
 }
 
 #[test]
@@ -193,9 +196,18 @@ fn what_fits_nowhere_is_named() {
     };
     assert_eq!(check(None), "could not find ResourceClaim \"default/claim\"");
     assert_eq!(
-        check(Some(one_request(json!({"adminAccess": true})))),
-        "claim claim, request r: adminAccess is not supported"
+        check(Some(one_request(json!({"capacity": {"requests": {"memory": "1Gi"}}})))),
+        "claim claim, request r: capacity is not supported"
     );
     let unknown = json!({"requests": [{"name": "r", "exactly": {"deviceClassName": "tpu"}}]});
     assert_eq!(check(Some(unknown)), "claim claim, request r: device class tpu does not exist");
+}
+
+#[test]
+fn admin_access_shares_devices_and_holds_none() {
+    let (inventory, all) =
+        (&mut inventory(), || one_request(json!({"adminAccess": true, "allocationMode": "All"})));
+    assert_eq!(allocate(inventory, "before", all()), "r=a r=b r=c");
+    assert_eq!(allocate(inventory, "work", one_request(json!({}))), "r=a");
+    assert_eq!(allocate(inventory, "after", all()), "r=a r=b r=c");
 }

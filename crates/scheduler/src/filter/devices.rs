@@ -14,8 +14,7 @@ pub(super) fn allocate(
     if pod.device_claims.is_empty() {
         return Ok(Vec::new());
     }
-    let claims =
-        inventory.allocate(&pod.device_claims, &node.name, &node.labels).map_err(FilterFailure::Devices)?;
+    let claims = inventory.allocate(&pod.device_claims, &node.name, &node.labels)?;
     Ok(claims.into_iter().map(claim_update).collect())
 }
 

@@ -25,6 +25,10 @@ fn list_objects(resource: &str) -> Vec<Object> {
             pod(json!({}), json!({}), "Running"),
             pod(json!({"cpu": "9"}), json!({}), "Succeeded"),
         ],
+        DEVICE_CLAIMS => vec![object(&json!({"spec": {"devices": {"requests": [
+            {"exactly": {"deviceClassName": "gpu", "count": 2}},
+            {"firstAvailable": [{"deviceClassName": "gpu", "allocationMode": "All"}, {"deviceClassName": "gpu"}]},
+        ]}}}))],
         "services" => vec![
             object(&json!({"spec": {"type": "NodePort", "ports": [{"port": 1}, {"port": 2}]}})),
             object(&json!({"spec": {"type": "LoadBalancer", "ports": [{"port": 1}]}})),
@@ -73,6 +77,8 @@ fn usage_is_counted_under_all_resource_names() {
         "fast.storageclass.storage.k8s.io/requests.storage=2Gi persistentvolumeclaims=1 requests.storage=2Gi"
     );
     assert_eq!(usage_for(&["count/deployments.apps", "secrets"]), "count/deployments.apps=1 secrets=1");
+    let gpus = "gpu.deviceclass.resource.k8s.io/devices";
+    assert_eq!(usage_for(&[gpus]), format!("{gpus}=34"));
     assert_eq!(usage_for(&[]), "");
 }
 

@@ -64,10 +64,6 @@ fn validate_request(request: &FieldRef<'_, ExactDeviceRequest>, errors: &mut Vec
     request.at(exact::ALLOCATION_MODE).validate_choice(errors);
     request.at(exact::COUNT).validate_not_negative(errors);
     validate_selectors(&request.at(exact::SELECTORS), errors);
-    if request.get(exact::ADMIN_ACCESS) {
-        let why = "not supported: each device belongs to one claim";
-        errors.push(request.at(exact::ADMIN_ACCESS).forbidden(why));
-    }
     if request.has(exact::capacity::REQUESTS) {
         let why = "not supported: compare device.capacity in a selector";
         errors.push(request.at(exact::CAPACITY).forbidden(why));

@@ -21,7 +21,6 @@ fn resource_claims() {
     let claim = manifest("resource.k8s.io/v1", "ResourceClaim", json!({"spec": {"devices": devices}}));
     expect![[r#"
         spec.devices.requests[0].exactly.selectors[2].cel.expression: Invalid value: "device.driver": must evaluate to bool
-        spec.devices.requests[0].exactly.adminAccess: Forbidden: not supported: each device belongs to one claim
         spec.devices.requests[1].name: Duplicate value: "a"
         spec.devices.requests[1]: Required value: exactly one of `exactly` or `firstAvailable` is required
         spec.devices.constraints[0].matchAttribute: Invalid value: "numa": must include a domain, such as example.com/numa
