@@ -90,7 +90,7 @@ impl CapacityReader {
     /// All resources of the host.
     pub(crate) fn capacity(&self) -> NodeResources {
         NodeResources {
-            cpu_millis: std::thread::available_parallelism().map_or(1, usize::from) as u64 * 1000,
+            cpu_millis: (self.host.count_cpus)() as u64 * 1000,
             memory_bytes: total_memory_bytes(),
             disk_bytes: self.host.measure().get(&EvictionSignal::NodeFs).map(|disk| disk.capacity),
         }

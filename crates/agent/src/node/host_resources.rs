@@ -29,6 +29,7 @@ pub(crate) struct HostMonitor {
     pub(crate) sysfs: Arc<Path>,
     /// The CPUs of the node's cgroup, as a list of the kernel. In a container, they may be only some of the host's.
     pub(crate) cpuset: Option<Arc<str>>,
+    pub(crate) count_cpus: fn() -> usize,
 }
 
 impl HostMonitor {
@@ -39,7 +40,8 @@ impl HostMonitor {
     }
 
     pub(crate) fn new(resources: impl Fn() -> HostResources + Send + Sync + 'static) -> Self {
-        Self { levels: Arc::new(resources), sysfs: Path::new("/sys").into(), cpuset: None }
+        let count_cpus = || std::thread::available_parallelism().map_or(1, usize::from);
+        Self { levels: Arc::new(resources), count_cpus, sysfs: Path::new("/sys").into(), cpuset: None }
     }
 
     /// Counts memory as available only if the pods may also use it within their common limit.

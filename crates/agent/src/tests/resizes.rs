@@ -159,6 +159,8 @@ async fn pod_that_bypasses_the_scheduler_needs_room() {
     let rest = sized_pod(size(&format!("{}m", node.cpu_millis - 200), "64Mi"));
     cluster.bind_without_scheduler("huge", sized_pod(size("1m", "1Ei")));
     cluster.until("a rejection", |cluster| cluster.status("huge")["reason"] == "OutOfmemory").await;
+    cluster.bind("bound", sized_pod(size("1000000", "64Mi")));
+    cluster.until("a rejection", |cluster| cluster.status("bound")["reason"] == "OutOfcpu").await;
     cluster.bind_without_scheduler("b", rest.clone());
     cluster.bind_without_scheduler("c", rest);
     let outcomes = |cluster: &TestCluster| {

@@ -39,6 +39,7 @@ fn cpus(cluster: &TestCluster, uid: &str) -> String {
 async fn start_with_static_policy() -> TestCluster {
     let mut cluster = TestCluster::start().await;
     fake_sysfs::write_cpus(&cluster.config.data_dir.join("sys"));
+    cluster.host.count_cpus = || 8;
     let config = AgentConfig {
         cpu_manager_policy: CpuManagerPolicy::Static,
         system_reserved: toml::from_str("cpu = '500m'").expect("a section"),

@@ -57,7 +57,7 @@ pub(crate) struct PodHistory {
     pub(crate) volumes_removed: bool,
     /// Node pressure was checked for this pod.
     pub(super) admission_checked: bool,
-    /// No scheduler has checked that the pod fits, and this node has not yet.
+    /// This node has not yet checked that the pod fits.
     pub(crate) awaits_room: bool,
     /// The node's address was checked for this pod.
     pub(super) address_checked: bool,

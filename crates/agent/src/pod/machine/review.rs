@@ -22,7 +22,6 @@ use crate::pod::container_run::{active_run, all_runs, is_outdated, is_running, n
 use crate::pod::model::find_image_volume;
 use crate::pod::priority::{drain_stage, is_critical};
 use crate::pod::probe::InitialProbeState;
-use crate::pod::resize::allocator::is_placed;
 use crate::pod::status::MAX_MESSAGE_BYTES;
 
 /// What the worker sees of its pod and its node.
@@ -86,7 +85,7 @@ impl PodHistory {
             // A pod that was admitted, also by an earlier agent, stays until it is evicted.
             let is_new = !pod::status::START_TIME.is_set(pod) && facts.sandbox.is_none();
             if is_first_review && is_new && pod::is_active(pod) {
-                self.awaits_room = !is_placed(pod) && !is_critical(pod);
+                self.awaits_room = !is_critical(pod);
                 let rejection = pressure_rejection(facts.stored.as_deref().unwrap_or(pod), facts.pressure);
                 effects.extend(rejection.map(|cause| self.reject("Evicted", cause)));
             }

@@ -1,5 +1,5 @@
 //! Grants CPU and memory to the pods of this node, one at a time, so that their requests never exceed what the
-//! node can allocate. It decides on resizes, and on new pods that no scheduler has placed.
+//! node can allocate. It decides on resizes, and on new pods.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -62,15 +62,23 @@ impl RequestAllocator {
         Ok(())
     }
 
-    /// Grants its requests to a pod that no scheduler has placed, or says why not.
+    /// Grants its requests to a new pod, or says why not. One that is bound by a scheduler only has to fit the
+    /// empty node: the scheduler may know of ends that this node has not seen yet.
     pub(crate) fn admit(&self, pod: &Object) -> Option<PodRejection> {
-        let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted: SizeAmounts = requests(pod).into();
-        let used = self.used_by_others(&mut grants, pod.uid());
-        let shortage = find_shortage(SizeAmounts::default(), wanted, used, self.allocatable());
+        let reject_beside = |used| {
+            let shortage = find_shortage(SizeAmounts::default(), wanted, used, self.allocatable())?;
+            Some(PodRejection { reason: shortage.reason, message: shortage.message() })
+        };
+        if is_placed(pod) {
+            return reject_beside(SizeAmounts::default());
+        }
+        let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
+        let rejection = reject_beside(self.used_by_others(&mut grants, pod.uid()));
         // A pod holds nothing while it waits for its rejection.
-        grants.insert(pod.uid().to_owned(), if shortage.is_none() { wanted } else { SizeAmounts::default() });
-        shortage.map(|shortage| PodRejection { reason: shortage.reason, message: shortage.message() })
+        grants
+            .insert(pod.uid().to_owned(), if rejection.is_none() { wanted } else { SizeAmounts::default() });
+        rejection
     }
 
     fn allocatable(&self) -> SizeAmounts {
@@ -91,7 +99,7 @@ impl RequestAllocator {
 }
 
 /// Whether a scheduler has placed the pod, or this node has reported on it.
-pub(crate) fn is_placed(pod: &Object) -> bool {
+fn is_placed(pod: &Object) -> bool {
     condition::find(pod, "PodScheduled").is_some()
 }
 
