@@ -36,7 +36,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("package", &["rpc"]),
     ("raft", &["rpc", "schema", "state"]),
     ("runtime", &["netlink", "rpc", "schema"]),
-    ("apiserver", &["admission", "apply", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"]),
+    (
+        "apiserver",
+        &["admission", "apply", "cel", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"],
+    ),
     (
         "master",
         &[

@@ -47,14 +47,7 @@ fn needs_generated_name(object: &Object) -> bool {
 }
 
 /// Sets the metadata of a new object.
-pub(crate) fn on_create(
-    admission: &AdmissionContext<'_>,
-    object: &mut Object,
-    identity: &NewIdentity,
-) -> Result<(), ApiError> {
-    if !object.resource_version().is_empty() {
-        return Err(bad_request("resourceVersion should not be set on objects to be created"));
-    }
+pub(crate) fn on_create(admission: &AdmissionContext<'_>, object: &mut Object, identity: &NewIdentity) {
     metadata::SELF_LINK.remove(object);
     metadata::RESOURCE_VERSION.remove(object);
     metadata::DELETION_TIMESTAMP.remove(object);
@@ -71,7 +64,6 @@ pub(crate) fn on_create(
     if admission.target.row.has_subresource("status") && admission.target.row.storage_name() != "nodes" {
         object::STATUS.remove(object);
     }
-    Ok(())
 }
 
 /// The first free name that the seed generates. If none of [`MAX_NAME_ATTEMPTS`] is free, returns the last

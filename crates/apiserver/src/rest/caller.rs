@@ -12,7 +12,8 @@ use axum::response::Response;
 use http::header::{CACHE_CONTROL, HeaderValue, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName};
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
+use xebec_cel::string_formats::parse_go_duration;
 
 use super::query::Query;
 use super::request_info::RequestInfo;
@@ -33,7 +34,7 @@ pub(super) async fn admit(State(api): State<Arc<RestApi>>, request: Request, nex
     let (uri, audit) = (parts.uri.clone(), AuditTrail::begin(api.server.settings(), &parts));
     let info = RequestInfo::parse(&parts.method, &uri);
     let attributes = info.attributes();
-    let identified = identify(&api, &parts, &audit).await;
+    let identified = identify(&api, &parts, &attributes, &audit).await;
     audit.record_target(&attributes, &info.version);
     let context = identified.as_ref().ok().and_then(Option::as_ref);
     let audit_id = context.and_then(|context| HeaderValue::from_str(&context.audit_id).ok());
@@ -76,13 +77,18 @@ async fn serve(
 async fn identify(
     api: &RestApi,
     parts: &Parts,
+    attributes: &AccessRequest<'_>,
     audit: &AuditTrail,
 ) -> Result<Option<RequestContext>, ApiError> {
     let (path, headers) = (parts.uri.path(), &parts.headers);
     if is_public(path) && !request_identity::has_credentials(&parts.extensions, headers) {
         return Ok(None);
     }
-    let timeout = duration(Query::from_uri(&parts.uri).get("timeout"));
+    let timeout = match parse_timeout(Query::from_uri(&parts.uri).get("timeout")) {
+        // The query may be meant for a server behind a proxy.
+        Err(_) if attributes.is_long_running() => None,
+        parsed => parsed?,
+    };
     let (authentication, access) = (api.server.authentication(), api.server.access_control());
     let mut context =
         request_identity::identify(authentication, access, &parts.extensions, headers, timeout, audit)
@@ -105,25 +111,13 @@ fn user_agent(headers: &HeaderMap) -> Option<String> {
     Some(name.to_owned())
 }
 
-/// Parses a duration in Go's notation, such as `32s` or `1m30s`.
-fn duration(text: &str) -> Option<Duration> {
-    let (mut total, mut rest) = (0.0, text);
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-        let (number, tail) = rest.split_at(digits);
-        let unit = tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(unit);
-        let seconds = match unit {
-            "h" => 3600.0,
-            "m" => 60.0,
-            "s" => 1.0,
-            "ms" => 0.001,
-            _ => return None,
-        };
-        total += number.parse::<f64>().ok()? * seconds;
-        rest = tail;
-    }
-    Duration::try_from_secs_f64(total).ok().filter(|duration| !duration.is_zero())
+/// `None` stands for the default.
+fn parse_timeout(text: &str) -> Result<Option<Duration>, ApiError> {
+    let nanos = if text.is_empty() { Some(0) } else { parse_go_duration(text) };
+    let nanos = nanos.ok_or_else(|| {
+        bad_request("invalid timeout specified in the request URL: write it like 30s or 1m30s")
+    })?;
+    Ok((nanos > 0).then(|| Duration::from_nanos(nanos.unsigned_abs())))
 }
 
 #[cfg(test)]
@@ -139,12 +133,12 @@ mod tests {
             ("1.5h", Some(Duration::from_secs(5400))),
             ("0s", None),
             ("", None),
-            ("5", None),
-            ("s", None),
-            ("5 s", None),
-            ("99999999999999999999999h", None),
+            ("-1us", None),
         ] {
-            assert_eq!(duration(text), expected, "{text}");
+            assert_eq!(parse_timeout(text).expect(text), expected, "{text}");
+        }
+        for text in ["5", "s", "5 s", "99999999999999999999999h"] {
+            assert!(parse_timeout(text).is_err(), "{text}");
         }
     }
 }

@@ -14,7 +14,9 @@ use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use axum::routing::get;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::StatusCode;
+use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use xebec_kinds::category::categories;
 use xebec_kinds::custom::CustomKind;
@@ -157,6 +159,9 @@ fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
     let mut whole = json!({"name": row.plural(), "singularName": row.singular(), "namespaced": row.namespaced,
         "kind": row.kind(), "verbs": verbs::for_resource(row)});
     add_aliases(&mut whole, row);
+    if !resource_table::is_review(row) && !resource_table::is_metrics(row) {
+        whole["storageVersionHash"] = storage_version_hash(row).into();
+    }
     let subresources = verbs::subresources(row).map(|subresource| {
         let mut value = json!({"name": format!("{}/{}", row.plural(), subresource.name), "singularName": "",
             "namespaced": row.namespaced, "kind": subresource.kind, "verbs": subresource.verbs});
@@ -167,6 +172,18 @@ fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
         value
     });
     std::iter::once(whole).chain(subresources).collect()
+}
+
+/// Changes with the stored version, which tells a migrator to write the objects again.
+fn storage_version_hash(row: &Resource) -> String {
+    let is_stored_form = |other: &&Arc<Resource>| {
+        other.stored_as.is_none()
+            && row.stored_as.is_some_and(|form| (form.group, form.plural) == (other.group(), other.plural()))
+    };
+    let stored = resource_table::all_versions().find(is_stored_form).map_or(row, Arc::as_ref);
+    let version = row.custom.as_ref().map_or(stored.version(), |custom| &custom.definition.storage_version);
+    let hash = digest(&SHA256, format!("{}/{version}/{}", stored.group(), stored.kind()).as_bytes());
+    BASE64_STANDARD.encode(&hash.as_ref()[..8])
 }
 
 /// Adds the short names and the categories of a resource to its entry, in either form of discovery.

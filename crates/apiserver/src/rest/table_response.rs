@@ -47,7 +47,7 @@ pub(super) struct Table {
     kind: &'static str,
     api_version: &'static str,
     metadata: ListMeta,
-    column_definitions: Vec<Value>,
+    column_definitions: Option<Vec<Value>>,
     rows: Vec<Value>,
 }
 
@@ -59,7 +59,7 @@ impl Table {
         resource_version: &str,
         with_columns: bool,
     ) -> Self {
-        let column_definitions = if with_columns { columns(row) } else { Vec::new() };
+        let column_definitions = with_columns.then(|| columns(row));
         let mut metadata = ListMeta::default();
         list_meta::RESOURCE_VERSION.set_or_omit(&mut metadata, resource_version);
         Self { kind: "Table", api_version, metadata, column_definitions, rows: Vec::new() }

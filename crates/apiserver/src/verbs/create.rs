@@ -3,7 +3,7 @@
 use std::future::ready;
 
 use xebec_admission::Operation;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::object;
@@ -108,9 +108,14 @@ pub(super) async fn decide(
     size::check_sent(admission, &object, None)?;
     let is_apply = owners.is_applied();
     let namespace = require_active_namespace(admission.state, admission.target)?;
-    metadata::on_create(admission, &mut object, identity)?;
+    let has_version = !object.resource_version().is_empty();
+    metadata::on_create(admission, &mut object, identity);
     owners.record(admission, &mut object, None).await;
     pipeline::admit(admission, &mut object, None).await?;
+    // As in Kubernetes, a refusal by admission comes first.
+    if has_version {
+        return Err(bad_request("resourceVersion should not be set on objects to be created"));
+    }
     let row = &admission.target.row;
     let target = Target::object(row, &admission.target.namespace, object.name());
     if admission.state.get(&target.key()).is_some() {

@@ -48,6 +48,9 @@ impl Strategy for Pod {
         let spec = pod::SPEC.ensure(object);
         pod_spec::default_pod_fields(spec);
         pod_spec::default_fields(spec);
+        if spec::TERMINATION_GRACE_PERIOD_SECONDS.get(object) < 0 {
+            spec::TERMINATION_GRACE_PERIOD_SECONDS.set(object, 1);
+        }
         default_pod_level_requests(object);
         if !status::PHASE.is_set(object) {
             status::PHASE.set(object, PodPhase::Pending);

@@ -20,7 +20,10 @@ const DEFAULT_MODE: u32 = 0o777;
 const HUGE_PAGES: &str = "HugePages";
 
 fn mode(volume: &Volume) -> u32 {
-    MODE.find(volume).map_or(DEFAULT_MODE, |mode| (mode & 0o1777) as u32)
+    // As under the kubelet, a tmpfs keeps its sticky bit.
+    let default =
+        if MEDIUM.find(volume) == Some("Memory") { DEFAULT_MODE | libc::S_ISVTX } else { DEFAULT_MODE };
+    MODE.find(volume).map_or(default, |mode| (mode & 0o1777) as u32)
 }
 
 /// Creates the folder, unless it exists.
@@ -109,8 +112,8 @@ mod tests {
     #[test]
     fn size_limit_is_a_mount_option() {
         let options = |volume| options(&volume, &Object::default()).map(|(_, options)| options);
-        assert_eq!(options(in_memory(None)).expect("options"), "mode=0777");
-        assert_eq!(options(in_memory(Some("1Mi"))).expect("options"), "mode=0777,size=1048576");
+        assert_eq!(options(in_memory(None)).expect("options"), "mode=1777");
+        assert_eq!(options(in_memory(Some("1Mi"))).expect("options"), "mode=1777,size=1048576");
         assert!(options(in_memory(Some("0"))).is_err());
     }
 

@@ -90,7 +90,7 @@ async fn discovery_describes_a_resource_completely() {
     assert_eq!(
         deployments,
         Some(&json!({"name": "deployments", "singularName": "deployment", "namespaced": true,
-            "kind": "Deployment", "shortNames": ["deploy"], "categories": ["all"],
+            "kind": "Deployment", "shortNames": ["deploy"], "categories": ["all"], "storageVersionHash": "8aSe+NMegvE=",
             "verbs": ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"]}))
     );
     let core = rest.get("/api/v1").await.json();

@@ -25,7 +25,7 @@ async fn events_are_lines_until_the_timeout() {
 
     let table = rest.lines(TestRequest::new("GET", &path).header("accept", TABLE), 9).await;
     let columns = |line: &Value| line["object"]["columnDefinitions"].as_array().map(Vec::len);
-    assert_eq!((columns(&table[0]), columns(&table[1])), (Some(3), Some(0)), "the columns once");
+    assert_eq!((columns(&table[0]), columns(&table[1])), (Some(3), None), "the columns once");
     assert_eq!(table[1]["object"]["rows"][0]["cells"], json!(["a", 1, "0s"]));
 
     let old = rest

@@ -42,6 +42,16 @@ pub(super) fn update_status(cron_job: &Object, jobs: &[Object], plan: &mut Plan)
             plan.record(COMPONENT, cron_job, "SawCompletedJob", message);
         }
     }
+    // A Job that the next one has replaced is not missing.
+    if spec::CONCURRENCY_POLICY.text(cron_job) != "Replace" {
+        let existing: BTreeSet<&str> = jobs.iter().map(Object::uid).collect();
+        for entry in
+            status::ACTIVE.get(cron_job).filter(|it| !existing.contains(object_reference::UID.get(it)))
+        {
+            let message = format!("Active job went missing: {}", object_reference::NAME.get(entry));
+            plan.record(COMPONENT, cron_job, "MissingJob", message);
+        }
+    }
 }
 
 /// Deletes the oldest finished Jobs beyond the history limits.
