@@ -90,6 +90,7 @@ impl KubeletServer {
         let path = path.ok_or_else(|| (StatusCode::NOT_FOUND, UNKNOWN_PATH.to_owned()))?;
         let (subresource, content_type) = match path {
             MetricsPath::Summary => ("stats", "application/json"),
+            MetricsPath::RunningPods => ("pods", "application/json"),
             _ => ("metrics", xebec_metrics::OPEN_METRICS),
         };
         self.access.authorize(&user, &[subresource]).await?;

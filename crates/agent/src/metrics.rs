@@ -4,6 +4,7 @@
 mod cadvisor;
 mod container_sample;
 pub(crate) mod pod_counters;
+mod running_pods;
 mod summary;
 pub(crate) mod volume_stats;
 
@@ -24,7 +25,7 @@ use crate::node::host_usage::node_usage;
 pub(crate) const UNKNOWN_PATH: &str =
     "the metrics are at /metrics, /metrics/cadvisor, /metrics/probes, /metrics/resource and /stats/summary";
 
-/// One page of metrics.
+/// One page about the node.
 #[derive(Clone, Copy)]
 pub(crate) enum MetricsPath {
     Kubelet,
@@ -32,6 +33,7 @@ pub(crate) enum MetricsPath {
     Resource,
     Probes,
     Summary,
+    RunningPods,
 }
 
 impl MetricsPath {
@@ -42,6 +44,7 @@ impl MetricsPath {
             "/metrics/resource" => Some(Self::Resource),
             "/metrics/probes" => Some(Self::Probes),
             "/stats/summary" => Some(Self::Summary),
+            "/runningpods" => Some(Self::RunningPods),
             _ => None,
         }
     }
@@ -82,6 +85,7 @@ impl NodeMetrics {
             MetricsPath::Kubelet => return Ok(self.kubelet_page(&pods).await.to_string()),
             MetricsPath::Probes => return Ok(self.counters.probes_page(&pods).to_string()),
             MetricsPath::Summary => return Ok(summary::measure(self).await?.to_string()),
+            MetricsPath::RunningPods => return Ok(running_pods::list(&pods).to_string()),
             MetricsPath::Cadvisor => cadvisor::page,
             MetricsPath::Resource => resource_page,
         };
@@ -102,6 +106,11 @@ impl NodeMetrics {
             "kubelet_pod_start_duration_seconds",
             "The time from a pod's arrival until it runs",
             [(Vec::new(), &self.counters.starts)],
+        );
+        page.numbers(
+            "kubelet_terminated_containers_total",
+            "Ended runs",
+            self.counters.terminations().clone(),
         );
         page.numbers("kubernetes_build_info", "The release", [(xebec_api::release::build_labels(), 1.0)]);
         for (side, file) in [("client", "node.crt"), ("server", "kubelet.crt")] {

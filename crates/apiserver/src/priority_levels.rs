@@ -93,6 +93,11 @@ impl PriorityLevels {
         self.policy.get(&state, &[SCHEMAS, LEVELS], compile)
     }
 
+    /// The nominal seats, the running and the waiting requests of each level.
+    pub(crate) fn loads(&self) -> Vec<(String, [usize; 3])> {
+        self.fairness_policy().pool.loads()
+    }
+
     /// The response headers that tell a client how its request was classified.
     pub(crate) fn flow_headers(
         &self,

@@ -1,13 +1,13 @@
 //! The master's Prometheus metrics, under the names that Kubernetes uses.
 //!
 //! What can be read at any time is read at the scrape, and costs nothing in between. No label has the
-//! name of a user, namespace or object.
+//! name of a user or a namespace, or of an object other than a priority level.
 
 mod request_metrics;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use prometheus_client::encoding::text;
+use prometheus_client::encoding::{prometheus_protobuf, text};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
@@ -15,7 +15,15 @@ use xebec_state::{INTERNAL_PREFIX, State};
 
 use self::request_metrics::{RequestLabels, RequestMetrics};
 use crate::Verb;
+use crate::priority_levels::PriorityLevels;
 use crate::watch_hub::WatchHub;
+
+/// Only protobuf can carry native histograms.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ScrapeFormat {
+    Text,
+    Protobuf,
+}
 
 /// The metrics that are updated as things happen.
 pub struct PrometheusMetrics {
@@ -40,17 +48,49 @@ impl PrometheusMetrics {
     }
 
     /// All metrics in the OpenMetrics text format.
-    pub(crate) fn scrape(&self, state: &State, watch_hub: &WatchHub) -> String {
+    pub(crate) fn scrape(
+        &self,
+        state: &State,
+        watch_hub: &WatchHub,
+        levels: &PriorityLevels,
+        format: ScrapeFormat,
+    ) -> Vec<u8> {
         let mut current = Registry::default();
         register_objects(&mut current, state);
         register_watches(&mut current, watch_hub);
+        register_levels(&mut current, levels);
         xebec_metrics::register_process(&mut current);
+        if format == ScrapeFormat::Protobuf {
+            let encode =
+                |registry| prometheus_protobuf::encode_to_vec(registry).expect("a vector takes all bytes");
+            return [&*self.registry(), &current].map(encode).concat();
+        }
         let mut out = String::new();
         text::encode_registry(&mut out, &self.registry())
             .and_then(|()| text::encode(&mut out, &current))
             .expect("a string takes all text");
-        out
+        out.into_bytes()
     }
+}
+
+fn register_levels(registry: &mut Registry, levels: &PriorityLevels) {
+    let families: [Family<[(&str, String); 1], Gauge>; 3] = Default::default();
+    // The encoder escapes nothing.
+    for (level, counts) in levels.loads() {
+        for (family, count) in families.iter().zip(counts) {
+            family
+                .get_or_create(&[("priority_level", level.replace(['"', '\\', '\n'], "_"))])
+                .set(i64::try_from(count).unwrap_or(i64::MAX));
+        }
+    }
+    let [seats, running, waiting] = families;
+    registry.register("apiserver_flowcontrol_nominal_limit_seats", "The seats of a level", seats);
+    registry.register("apiserver_flowcontrol_current_executing_requests", "Requests with a seat", running);
+    registry.register(
+        "apiserver_flowcontrol_current_inqueue_requests",
+        "Requests that wait for a seat",
+        waiting,
+    );
 }
 
 fn register_watches(registry: &mut Registry, watch_hub: &WatchHub) {

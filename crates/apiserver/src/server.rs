@@ -25,7 +25,7 @@ use crate::pipeline::{
     AccessControl, AdmissionControl, AdmissionRegistry, Authentication, Proposer, UserSlots,
 };
 use crate::priority_levels::PriorityLevels;
-use crate::prometheus_metrics::PrometheusMetrics;
+use crate::prometheus_metrics::{PrometheusMetrics, ScrapeFormat};
 use crate::resource_usage::{NodeUsage, UsageCache};
 use crate::watch_hub::WatchHub;
 use crate::{ApiServerSettings, Outbound, ServedKinds, Store};
@@ -123,7 +123,11 @@ impl ApiServer {
     /// All metrics in the OpenMetrics text format.
     #[must_use]
     pub fn scrape_metrics(&self) -> String {
-        self.prometheus_metrics.scrape(&self.state(), &self.watch_hub)
+        String::from_utf8_lossy(&self.encode_metrics(ScrapeFormat::Text)).into_owned()
+    }
+
+    pub(crate) fn encode_metrics(&self, format: ScrapeFormat) -> Vec<u8> {
+        self.prometheus_metrics.scrape(&self.state(), &self.watch_hub, self.priority_levels(), format)
     }
 
     /// The stage that identifies the sender of a request.

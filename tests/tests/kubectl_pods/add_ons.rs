@@ -65,7 +65,11 @@ pub(crate) fn claims_probes_and_starts_are_measured(demo: &Demo) {
             "{series}: {pages}"
         );
     }
+    assert!(get("runningpods/").contains(r#""name":"db""#));
     let summary: Value = serde_json::from_str(&get("stats/summary")).expect("JSON");
+    for field in ["availableBytes", "rssBytes", "usageBytes", "workingSetBytes"] {
+        assert!(summary["node"]["memory"][field].as_u64() > Some(0), "{field}");
+    }
     let pod = summary["pods"]
         .as_array()
         .into_iter()

@@ -50,8 +50,12 @@ pub(super) async fn measure(node: &NodeMetrics) -> Result<Value, RuntimeError> {
             "cpu": cpu, "memory": memory, "containers": Value::from_iter(samples.iter().map(container)),
             "volume": Vec::from_iter(volumes.iter().filter(|volume| volume.pod_uid == pod.pod_uid))})
     });
-    let memory = json!({"time": time, "workingSetBytes": host.working_set_bytes,
-        "availableBytes": meminfo::field_bytes(&meminfo::read(), "MemAvailable")});
+    let text = meminfo::read();
+    let [total, free, available, anonymous] = ["MemTotal", "MemFree", "MemAvailable", "AnonPages"]
+        .map(|name| meminfo::field_bytes(&text, name).unwrap_or_default());
+    // Go clients follow these pointers without a check.
+    let memory = json!({"time": time, "workingSetBytes": host.working_set_bytes, "availableBytes": available,
+        "usageBytes": total.saturating_sub(free), "rssBytes": anonymous});
     let node = json!({"nodeName": node.node_name, "cpu": cpu(earlier_host.cpu_ns, host.cpu_ns), "memory": memory,
         "fs": FileSystemStats::read(&node.data_dir)});
     Ok(json!({"node": node, "pods": Value::from_iter(pods)}))

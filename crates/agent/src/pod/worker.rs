@@ -291,6 +291,7 @@ impl PodWorker {
         if let Some(since) = self.pending_since.take_if(|_| is_running) {
             self.node.counters.starts.observe(since.elapsed());
         }
+        self.node.counters.count_terminations(self.last_reported.or_stored(&bound.object), &status);
         self.last_reported.record(&status);
         self.reporter.report(stored, status);
     }

@@ -59,6 +59,15 @@ impl SeatPool {
         &self.levels
     }
 
+    /// The nominal seats, the running and the waiting requests of each level.
+    pub(super) fn loads(&self) -> Vec<(String, [usize; 3])> {
+        let usage = self.lock();
+        let levels = self.levels.iter().zip(&usage.levels);
+        levels
+            .map(|(level, used)| (level.name.clone(), [level.nominal_seats, used.running, used.waiting]))
+            .collect()
+    }
+
     /// Takes a seat. Returns `None` if the queue is full or the wait is too long.
     pub(super) async fn acquire(self: &Arc<Self>, level: usize, flow: u64, wait: Duration) -> Option<Seat> {
         let (seat, turn) = self.enter(level, flow)?;

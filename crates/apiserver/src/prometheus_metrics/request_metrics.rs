@@ -7,7 +7,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::metrics::histogram::{Histogram, NativeHistogramConfig};
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 use xebec_api::error::ApiError;
@@ -67,7 +67,9 @@ impl RequestMetrics {
         let metrics = Self {
             label_sets: Mutex::default(),
             totals: Family::default(),
-            durations: Family::new_with_constructor(|| Histogram::new(BUCKET_SECONDS)),
+            durations: Family::new_with_constructor(|| {
+                Histogram::new_classic_and_native(BUCKET_SECONDS, NativeHistogramConfig::default())
+            }),
             reading: in_flight.get_or_create_owned(&[("request_kind", "readOnly")]),
             writing: in_flight.get_or_create_owned(&[("request_kind", "mutating")]),
         };

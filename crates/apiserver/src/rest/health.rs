@@ -12,6 +12,7 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use http::StatusCode;
+use xebec_metrics::{MetricsPage, OPEN_METRICS, labels};
 
 use super::{Query, RestApi};
 use crate::ApiServer;
@@ -71,24 +72,39 @@ const ENDPOINTS: [HealthEndpoint; 3] = [
 ];
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
-    ENDPOINTS.into_iter().fold(Router::new(), |router, endpoint| {
-        let all = move |State(api): State<Arc<RestApi>>, request: Request| async move {
-            let query = Query::from_uri(request.uri());
-            let is_excluded = |check: &HealthCheck| query.all("exclude").any(|name| name == check.name());
-            let checks: Vec<HealthCheck> =
-                endpoint.checks.iter().copied().filter(|check| !is_excluded(check)).collect();
-            run_checks(&api.server, endpoint.name, &checks, query.flag("verbose")).await
-        };
-        let one = move |State(api): State<Arc<RestApi>>, Path(name): Path<String>| async move {
-            match endpoint.checks.iter().find(|check| check.name() == name) {
-                Some(check) => run_checks(&api.server, endpoint.name, &[*check], false).await,
-                None => (StatusCode::NOT_FOUND, "404 page not found\n").into_response(),
-            }
-        };
-        router
-            .route(&format!("/{}", endpoint.name), get(all))
-            .route(&format!("/{}/{{check}}", endpoint.name), get(one))
-    })
+    ENDPOINTS.into_iter().fold(
+        Router::new().route("/metrics/slis", get(serve_as_metrics)),
+        |router, endpoint| {
+            let all = move |State(api): State<Arc<RestApi>>, request: Request| async move {
+                let query = Query::from_uri(request.uri());
+                let is_excluded = |check: &HealthCheck| query.all("exclude").any(|name| name == check.name());
+                let checks: Vec<HealthCheck> =
+                    endpoint.checks.iter().copied().filter(|check| !is_excluded(check)).collect();
+                run_checks(&api.server, endpoint.name, &checks, query.flag("verbose")).await
+            };
+            let one = move |State(api): State<Arc<RestApi>>, Path(name): Path<String>| async move {
+                match endpoint.checks.iter().find(|check| check.name() == name) {
+                    Some(check) => run_checks(&api.server, endpoint.name, &[*check], false).await,
+                    None => (StatusCode::NOT_FOUND, "404 page not found\n").into_response(),
+                }
+            };
+            router
+                .route(&format!("/{}", endpoint.name), get(all))
+                .route(&format!("/{}/{{check}}", endpoint.name), get(one))
+        },
+    )
+}
+
+async fn serve_as_metrics(State(api): State<Arc<RestApi>>) -> Response {
+    let (mut page, mut series) = (MetricsPage::default(), Vec::new());
+    for HealthEndpoint { name, checks } in ENDPOINTS {
+        for check in checks {
+            let passes = check.passes(&api.server).await;
+            series.push((labels(&[("name", check.name()), ("type", name)]), f64::from(passes)));
+        }
+    }
+    page.numbers("kubernetes_healthcheck", "Whether a health check passes", series);
+    ([(http::header::CONTENT_TYPE, OPEN_METRICS)], page.to_string()).into_response()
 }
 
 async fn run_checks(server: &ApiServer, name: &str, checks: &[HealthCheck], verbose: bool) -> Response {

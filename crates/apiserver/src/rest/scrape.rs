@@ -8,11 +8,18 @@ use http::StatusCode;
 use xebec_metrics::OPEN_METRICS;
 
 use super::{Reply, RestApi};
+use crate::prometheus_metrics::ScrapeFormat;
+
+const PROTOBUF: &str =
+    "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
 
 pub(super) async fn serve(State(api): State<Arc<RestApi>>, request: Request) -> Response {
-    Reply::for_request(&request).bytes_response(
-        StatusCode::OK,
-        OPEN_METRICS,
-        api.server.scrape_metrics().into(),
-    )
+    // Scrapers name their preference first.
+    let (format, media_type) = match request.headers().get(http::header::ACCEPT) {
+        Some(accepted) if accepted.as_bytes().starts_with(b"application/vnd.google.protobuf") => {
+            (ScrapeFormat::Protobuf, PROTOBUF)
+        }
+        _ => (ScrapeFormat::Text, OPEN_METRICS),
+    };
+    Reply::for_request(&request).bytes_response(StatusCode::OK, media_type, api.server.encode_metrics(format))
 }

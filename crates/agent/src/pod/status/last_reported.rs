@@ -20,6 +20,11 @@ impl LastReportedStatus {
         }
     }
 
+    /// Before the first report, those of the pod from the API.
+    pub(crate) fn or_stored<'a>(&'a self, pod: &'a Object) -> &'a PodStatus {
+        if pod_status::CONTAINER_STATUSES.is_set(&self.0) { &self.0 } else { pod::STATUS.get(pod) }
+    }
+
     /// Replaces the container statuses of the pod from the API. A pod in its final phase stays as it is:
     /// its sandbox is stopped only when the API has stored the final status.
     pub(crate) fn overlay(&self, pod: &mut Arc<Object>) {

@@ -50,14 +50,14 @@ pub(super) async fn serve(
             OPEN_METRICS,
             scrape(server.outbound(), node, path).await?.into(),
         )),
-        ("get", path @ "/stats/summary") => Ok(reply.bytes_response(
+        ("get", path @ ("/stats/summary" | "/runningpods")) => Ok(reply.bytes_response(
             StatusCode::OK,
             "application/json",
             scrape(server.outbound(), node, path).await?.into(),
         )),
         _ => {
             let message = format!(
-                "a node serves GET /healthz, /metrics, /stats/summary and /pods; for a server on the node, use nodes/{node}:PORT/proxy"
+                "a node serves GET /healthz, /metrics, /stats/summary, /runningpods and /pods; for a server on the node, use nodes/{node}:PORT/proxy"
             );
             Err(ApiError::new(Reason::NotFound, message))
         }
