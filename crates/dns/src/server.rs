@@ -121,8 +121,7 @@ async fn serve_queries(
     let listener = tcp::listen(servers.address).await.map_err(listen_error)?;
     drop(pending);
     let (metrics_address, measured) = ((config.health.ip(), METRICS_PORT).into(), Arc::clone(&resolver));
-    let _metrics_server =
-        xebec_metrics::server::spawn(metrics_address, |_| true, move || measured.metrics.scrape());
+    let _metrics_server = xebec_metrics::server::spawn(metrics_address, move || measured.metrics.scrape());
     health.ready.store(true, Ordering::Relaxed);
     tokio::join!(
         watcher.run(&resolver, stop),

@@ -75,8 +75,7 @@ async fn serve(
     gateways.refresh(group);
     caches.publish(caches.build_table(&gateways), &mut server);
     let [http, https] = server.listen(settings)?;
-    let _metrics_server =
-        xebec_metrics::server::spawn((http.ip(), METRICS_PORT).into(), |_| true, server.scraper());
+    let _metrics_server = xebec_metrics::server::spawn((http.ip(), METRICS_PORT).into(), server.scraper());
     tracing::info!(%http, %https, "serving Ingresses");
     let mut held_until: Option<Instant> = None;
     loop {

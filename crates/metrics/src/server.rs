@@ -29,36 +29,32 @@ const MAX_HEAD_BYTES: usize = 32 << 10;
 /// How long to wait after `accept` failed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves `/metrics` without TLS to the peers that `admits` accepts, until the handle is dropped.
+/// Serves `/metrics` without TLS, until the handle is dropped.
 pub fn spawn(
     address: SocketAddr,
-    admits: impl Fn(IpAddr) -> bool + Send + 'static,
     scrape: impl Fn() -> MetricsPage + Send + Sync + 'static,
 ) -> AbortOnDropHandle<()> {
-    AbortOnDropHandle::new(tokio::spawn(async move {
-        match TcpListener::bind(address).await {
-            Ok(listener) => serve(listener, Box::new(admits), Arc::new(scrape)).await,
-            Err(error) => {
-                tracing::warn!(%address, %error, "serving no metrics: free the port, and delete this pod")
-            }
-        }
-    }))
+    AbortOnDropHandle::new(tokio::spawn(listen(
+        address,
+        Arc::new(move |path, _| metrics_response(path, &scrape)),
+    )))
 }
 
-async fn serve(
-    listener: TcpListener,
-    admits: Box<dyn Fn(IpAddr) -> bool + Send>,
-    scrape: Arc<dyn Fn() -> MetricsPage + Send + Sync>,
-) {
+/// Answers a request by its path and its peer.
+pub type Responder = Arc<dyn Fn(&str, IpAddr) -> Response<String> + Send + Sync>;
+
+/// Serves a port without TLS. Returns only if the port is busy.
+pub async fn listen(address: SocketAddr, respond: Responder) {
+    match TcpListener::bind(address).await {
+        Ok(listener) => serve(listener, respond).await,
+        Err(error) => tracing::warn!(%address, %error, "cannot listen: free the port, and delete this pod"),
+    }
+}
+
+async fn serve(listener: TcpListener, respond: Responder) {
     let serve_connection = move |stream, peer| {
-        let (is_admitted, scrape) = (admits(peer), scrape.clone());
-        answer(stream, move |request: Parts| {
-            ready(match request.uri.path() {
-                _ if !is_admitted => text_response(StatusCode::FORBIDDEN, "scrape from a pod or a node"),
-                "/metrics" => page_response(&scrape().with_process()),
-                _ => text_response(StatusCode::NOT_FOUND, "this port serves /metrics"),
-            })
-        })
+        let respond = respond.clone();
+        answer(stream, move |request: Parts| ready(respond(request.uri.path(), peer)))
     };
     accept(listener, serve_connection).await;
 }
@@ -99,10 +95,12 @@ where
     }
 }
 
-/// A response with metrics.
-#[must_use]
-fn page_response(page: &MetricsPage) -> Response<String> {
-    response(StatusCode::OK, OPEN_METRICS, page.to_string())
+/// The page and the process's own metrics at `/metrics`, and 404 elsewhere.
+pub fn metrics_response(path: &str, scrape: impl FnOnce() -> MetricsPage) -> Response<String> {
+    match path {
+        "/metrics" => response(StatusCode::OK, OPEN_METRICS, scrape().with_process().to_string()),
+        _ => text_response(StatusCode::NOT_FOUND, "this port serves /metrics"),
+    }
 }
 
 /// A response with plain text.
@@ -126,10 +124,10 @@ mod tests {
 
     use super::*;
 
-    async fn start(is_admitted: bool) -> SocketAddr {
+    async fn start() -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        tokio::spawn(serve(listener, Box::new(move |_| is_admitted), Arc::new(MetricsPage::default)));
+        tokio::spawn(serve(listener, Arc::new(|path, _| metrics_response(path, MetricsPage::default))));
         address
     }
 
@@ -142,7 +140,7 @@ mod tests {
 
     #[tokio::test]
     async fn idle_connections_make_room_for_a_scrape() {
-        let (address, mut idle) = (start(true).await, Vec::new());
+        let (address, mut idle) = (start().await, Vec::new());
         for _ in 0..MAX_CONNECTIONS {
             idle.push(TcpStream::connect(address).await.expect("listens"));
         }
@@ -151,8 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn other_paths_and_peers_are_refused() {
-        assert!(get(start(true).await, "/").await.starts_with("HTTP/1.1 404"));
-        assert!(get(start(false).await, "/metrics").await.starts_with("HTTP/1.1 403"));
+    async fn other_paths_are_refused() {
+        assert!(get(start().await, "/").await.starts_with("HTTP/1.1 404"));
     }
 }
