@@ -117,6 +117,9 @@ impl ManifestFile {
             return Ok(());
         }
         let modified = Timestamp::try_from(found.modified()?).map_err(io::Error::other)?;
+        // A time from a wrong clock would win over every later change.
+        let modified =
+            modified.min(Timestamp::new(found.ctime(), found.ctime_nsec() as i32).unwrap_or(modified));
         let parsed = ParsedManifest::parse(&path.display().to_string(), &text);
         for warning in parsed.warnings {
             tracing::warn!(warning, "a manifest may have a mistake");

@@ -86,6 +86,13 @@ async fn the_newest_file_of_all_masters_counts() {
     assert_eq!(masters.color().await, "blue");
     masters.write("m1/a.yaml", &paint("green"), 3);
     assert_eq!(masters.color().await, "green");
+
+    masters.write("m2/a.yaml", &paint("black"), u32::MAX.into());
+    assert_eq!(masters.color().await, "black");
+    let stored = masters.api.get(&masters.admin, &target()).await.expect("it exists");
+    let time: Timestamp =
+        stored.annotation(SOURCE).expect("a source")["m2 ".len()..].parse().expect("a time");
+    assert!(time <= Timestamp::now(), "a time in the future would win for good");
 }
 
 #[tokio::test(start_paused = true)]
