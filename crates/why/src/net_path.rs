@@ -12,6 +12,7 @@ use xebec_dataplane::policy::{
     Connection, ConnectionEnd, NamespaceIdentity, NodeIdentity, PodIdentity, PolicyDirection, PolicyVerdict,
 };
 use xebec_dataplane::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
+use xebec_model::well_known::SERVICE_PROXY_NAME;
 use xebec_model::{condition, container, container_port, pod, service, service_port};
 
 /// The objects that the user may list.
@@ -147,6 +148,13 @@ impl NetworkFacts {
                 .any(|all| all.contains(&to))
                 || port.node_port == Some(to.port()) && node.node_addresses.contains(&to.ip())
         };
+        if let Some(service) =
+            self.service_at(to.ip()).filter(|it| it.labels().any(|(key, _)| key == SERVICE_PROXY_NAME))
+        {
+            let cause =
+                format!("the label {SERVICE_PROXY_NAME} leaves {} to another proxy", full_name(service));
+            return path.step("service", Err(cause)).and(None);
+        }
         let routes = build_route_table(&self.services, &self.slices, &node);
         let Some(port) =
             routes.iter().find(|port| port.protocol == protocol && port.health.is_none() && serves(port))

@@ -121,6 +121,9 @@ pub(crate) fn a_label_leaves_a_service_to_another_proxy(demo: &Demo) {
             ensure!(answer.is_ok() == is_served, "{answer:?}");
             Ok(())
         });
+        let trace = demo.xctl_output(&["net", "trace", "box", "svc/box:80"]).expect("it runs");
+        let text = String::from_utf8_lossy(&trace.stdout);
+        assert_eq!(text.contains("leaves default/box to another proxy"), !is_served, "{trace:?}");
     }
 }
 

@@ -46,7 +46,7 @@ fn describe_addresses(service: &Object) -> String {
     let addresses: Vec<&str> = addresses.filter(|address| !address.is_empty()).collect();
     match (addresses.is_empty(), spec::LOAD_BALANCER_CLASS.get(service)) {
         (false, _) => format!("Its load balancer answers at {}.", list(&addresses)),
-        (true, "") => "It has no external address yet: use the node port.".to_owned(),
+        (true, "") => "It has no external address yet: check that cluster.disable leaves load-balancer on, or use the node port.".to_owned(),
         (true, class) => format!(
             "No controller of its class {class} has given it an external address: without \
              spec.loadBalancerClass, it gets the addresses of the nodes."

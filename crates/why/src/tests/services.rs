@@ -78,7 +78,7 @@ fn healthy_services() {
     let mut outside = valid_service();
     outside["spec"]["type"] = "LoadBalancer".into();
     outside["spec"]["ports"][0]["nodePort"] = 30080.into();
-    situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(healthy) Service web is healthy: it routes 10.43.0.7 port 80 and node port 30080 to its ready pods (1 of 1). It has no external address yet: use the node port."]);
+    situation().with(outside).with(ready("web-1")).with(slice()).check("Service/web", &expect!["(healthy) Service web is healthy: it routes 10.43.0.7 port 80 and node port 30080 to its ready pods (1 of 1). It has no external address yet: check that cluster.disable leaves load-balancer on, or use the node port."]);
     let mut headless = valid_service();
     headless["spec"] = json!({"clusterIP": "None", "selector": {"app": "web"}});
     situation().with(headless).with(ready("web-1")).with(slice()).check(
