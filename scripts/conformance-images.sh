@@ -12,8 +12,9 @@ source "$ROOT/scripts/images.sh"
 [ $# = 1 ] || { usage && exit 2; }
 XEBEC=$1
 install_packages "${PACKAGES[@]}" nginx-light:nginx netcat-openbsd:nc.openbsd dnsutils:dig openssl:openssl \
-    dnsmasq-base:dnsmasq >&2
-PROGRAMS=$("$ROOT/scripts/kubernetes-programs.sh" e2e.test agnhost nonewprivs sample-apiserver etcd echo-basic)
+    dnsmasq-base:dnsmasq socat:socat >&2
+PROGRAMS=$("$ROOT/scripts/kubernetes-programs.sh" e2e.test agnhost nonewprivs sample-apiserver etcd echo-basic \
+    regression-issue-74839)
 NAMES=$("$PROGRAMS/e2e.test" --list-images | sort -u)
 ARCHIVES=$PROGRAMS/images-$(cat "$0" "$ROOT/scripts/images.sh" | cksum | cut -d' ' -f1)
 
@@ -49,7 +50,7 @@ plain_busybox_root() {
 network_tools_root() {
     local program
     shell_root "$1"
-    for program in bash curl dig getent nc.openbsd nslookup; do
+    for program in bash curl dig getent ip nc.openbsd nslookup printenv socat ss; do
         add_program "$1" "$(command -v $program)" "/bin/${program%.*}"
     done
 }
@@ -76,6 +77,13 @@ agnhost_root() {
     openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=localhost -days 3650 \
         -keyout "$1/localhost.key" -out "$1/localhost.crt" 2>/dev/null
     chmod a+r "$1/localhost.key"
+    echo user-defined-in-image:x:1000:1000::/:/bin/sh >>"$1/etc/passwd"
+    printf '%s\n' user-defined-in-image:x:1000: group-defined-in-image:x:50000:user-defined-in-image >>"$1/etc/group"
+    # Stands in for CoreDNS with a Corefile that only lists hosts.
+    add_program "$1" "$(command -v dnsmasq)" /bin/dnsmasq
+    # shellcheck disable=SC2016  # for the image's shell
+    printf '%s\n' '#!/bin/sh' 'exec dnsmasq --no-daemon --no-resolv --local=/#/ --addn-hosts="$2"' >"$1/coredns"
+    chmod +x "$1/coredns"
 }
 
 nautilus_root() {
@@ -106,6 +114,7 @@ dns_server_root() {
 }
 
 echo_root() { cp "$PROGRAMS/echo-basic" "$1"; }
+late_packet_root() { cp "$PROGRAMS/regression-issue-74839" "$1/server"; }
 nonewprivs_root() { install -m 4755 "$PROGRAMS/nonewprivs" "$1"; }
 sample_apiserver_root() { cp "$PROGRAMS/sample-apiserver" "$1"; }
 etcd_root() { install -D "$PROGRAMS/etcd" "$1/usr/local/bin/etcd"; }
@@ -124,6 +133,9 @@ suite_image nginx nginx_root --cmd nginx
 suite_image nonewprivs nonewprivs_root --cmd /nonewprivs
 suite_image sample-apiserver sample_apiserver_root --entrypoint /sample-apiserver
 suite_image etcd etcd_root --cmd etcd
+suite_image regression-issue-74839 late_packet_root --entrypoint /server
+# The tests of DRA's control plane need only the shell of this image.
+suite_image hostpathplugin shell_root --cmd sh
 NAMES=$(<"$PROGRAMS/gateway-api-images")
 suite_image echo-basic echo_root --entrypoint /echo-basic
 suite_image coredns dns_server_root --entrypoint /serve

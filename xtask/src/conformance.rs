@@ -1,5 +1,5 @@
 //! `cargo xtask conformance`: runs Kubernetes' conformance suite on the demo cluster. A run passes only if
-//! each selected test has the result that `tests/conformance/expected-failures.txt` predicts.
+//! each selected test has the result that the lists in `tests/conformance/` predict.
 
 mod api_suites;
 mod demo_cluster;
@@ -44,6 +44,11 @@ pub(crate) struct ConformanceArgs {
 }
 
 impl ConformanceArgs {
+    /// Most of these tests wait, so more run at once.
+    pub(crate) fn extended_suite(binary: &Path) -> Self {
+        Self { extended: true, jobs: 2 * DEFAULT_JOBS, ..Self::whole_suite(binary) }
+    }
+
     pub(crate) fn whole_suite(binary: &Path) -> Self {
         let binary = Some(binary.to_owned());
         Self {
@@ -69,7 +74,7 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     for api in API_SUITES.iter().filter(|_| !args.extended) {
         all.extend(api.test_names(&suite.programs)?);
     }
-    let selected = selection::select(&all, &args.names, args.quick)?;
+    let selected = selection::select(&all, &args)?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
 
     println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());
@@ -119,7 +124,9 @@ fn find_surprise(name: &str, results: &TestResults) -> Option<String> {
     match (results.get(name), is_expected_failure(name)) {
         (None, _) => Some(format!("NOT RUN {name}")),
         (Some(Err(message)), false) => Some(format!("FAILED {name}\n    {message}")),
-        (Some(Ok(())), true) => Some(format!("PASSED {name}\n    remove it from expected-failures.txt")),
+        (Some(Ok(())), true) => {
+            Some(format!("PASSED {name}\n    remove it from its list in tests/conformance"))
+        }
         (Some(_), _) => None,
     }
 }

@@ -35,6 +35,8 @@ enum CheckPart {
     Faults,
     /// Run Kubernetes' conformance suite.
     Conformance,
+    /// Run Kubernetes' ordinary tests beyond conformance.
+    Extended,
     /// Install, upgrade, reboot and remove the packages on two virtual hosts.
     HostTest,
 }
@@ -54,6 +56,7 @@ pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
             CheckPart::ReleasedData => released_data::check(&dirs, &binary),
             CheckPart::Faults => test_faults(&dirs, &binary),
             CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
+            CheckPart::Extended => conformance::run(conformance::ConformanceArgs::extended_suite(&binary)),
             CheckPart::HostTest => package::test_on_hosts(package::HostTestArgs::with_binary(&binary)),
         });
     }

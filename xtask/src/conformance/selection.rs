@@ -2,7 +2,10 @@
 
 use anyhow::{Result, bail};
 
+use super::ConformanceArgs;
+
 const EXPECTED_FAILURES: &str = include_str!("../../../tests/conformance/expected-failures.txt");
+const EXTENDED_FAILURES: &str = include_str!("../../../tests/conformance/extended-failures.txt");
 const QUICK_TESTS: &str = include_str!("../../../tests/conformance/quick.txt");
 
 fn entries(list: &str) -> impl Iterator<Item = &str> {
@@ -10,13 +13,18 @@ fn entries(list: &str) -> impl Iterator<Item = &str> {
 }
 
 pub(super) fn is_expected_failure(name: &str) -> bool {
-    entries(EXPECTED_FAILURES).any(|entry| entry == name)
+    entries(EXPECTED_FAILURES).chain(entries(EXTENDED_FAILURES)).any(|entry| entry == name)
 }
 
 /// The tests to run. Expected failures run only if `names` asks for them, because most of them wait for
 /// many minutes.
-pub(super) fn select<'a>(all: &'a [String], names: &[String], quick: bool) -> Result<Vec<&'a str>> {
-    select_except(all, names, quick, EXPECTED_FAILURES)
+pub(super) fn select<'a>(all: &'a [String], args: &ConformanceArgs) -> Result<Vec<&'a str>> {
+    select_except(
+        all,
+        &args.names,
+        args.quick,
+        if args.extended { EXTENDED_FAILURES } else { EXPECTED_FAILURES },
+    )
 }
 
 fn select_except<'a>(

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use crate::commands::read_output;
@@ -17,7 +17,7 @@ const MAX_MESSAGE_WORDS: usize = 60;
 const FEATURES: [&str; 2] = ["[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
 
 /// Parts of names that keep a test out of the extended set: labels, clouds, a mock driver, and the host's process 1.
-const NOT_EXTENDED: [&str; 18] = [
+const NOT_EXTENDED: [&str; 19] = [
     "[Conformance]",
     "[Feature:",
     "[Serial]",
@@ -33,6 +33,7 @@ const NOT_EXTENDED: [&str; 18] = [
     "PersistentVolumes",
     "Volume metrics",
     "Mount propagation",
+    "RuntimeClass with scheduling without taints",
     "kubelet host cleanup",
     "AppArmor",
     "KubeProxy",
@@ -104,10 +105,12 @@ impl ConformanceSuite {
             .args([
                 "--no-color",
                 "--silence-skips",
+                // Otherwise a process of the suite that crashes leaves no word.
+                "--output-interceptor-mode=none",
                 &format!("--procs={jobs}"),
                 &format!("--timeout={minutes}m"),
             ])
-            .args(names.iter().map(|name| format!(r"--focus=\Q{name}\E")))
+            .args(names.iter().map(|name| format!(r"--focus=\Q{name}\E\s*$")))
             .arg(format!("--json-report={}", report.display()))
             .arg(self.programs.join("e2e.test"))
             .args([
@@ -121,15 +124,16 @@ impl ConformanceSuite {
             .stdout(log_file)
             .status()
             .context("cannot run ginkgo")?;
-        let report: Value = serde_json::from_slice(&fs::read(report)?)
-            .with_context(|| format!("the suite wrote no report: see {}", log.display()))?;
+        let report: Value = serde_json::from_slice(&fs::read(report)?).unwrap_or_default();
+        ensure!(report[0].is_object(), "the suite wrote no report: see {}", log.display());
         Ok(items(&report[0]["SpecReports"]).filter_map(read_result).collect())
     }
 }
 
 fn read_result(test: &Value) -> Option<(String, Result<(), String>)> {
     let result = match text(&test["State"]) {
-        "skipped" | "pending" => return None,
+        // A test that skips itself has a message.
+        "skipped" | "pending" if text(&test["Failure"]["Message"]).is_empty() => return None,
         "passed" => Ok(()),
         _ => Err(join(text(&test["Failure"]["Message"]).split_whitespace().take(MAX_MESSAGE_WORDS))),
     };
