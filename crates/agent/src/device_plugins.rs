@@ -25,9 +25,9 @@ use xebec_client::Cache;
 use xebec_model::{Container, container, container_extended_resource_request as mapping, pod};
 use xebec_runtime::{ContainerSpec, Runtime};
 
-use self::allocations::{Allocation, Allocations, DeviceRequest};
+use self::allocations::{DeviceAllocation, DeviceAllocations, DeviceRequest};
 use self::container_edits::apply_edits;
-use self::inventory::Inventory;
+use self::inventory::DeviceInventory;
 use crate::data_dir::DataDir;
 use crate::devices::active_pod_uids;
 use crate::plugins::PluginError;
@@ -51,7 +51,7 @@ enum DeviceError {
 
 /// Gives the devices of plugins to containers.
 pub(crate) struct DeviceAllocator {
-    pub(crate) inventory: Inventory,
+    pub(crate) inventory: DeviceInventory,
     data_dir: DataDir,
     runtime: Arc<dyn Runtime>,
     pods: Arc<Cache>,
@@ -62,7 +62,7 @@ pub(crate) struct DeviceAllocator {
 
 impl DeviceAllocator {
     pub(crate) fn new(data_dir: DataDir, runtime: Arc<dyn Runtime>, pods: Arc<Cache>) -> Self {
-        let inventory = Inventory::open(data_dir.device_resources());
+        let inventory = DeviceInventory::open(data_dir.device_resources());
         Self { inventory, data_dir, runtime, pods, choosing: Mutex::default(), writing: Mutex::default() }
     }
 
@@ -104,9 +104,9 @@ impl DeviceAllocator {
     }
 
     /// A container keeps its devices over its restarts.
-    async fn allocate(&self, request: &DeviceRequest) -> Result<Allocation, DeviceError> {
+    async fn allocate(&self, request: &DeviceRequest) -> Result<DeviceAllocation, DeviceError> {
         let file = self.data_dir.device_allocations();
-        if let Some(allocation) = Allocations::load(&file)?.find(request) {
+        if let Some(allocation) = DeviceAllocations::load(&file)?.find(request) {
             return Ok(allocation);
         }
         let of_resource = self.choosing.lock().await.entry(request.resource.clone()).or_default().clone();
@@ -116,7 +116,7 @@ impl DeviceAllocator {
         let devices = candidates.choose(&offer.plugin.preferred(&candidates).await?);
         let edits = offer.plugin.allocate(&devices).await?;
         let needs_pre_start = offer.plugin.options.pre_start_required;
-        let allocation = Allocation { request: request.clone(), devices, edits, needs_pre_start };
+        let allocation = DeviceAllocation { request: request.clone(), devices, edits, needs_pre_start };
 
         let _writing = self.writing.lock().await;
         let mut allocations = self.active_allocations().await?;
@@ -124,8 +124,8 @@ impl DeviceAllocator {
         allocations.store(&file).map(|()| allocation)
     }
 
-    async fn active_allocations(&self) -> Result<Allocations, DeviceError> {
-        let mut allocations = Allocations::load(&self.data_dir.device_allocations())?;
+    async fn active_allocations(&self) -> Result<DeviceAllocations, DeviceError> {
+        let mut allocations = DeviceAllocations::load(&self.data_dir.device_allocations())?;
         let active = active_pod_uids(&*self.runtime, &self.pods).await?;
         allocations.list.retain(|it| active.contains(&it.request.pod_uid));
         Ok(allocations)

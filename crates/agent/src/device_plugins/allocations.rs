@@ -24,7 +24,7 @@ pub(super) struct DeviceRequest {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Allocation {
+pub(super) struct DeviceAllocation {
     pub(super) request: DeviceRequest,
     pub(super) devices: Vec<String>,
     pub(super) edits: ContainerAllocateResponse,
@@ -32,20 +32,20 @@ pub(super) struct Allocation {
 }
 
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Allocations {
+pub(super) struct DeviceAllocations {
     boot_id: String,
-    pub(super) list: Vec<Allocation>,
+    pub(super) list: Vec<DeviceAllocation>,
 }
 
 /// The devices from which a container gets `count`.
-pub(super) struct Candidates {
+pub(super) struct DeviceCandidates {
     /// Left by the pod's init containers. They come first, because the scheduler counts on their reuse.
     pub(super) inherited: Vec<String>,
     pub(super) free: BTreeSet<String>,
     pub(super) count: usize,
 }
 
-impl Allocations {
+impl DeviceAllocations {
     /// A damaged file is an error: running containers may have any device.
     pub(super) fn load(file: &Path) -> Result<Self, DeviceError> {
         match fs::read(file).and_then(|json| Ok(serde_json::from_slice::<Self>(&json)?)) {
@@ -62,7 +62,7 @@ impl Allocations {
         write_durably(file, &json).map_err(|error| DeviceError::Record(file.to_owned(), error))
     }
 
-    pub(super) fn find(self, request: &DeviceRequest) -> Option<Allocation> {
+    pub(super) fn find(self, request: &DeviceRequest) -> Option<DeviceAllocation> {
         self.list.into_iter().find(|it| it.request == *request)
     }
 
@@ -70,7 +70,7 @@ impl Allocations {
         &self,
         request: &DeviceRequest,
         healthy: &BTreeSet<String>,
-    ) -> Result<Candidates, DeviceError> {
+    ) -> Result<DeviceCandidates, DeviceError> {
         let (mut left, mut busy) = (BTreeSet::new(), BTreeSet::new());
         for other in self.list.iter().filter(|it| it.request.resource == request.resource) {
             let has_ended = other.request.pod_uid == request.pod_uid && !other.request.is_long_running;
@@ -81,11 +81,11 @@ impl Allocations {
             return Err(DeviceError::Shortage { wanted: count, free: available.len() });
         }
         let inherited = available.intersection(&left).take(count).cloned().collect();
-        Ok(Candidates { inherited, free: &available - &left, count })
+        Ok(DeviceCandidates { inherited, free: &available - &left, count })
     }
 }
 
-impl Candidates {
+impl DeviceCandidates {
     /// Follows the plugin's preference as far as that names free devices.
     pub(super) fn choose(&self, preferred: &BTreeSet<String>) -> Vec<String> {
         let free = self.free.intersection(preferred).chain(self.free.difference(preferred));
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     fn allocate(
-        allocations: &mut Allocations,
+        allocations: &mut DeviceAllocations,
         pod: &str,
         container: &str,
         count: usize,
@@ -113,7 +113,7 @@ mod tests {
             Err(error) => return error.to_string(),
         };
         let chosen = devices.concat();
-        allocations.list.push(Allocation {
+        allocations.list.push(DeviceAllocation {
             request,
             devices,
             edits: Default::default(),
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn only_its_own_pod_inherits_the_devices_of_an_init_container() {
-        let allocations = &mut Allocations::default();
+        let allocations = &mut DeviceAllocations::default();
         for (pod, container, count, preferred, expected) in [
             ("one", "init", 2, "ex", "ea"),
             ("two", "main", 1, "a", "b"),
@@ -140,14 +140,14 @@ mod tests {
     fn allocations_last_until_a_reboot_and_damage_frees_none() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("allocations");
-        let mut allocations = Allocations::load(&file).expect("none yet");
+        let mut allocations = DeviceAllocations::load(&file).expect("none yet");
         allocate(&mut allocations, "one", "main", 1, "");
         for (boot, count) in [(boot_id(), 1), ("earlier".to_owned(), 0)] {
             allocations.boot_id = boot;
             allocations.store(&file).expect("stored");
-            assert_eq!(Allocations::load(&file).expect("loaded").list.len(), count);
+            assert_eq!(DeviceAllocations::load(&file).expect("loaded").list.len(), count);
         }
         fs::write(&file, "{").expect("written");
-        assert!(matches!(Allocations::load(&file), Err(DeviceError::Record(..))));
+        assert!(matches!(DeviceAllocations::load(&file), Err(DeviceError::Record(..))));
     }
 }

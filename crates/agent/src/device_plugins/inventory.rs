@@ -25,12 +25,12 @@ pub(crate) type DeviceOffers = BTreeMap<String, Option<Arc<DeviceOffer>>>;
 
 /// Clones share their content.
 #[derive(Clone, Default)]
-pub(crate) struct Inventory {
+pub(crate) struct DeviceInventory {
     names_file: PathBuf,
     offers: watch::Sender<DeviceOffers>,
 }
 
-impl Inventory {
+impl DeviceInventory {
     pub(super) fn open(names_file: PathBuf) -> Self {
         let names = std::fs::read_to_string(&names_file).unwrap_or_default();
         let offers = names.split_whitespace().map(|name| (name.to_owned(), None)).collect();

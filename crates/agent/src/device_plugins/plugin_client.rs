@@ -8,7 +8,7 @@ use tonic::Streaming;
 use tonic::transport::Channel;
 
 use super::DeviceError;
-use super::allocations::Candidates;
+use super::allocations::DeviceCandidates;
 use crate::plugins::proto::device_plugin::device_plugin_client::DevicePluginClient;
 use crate::plugins::proto::device_plugin::{
     AllocateRequest, ContainerAllocateResponse, ContainerPreferredAllocationRequest, DeviceIds,
@@ -38,8 +38,11 @@ impl PluginClient {
         Ok(self.client().list_and_watch(Empty {}).await?.into_inner())
     }
 
-    pub(super) async fn preferred(&self, candidates: &Candidates) -> Result<BTreeSet<String>, PluginError> {
-        let Candidates { inherited, free, count } = candidates;
+    pub(super) async fn preferred(
+        &self,
+        candidates: &DeviceCandidates,
+    ) -> Result<BTreeSet<String>, PluginError> {
+        let DeviceCandidates { inherited, free, count } = candidates;
         if !self.options.get_preferred_allocation_available || inherited.len() == *count {
             return Ok(BTreeSet::new());
         }

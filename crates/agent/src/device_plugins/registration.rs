@@ -20,7 +20,7 @@ use tonic::{Request, Response, Status};
 use xebec_client::Backoff;
 
 use super::fixed_headers::copy_frames;
-use super::inventory::{DeviceOffer, Inventory};
+use super::inventory::{DeviceInventory, DeviceOffer};
 use super::plugin_client::PluginClient;
 use crate::plugins::proto::device_plugin::registration_server::{Registration, RegistrationServer};
 use crate::plugins::proto::device_plugin::{Empty, RegisterRequest};
@@ -34,13 +34,13 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 pub(crate) struct DeviceRegistrar {
     folder: PathBuf,
-    inventory: Inventory,
+    inventory: DeviceInventory,
     /// By resource.
     followers: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
 }
 
 impl DeviceRegistrar {
-    pub(crate) fn new(folder: PathBuf, inventory: Inventory) -> Arc<Self> {
+    pub(crate) fn new(folder: PathBuf, inventory: DeviceInventory) -> Arc<Self> {
         Arc::new(Self { folder, inventory, followers: Mutex::default() })
     }
 
@@ -151,7 +151,7 @@ fn listen(folder: &Path) -> io::Result<UnixListener> {
 }
 
 /// Keeps trying, because a plugin may register before it listens.
-async fn follow(plugin: RegisteredPlugin, inventory: Inventory) {
+async fn follow(plugin: RegisteredPlugin, inventory: DeviceInventory) {
     let (mut backoff, mut last_cause) = (Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY), None);
     loop {
         let cause = read_lists(&plugin, &inventory).await.err().map(|error| error.to_string());
@@ -163,7 +163,7 @@ async fn follow(plugin: RegisteredPlugin, inventory: Inventory) {
     }
 }
 
-async fn read_lists(plugin: &RegisteredPlugin, inventory: &Inventory) -> Result<(), tower::BoxError> {
+async fn read_lists(plugin: &RegisteredPlugin, inventory: &DeviceInventory) -> Result<(), tower::BoxError> {
     let client = Arc::new(PluginClient::connect(&plugin.socket).await?);
     let mut lists = client.watch_devices().await?;
     while let Some(list) = lists.message().await? {

@@ -24,7 +24,7 @@ use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
 use super::{RUNTIME_HANDLER, boot_id};
 use crate::clock::Clock;
-use crate::device_plugins::inventory::Inventory;
+use crate::device_plugins::inventory::DeviceInventory;
 
 /// How often the status is checked without a change.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ pub(crate) struct NodeHealth {
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) lists: RequiredLists,
     pub(crate) own_node: Arc<Cache>,
-    pub(crate) devices: Inventory,
+    pub(crate) devices: DeviceInventory,
 }
 
 impl NodeReporter {
