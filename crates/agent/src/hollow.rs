@@ -100,7 +100,7 @@ impl HollowNode {
         let tunnels = TunnelServer {
             node,
             stats: StatsService { runtime, metrics },
-            images: ImageService { data_dir: config.data_dir.clone() },
+            images: ImageService::new(&config),
             csi: CsiRelayService(Arc::default()),
             packages: PackageInstaller { is_allowed: false },
         };

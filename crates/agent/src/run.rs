@@ -112,7 +112,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, &clock, &stop),
         stats: StatsService { runtime: runtime.clone(), metrics },
-        images: ImageService { data_dir: config.data_dir.clone() },
+        images: ImageService::new(&config),
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
     };

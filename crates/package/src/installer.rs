@@ -10,10 +10,10 @@ use std::sync::OnceLock;
 
 use anyhow::{Result, bail, ensure};
 use tempfile::TempDir;
-use tokio::io::AsyncWriteExt as _;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::release::ARCHITECTURE;
 use xebec_rpc::node::v1::packages_server::Packages;
+use xebec_rpc::upload;
 use xebec_rpc::v1::{
     DescribeHostRequest, DescribeHostResponse, InstallPackageRequest, InstallPackageResponse, PackageFormat,
 };
@@ -75,7 +75,13 @@ impl PackageInstaller {
         rest: Streaming<InstallPackageRequest>,
     ) -> Result<InstallPackageResponse, Status> {
         let format = self.installed_format().map_err(refusal)?;
-        let folder = receive(first, rest).await.map_err(refusal)?;
+        let folder = create_staging_folder(first.size_bytes).map_err(refusal)?;
+        upload::write_parts(
+            first,
+            rest,
+            &mut tokio::fs::File::create(folder.path().join(STAGED_FILE)).await?,
+        )
+        .await?;
         on_own_thread(move || start_installation(folder, format)).await.map(|()| InstallPackageResponse {})
     }
 
@@ -116,11 +122,7 @@ fn describe_process(format: PackageFormat) -> Result<DescribeHostResponse> {
     })
 }
 
-async fn receive(
-    first: InstallPackageRequest,
-    mut rest: Streaming<InstallPackageRequest>,
-) -> Result<TempDir> {
-    let size_bytes = first.size_bytes;
+fn create_staging_folder(size_bytes: u64) -> Result<TempDir> {
     ensure!(
         size_bytes <= MAX_PACKAGE_BYTES,
         "size_bytes: a package has at most {} MiB",
@@ -136,18 +138,7 @@ async fn receive(
     );
 
     let private = fs::Permissions::from_mode(0o700);
-    let folder =
-        tempfile::Builder::new().prefix("xebec-upgrade-").permissions(private).tempdir_in(STAGING_PARENT)?;
-    let mut file = tokio::fs::File::create(folder.path().join(STAGED_FILE)).await?;
-    let (mut next, mut received_bytes) = (Some(first), 0);
-    while let Some(part) = next.filter(|_| received_bytes <= size_bytes) {
-        received_bytes += part.data.len() as u64;
-        file.write_all(&part.data).await?;
-        next = rest.message().await?;
-    }
-    ensure!(received_bytes == size_bytes, "the package does not have the announced {size_bytes} bytes");
-    file.flush().await?;
-    Ok(folder)
+    Ok(tempfile::Builder::new().prefix("xebec-upgrade-").permissions(private).tempdir_in(STAGING_PARENT)?)
 }
 
 fn start_installation(folder: TempDir, format: PackageFormat) -> Result<()> {

@@ -54,3 +54,4 @@ pub mod handshake_failure;
 pub mod object;
 pub mod pinned;
 pub mod tls;
+pub mod upload;

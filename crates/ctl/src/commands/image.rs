@@ -5,17 +5,15 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Subcommand;
 use futures::{StreamExt as _, stream};
-use tokio_util::io::ReaderStream;
 use tonic::Code;
 use xebec_client::ListParams;
 use xebec_model::node;
-use xebec_rpc::v1::PushImageRequest;
+use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
 use crate::output::Output;
 use crate::session::Session;
 
-const PART_BYTES: usize = 256 << 10;
 const PARALLEL_NODES: usize = 4;
 
 #[derive(Subcommand)]
@@ -54,19 +52,8 @@ pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Outp
 }
 
 async fn push(session: &Session, node: &str, archive: &Path) -> Result<Vec<String>> {
-    let file = tokio::fs::File::open(archive).await?;
-    let first = PushImageRequest {
-        node: node.to_owned(),
-        size_bytes: file.metadata().await?.len(),
-        ..Default::default()
-    };
-    // A failed read ends the stream, and the node misses the rest.
-    let parts = ReaderStream::with_capacity(file, PART_BYTES)
-        .map(|data| PushImageRequest { data: data.unwrap_or_default(), ..Default::default() });
-    match ClusterClient::new(session.client.channel().await?)
-        .push_image(stream::iter([first]).chain(parts))
-        .await
-    {
+    let parts = upload::read_parts(archive, node).await?;
+    match ClusterClient::new(session.client.channel().await?).push_image(parts).await {
         Ok(answer) => Ok(answer.into_inner().images),
         Err(status) if status.code() == Code::Unimplemented => {
             Err(anyhow!("the masters are too old for this: upgrade them"))

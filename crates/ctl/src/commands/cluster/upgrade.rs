@@ -18,7 +18,7 @@ use xebec_model::node;
 use xebec_package::PackageContents;
 
 use self::health::HealthCheck;
-use self::member::Member;
+use self::member::ClusterMember;
 use self::plan::{HostUpgrade, PackageFile, plan_upgrade};
 use crate::cli::durations;
 use crate::output::Output;
@@ -51,7 +51,7 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
     };
     let packages = args.packages.iter().map(read).collect::<Result<Vec<_>>>()?;
     let hosts = prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
-    // An earlier run may have stopped there.
+    // An earlier run may have stopped there, or at any master: their order changes with the leader.
     let last_done = hosts.iter().take_while(|host| host.is_done).count().checked_sub(1);
     for (index, host) in hosts.iter().enumerate() {
         let (from, to) = (&host.release.version, &host.package.contents.version);
@@ -60,7 +60,9 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
             (false, true) => format!("{host}: would go from {from} to {to}"),
             (false, false) => format!("{host}: going from {from} to {to}"),
         })?;
-        if !args.dry_run && (!host.is_done || last_done == Some(index)) {
+        if !args.dry_run
+            && (!host.is_done || last_done == Some(index) || host.members[0].node_name().is_none())
+        {
             let upgraded = upgrade(session, host, args.timeout).await;
             upgraded.map_err(|error| anyhow!("stopped at {host}: {error:#}\n{ADVICE}"))?;
             out.line(format!("{host}: healthy"))?;
@@ -95,15 +97,17 @@ async fn prepare<'a>(
     plan_upgrade(answers.into_iter().flatten(), packages)
 }
 
-/// No node may be newer than a master. The leader is the last master, so that leadership moves only once.
-async fn list_members(session: &Session, selector: &str) -> Result<Vec<Member>> {
+/// The masters come first. The leader is the last of them, so that leadership moves only once.
+async fn list_members(session: &Session, selector: &str) -> Result<Vec<ClusterMember>> {
     let mut status = health::check_masters(session).await?;
     status.masters.sort_by_key(|master| master.name == status.leader);
-    let masters =
-        status.masters.into_iter().map(|it| Member::Master { name: it.name, address: it.client_address });
+    let masters = status
+        .masters
+        .into_iter()
+        .map(|it| ClusterMember::Master { name: it.name, address: it.client_address });
     let params = ListParams { label_selector: selector.to_owned(), ..ListParams::default() };
     let nodes = session.client.list(node::KIND, "", &params).await?.items;
-    Ok(masters.chain(nodes.iter().map(|node| Member::Node(node.name().to_owned()))).collect())
+    Ok(masters.chain(nodes.iter().map(|node| ClusterMember::Node(node.name().to_owned()))).collect())
 }
 
 async fn upgrade(session: &Session, host: &HostUpgrade<'_>, timeout: Duration) -> Result<()> {

@@ -12,7 +12,7 @@ use xebec_model::well_known::SYSTEM_IMAGE_PREFIX;
 use xebec_model::{condition, container, node, pod};
 use xebec_rpc::v1::ClusterStatusResponse;
 
-use super::member::Member;
+use super::member::ClusterMember;
 use super::plan::HostUpgrade;
 use crate::commands::cluster::diagnosis::diagnose;
 use crate::commands::cluster::fetch_status;
@@ -41,7 +41,8 @@ impl<'a> HealthCheck<'a> {
         check_masters(session).await?;
         let mut ready_before = BTreeSet::new();
         for member in &host.members {
-            let pods = check_member(session, member).await?;
+            check_member(session, member).await?;
+            let pods = list_pods(session, member).await?;
             ready_before.extend(pods.iter().filter(|pod| pod::is_ready(pod)).map(|pod| pod.uid().to_owned()));
         }
         Ok(Self { session, host, ready_before })
@@ -72,7 +73,7 @@ impl<'a> HealthCheck<'a> {
 
     async fn observe(&self) -> Result<HostState> {
         // This also moves the client away from a master that restarts.
-        check_masters(self.session).await?;
+        let masters = check_masters(self.session).await;
         let (mut process_ids, mut system_pod_uids) = (Vec::new(), Vec::new());
         for member in &self.host.members {
             let release = member.describe(self.session).await?;
@@ -84,7 +85,8 @@ impl<'a> HealthCheck<'a> {
                 release.binary_sha256 == self.host.package.contents.binary_sha256,
                 "{member} still runs the old binary"
             );
-            let pods = check_member(self.session, member).await?;
+            check_member(self.session, member).await?;
+            let pods = list_pods(self.session, member).await?;
             check_ready(
                 pods.iter().filter(|pod| self.ready_before.contains(pod.uid()) && !pod.is_terminating()),
             )?;
@@ -97,6 +99,8 @@ impl<'a> HealthCheck<'a> {
             system_pod_uids.extend(system_pods.map(|pod| pod.uid().to_owned()));
             process_ids.push(release.process_id);
         }
+        // The host's own trouble is the more likely cause.
+        masters?;
         Ok(HostState::Healthy { process_ids, system_pod_uids })
     }
 }
@@ -111,11 +115,17 @@ pub(super) async fn check_masters(session: &Session) -> Result<ClusterStatusResp
     Ok(status)
 }
 
-/// Checks that a node is ready, and returns its pods that have not ended. A master has none.
-pub(super) async fn check_member(session: &Session, member: &Member) -> Result<Vec<Object>> {
-    let Some(name) = member.node_name() else { return Ok(Vec::new()) };
+/// Checks that a node is ready. The masters are checked together.
+pub(super) async fn check_member(session: &Session, member: &ClusterMember) -> Result<()> {
+    let Some(name) = member.node_name() else { return Ok(()) };
     let node = session.client.get(node::KIND, "", name).await?;
     ensure!(condition::is_true(&node, "Ready"), "{member} is not ready: see `xctl why node/{name}`");
+    Ok(())
+}
+
+/// A node's pods that have not ended.
+async fn list_pods(session: &Session, member: &ClusterMember) -> Result<Vec<Object>> {
+    let Some(name) = member.node_name() else { return Ok(Vec::new()) };
     let on_node =
         ListParams { field_selector: format!("{}={name}", pod::spec::NODE_NAME), ..ListParams::default() };
     let mut pods = session.client.list(pod::KIND, "", &on_node).await?.items;

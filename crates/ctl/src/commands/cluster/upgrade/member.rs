@@ -5,24 +5,22 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
-use futures::{StreamExt as _, stream};
-use tokio_util::io::ReaderStream;
 use tonic::{Code, Status};
 use xebec_client::Channel;
+use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_rpc::v1::{DescribeHostRequest, DescribeHostResponse, InstallPackageRequest};
+use xebec_rpc::v1::{DescribeHostRequest, DescribeHostResponse};
 
 use crate::session::Session;
 
-const PART_BYTES: usize = 256 << 10;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) enum Member {
+pub(super) enum ClusterMember {
     Master { name: String, address: String },
     Node(String),
 }
 
-impl Member {
+impl ClusterMember {
     pub(super) fn node_name(&self) -> Option<&str> {
         match self {
             Self::Master { .. } => None,
@@ -40,19 +38,8 @@ impl Member {
     }
 
     pub(super) async fn install(&self, session: &Session, package: &Path) -> Result<()> {
-        let (file, node) =
-            (tokio::fs::File::open(package).await?, self.node_name().unwrap_or_default().to_owned());
-        let first =
-            InstallPackageRequest { node, size_bytes: file.metadata().await?.len(), ..Default::default() };
-        // A failed read ends the stream, and the host misses the rest.
-        let parts = ReaderStream::with_capacity(file, PART_BYTES)
-            .map(|data| InstallPackageRequest { data: data.unwrap_or_default(), ..Default::default() });
-        self.connect(session)
-            .await?
-            .install_package(stream::iter([first]).chain(parts))
-            .await
-            .map(drop)
-            .map_err(explain)
+        let parts = upload::read_parts(package, self.node_name().unwrap_or_default()).await?;
+        self.connect(session).await?.install_package(parts).await.map(drop).map_err(explain)
     }
 
     async fn connect(&self, session: &Session) -> Result<ClusterClient<Channel>> {
@@ -64,7 +51,7 @@ impl Member {
     }
 }
 
-impl fmt::Display for Member {
+impl fmt::Display for ClusterMember {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Master { name, .. } => write!(f, "master {name}"),

@@ -8,7 +8,7 @@ use semver::Version;
 use xebec_package::PackageContents;
 use xebec_rpc::v1::{DescribeHostResponse, PackageFormat};
 
-use super::member::Member;
+use super::member::ClusterMember;
 
 pub(super) struct PackageFile {
     pub(super) path: PathBuf,
@@ -17,7 +17,7 @@ pub(super) struct PackageFile {
 
 pub(super) struct HostUpgrade<'a> {
     /// At least one.
-    pub(super) members: Vec<Member>,
+    pub(super) members: Vec<ClusterMember>,
     /// What the first member runs.
     pub(super) release: DescribeHostResponse,
     pub(super) package: &'a PackageFile,
@@ -26,13 +26,13 @@ pub(super) struct HostUpgrade<'a> {
 
 impl fmt::Display for HostUpgrade<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.members.iter().map(Member::to_string).collect::<Vec<_>>().join(" and "))
+        f.write_str(&self.members.iter().map(ClusterMember::to_string).collect::<Vec<_>>().join(" and "))
     }
 }
 
 /// Keeps the order of the members.
 pub(super) fn plan_upgrade(
-    members: impl Iterator<Item = (Member, DescribeHostResponse)>,
+    members: impl Iterator<Item = (ClusterMember, DescribeHostResponse)>,
     packages: &[PackageFile],
 ) -> Result<Vec<HostUpgrade<'_>>> {
     if let Some([one, other]) =
@@ -109,12 +109,12 @@ mod tests {
                 },
             }
         };
-        let master = |name: &str| Member::Master { name: name.into(), address: String::new() };
+        let master = |name: &str| ClusterMember::Master { name: name.into(), address: String::new() };
         let members = [
             (master("m2"), "a", "0.4.0/amd64"),
             (master("m1"), "b", "0.4.0/amd64"),
-            (Member::Node("pi".into()), "c", "0.3.0/arm64"),
-            (Member::Node("n1".into()), "b", "0.3.0/amd64"),
+            (ClusterMember::Node("pi".into()), "c", "0.3.0/arm64"),
+            (ClusterMember::Node("n1".into()), "b", "0.3.0/amd64"),
         ];
         let members = members.map(|(member, host, binary)| {
             let (version, architecture, binary_sha256) = parts(binary);
