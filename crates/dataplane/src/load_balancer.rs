@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::service::spec;
 use xebec_model::service::status::load_balancer;
+use xebec_model::well_known::SERVICE_PROXY_NAME;
 use xebec_model::{
     ServicePort, ServiceType, TrafficPolicy, condition, load_balancer_ingress, object, port_status,
     service_port,
@@ -77,17 +78,20 @@ pub fn health_check_port(service: &Object) -> Option<u16> {
 /// Whether a Service asks for a load balancer, and no other controller provides it.
 #[must_use]
 pub fn wants_node_addresses(service: &Object) -> bool {
+    wants_built_in_balancer(service) && !has_foreign_addresses(service)
+}
+
+/// Its addresses answer only through the built-in proxy.
+fn wants_built_in_balancer(service: &Object) -> bool {
     spec::TYPE.is(service, ServiceType::LoadBalancer)
         && spec::LOAD_BALANCER_CLASS.get(service).is_empty()
-        && !has_foreign_addresses(service)
+        && !object::metadata::LABELS.get(service).contains_key(SERVICE_PROXY_NAME)
 }
 
 /// The addresses that a load balancer has from the pool.
 #[must_use]
 pub fn pool_addresses(service: &Object) -> Vec<IpAddr> {
-    let is_of_pool = condition::is_true(service, ADDRESS_FROM_POOL)
-        && spec::TYPE.is(service, ServiceType::LoadBalancer)
-        && spec::LOAD_BALANCER_CLASS.get(service).is_empty();
+    let is_of_pool = condition::is_true(service, ADDRESS_FROM_POOL) && wants_built_in_balancer(service);
     load_balancer::INGRESS
         .get(service)
         .filter(|_| is_of_pool)

@@ -1,7 +1,7 @@
 //! Gives Services of type LoadBalancer an address of the pool, or else those of the nodes.
 //!
 //! All of them compete for the same ports, so a single key stands for all. A Service with a
-//! `loadBalancerClass`, or with an address that somebody else wrote, belongs to another controller.
+//! `loadBalancerClass`, another proxy, or an address that somebody else wrote, belongs to another controller.
 
 pub(crate) mod address_pool;
 mod pool_grants;

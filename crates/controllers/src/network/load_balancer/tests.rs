@@ -150,9 +150,12 @@ fn services_of_other_controllers_are_left_alone_and_hold_no_port() {
     );
     put_service(&mut cluster, "classed", &[81]);
     change(&mut cluster, SERVICES, "classed", &["spec", "loadBalancerClass"], json!("example.com/vip"));
+    put_service(&mut cluster, "proxied", &[81]);
+    let label = ["metadata", "labels", "service.kubernetes.io/service-proxy-name"];
+    change(&mut cluster, SERVICES, "proxied", &label, json!("other"));
     put_service(&mut cluster, "web", &[81]);
-    let summaries = ["foreign", "classed", "web"].map(|name| summary(&cluster, SERVICES, name));
-    assert_eq!(summaries, ["203.0.113.1[81]", "", "10.0.0.1[81] 10.0.0.2[81]"]);
+    let summaries = ["foreign", "classed", "proxied", "web"].map(|name| summary(&cluster, SERVICES, name));
+    assert_eq!(summaries, ["203.0.113.1[81]", "", "", "10.0.0.1[81] 10.0.0.2[81]"]);
 }
 
 #[test]
