@@ -8,6 +8,7 @@ pub(crate) mod mirroring;
 mod port_groups;
 mod slices;
 mod traffic_hints;
+mod zone_shares;
 
 use jiff::Timestamp;
 use xebec_api::ip::IpFamily;
@@ -98,12 +99,16 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
     let headless = service::spec::CLUSTER_IP.get(service) == "None";
     let slices = SliceSet { manager: MANAGER, owner: service, service: service.name(), headless };
     let mut contents = SliceContents::new();
+    let mut hints = traffic_hints::TrafficHints::new(view, service);
     for family in ip_families(service) {
         let pods = view.selected_pods(service.namespace(), selector);
-        let members = pods.filter_map(|pod| {
-            Some((traffic_hints::with_hints(view, service, endpoint_for_pod(service, &pod, family)?), pod))
-        });
-        let PortGroups { by_ports, is_truncated } = PortGroups::new(service, members);
+        let members =
+            pods.filter_map(|pod| Some((hints.add_to(endpoint_for_pod(service, &pod, family)?), pod)));
+        let PortGroups { mut by_ports, is_truncated } = PortGroups::new(service, members);
+        let endpoints = by_ports.values_mut().flat_map(|group| &mut group.endpoints);
+        if let Err(cause) = hints.add_automatic(endpoints) {
+            plan.warn_once(view, MANAGER, service, "TopologyAwareHintsDisabled", cause.to_string());
+        }
         if is_truncated {
             slices.warn_of_omissions(view, plan);
         }

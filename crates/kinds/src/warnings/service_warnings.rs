@@ -13,7 +13,7 @@ const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 pub(super) fn check(service: &Object, warnings: &mut Vec<String>) {
     if service.annotation(TOPOLOGY_HINTS).is_some() {
         let path = format!("metadata.annotations[{TOPOLOGY_HINTS}]");
-        warnings.push(format!("{path} is deprecated, and traffic is spread evenly over all endpoints"));
+        warnings.push(format!("{path} is deprecated: use service.kubernetes.io/topology-mode"));
     }
     let is_external_name = spec::TYPE.is(service, ServiceType::ExternalName);
     let is_headless =

@@ -257,7 +257,7 @@ fn services() {
         "services",
         json!({"metadata": {"annotations": annotations}, "spec": own}),
         &expect![[r#"
-            metadata.annotations[service.kubernetes.io/topology-aware-hints] is deprecated, and traffic is spread evenly over all endpoints
+            metadata.annotations[service.kubernetes.io/topology-aware-hints] is deprecated: use service.kubernetes.io/topology-mode
             spec.externalName is ignored for a Service that is not of type ExternalName
             spec.loadBalancerSourceRanges[1]: "10.0.0.1/8" means "10.0.0.0/8"; for a single address, write "10.0.0.1/32"
             spec.loadBalancerSourceRanges[3]: "2001:DB8::/32" is usually written "2001:db8::/32"

@@ -168,3 +168,28 @@ fn moved_endpoints_are_always_in_a_slice() {
     let verbs: Vec<&str> = log.lines().filter_map(|line| line.split(' ').next()).collect();
     assert_eq!(verbs, ["create", "update"]);
 }
+
+#[test]
+fn automatic_hints_follow_the_zones_of_the_nodes() {
+    let mut cluster = cluster(json!(8080));
+    cluster.put_node("n2");
+    cluster.edit(SERVICES, "default", "web", |service| {
+        service.set(&["metadata", "annotations"], json!({"service.kubernetes.io/topology-mode": "Auto"}));
+        service.set(&["spec", "trafficDistribution"], json!("PreferSameNode"));
+    });
+    let hints = |zone: &str| json!({"forZones": [{"name": zone}]});
+    for (node, zone, expected) in [
+        ("n1", "a", json!([["a", null], ["a", null]])),
+        ("n2", "b", json!([["a", hints("a")], ["a", hints("b")]])),
+        ("n1", "b", json!([["b", null], ["b", null]])),
+    ] {
+        cluster.edit_unchecked(NODES, "", node, |node| {
+            node.set(&["metadata", "labels"], json!({"topology.kubernetes.io/zone": zone}));
+            node.set(&["status", "allocatable"], json!({"cpu": "2"}));
+        });
+        cluster.run_controllers(&[&EndpointSlice]);
+        let slice = cluster.list(ENDPOINT_SLICES, None).remove(0);
+        let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("endpoints");
+        assert_eq!(endpoints.iter().map(|it| json!([it["zone"], it["hints"]])).collect::<Value>(), expected);
+    }
+}

@@ -1,49 +1,110 @@
-//! Turns a Service's `trafficDistribution` into the hints that proxies follow.
+//! Gives endpoints their zones, and the hints that proxies follow. A Service asks for hints with
+//! `trafficDistribution` or with an annotation, which takes precedence.
+
+use std::collections::BTreeMap;
 
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ZONE_LABEL;
 use xebec_model::object::metadata;
-use xebec_model::{Endpoint, endpoint, service};
+use xebec_model::resources::Resources;
+use xebec_model::{Endpoint, condition, endpoint, node, service};
 
+use super::zone_shares::{NoZoneShares, assign_zones};
 use crate::controller::ObjectKey;
 use crate::resources::{NODES, SERVICES};
 use crate::view::ClusterView;
 
 const PREFER_SAME_NODE: &str = "PreferSameNode";
+/// The first one that a Service has counts.
+const MODE_ANNOTATIONS: [&str; 2] =
+    ["service.kubernetes.io/topology-aware-hints", "service.kubernetes.io/topology-mode"];
 
-pub(super) fn with_hints(view: &dyn ClusterView, service: &Object, mut endpoint: Endpoint) -> Endpoint {
-    let Some(node) =
-        wants_hints(service).then(|| view.get(NODES, "", endpoint::NODE_NAME.get(&endpoint))).flatten()
-    else {
-        return endpoint;
-    };
-    if !zone(&node).is_empty() {
-        endpoint::ZONE.set(&mut endpoint, zone(&node));
-        endpoint::hints::FOR_ZONES.push(&mut endpoint, json!({"name": zone(&node)}));
-    }
-    if service::spec::TRAFFIC_DISTRIBUTION.get(service) == PREFER_SAME_NODE {
-        endpoint::hints::FOR_NODES.push(&mut endpoint, json!({"name": node.name()}));
-    }
-    endpoint
+/// The hints of one Service.
+pub(super) struct TrafficHints<'a> {
+    view: &'a dyn ClusterView,
+    is_automatic: bool,
+    preference: &'a str,
+    /// So that each node is decoded once.
+    zones_by_node: BTreeMap<String, String>,
 }
 
-/// The Services with hints, if a node has moved to another zone.
+impl<'a> TrafficHints<'a> {
+    pub(super) fn new(view: &'a dyn ClusterView, service: &'a Object) -> Self {
+        let is_automatic = is_automatic(service);
+        let preference = if is_automatic { "" } else { service::spec::TRAFFIC_DISTRIBUTION.get(service) };
+        Self { view, is_automatic, preference, zones_by_node: BTreeMap::new() }
+    }
+
+    pub(super) fn add_to(&mut self, mut endpoint: Endpoint) -> Endpoint {
+        let node = endpoint::NODE_NAME.get(&endpoint).to_owned();
+        if self.preference == PREFER_SAME_NODE && !node.is_empty() {
+            endpoint::hints::FOR_NODES.push(&mut endpoint, json!({"name": node}));
+        }
+        let zone: &str = self
+            .zones_by_node
+            .entry(node)
+            .or_insert_with_key(|node| self.view.get(NODES, "", node).as_ref().map_or("", zone).to_owned());
+        if !zone.is_empty() {
+            endpoint::ZONE.set(&mut endpoint, zone);
+            if matches!(self.preference, "PreferClose" | "PreferSameZone" | PREFER_SAME_NODE) {
+                endpoint::hints::FOR_ZONES.push(&mut endpoint, json!({"name": zone}));
+            }
+        }
+        endpoint
+    }
+
+    /// Adds the hints of the annotation, which depend on all endpoints of an IP family.
+    pub(super) fn add_automatic<'e>(
+        &self,
+        endpoints: impl Iterator<Item = &'e mut Endpoint>,
+    ) -> Result<(), NoZoneShares> {
+        if !self.is_automatic {
+            return Ok(());
+        }
+        let ready: Vec<_> = endpoints.filter(|it| endpoint::conditions::READY.get(it)).collect();
+        let homes = ready.iter().map(|it| endpoint::ZONE.get(it).to_owned()).collect();
+        for (endpoint, zone) in ready.into_iter().zip(assign_zones(&millicores_by_zone(self.view)?, homes)?) {
+            endpoint::hints::FOR_ZONES.push(endpoint, json!({"name": zone}));
+        }
+        Ok(())
+    }
+}
+
+/// The Services whose zones or hints depend on what has changed in a node.
 pub(super) fn affected_services(view: &dyn ClusterView, node: &Object) -> Vec<ObjectKey> {
-    if view.previous(NODES, "", node.name()).is_none_or(|before| zone(&before) == zone(node)) {
-        return Vec::new();
+    let (before, now) = (view.previous(NODES, "", node.name()), view.get(NODES, "", node.name()));
+    let mut keys = Vec::new();
+    if before.as_ref().map_or("", zone) != zone(node) {
+        keys.extend(view.pods_on(node.name()).iter().flat_map(|pod| super::affected_services(view, pod)));
     }
-    view.scan(SERVICES, None)
-        .filter(wants_hints)
-        .map(|service| ObjectKey::from_object(SERVICES, &service))
-        .collect()
+    if before.as_ref().and_then(capacity) != now.as_ref().and_then(capacity) {
+        let automatic = view.scan(SERVICES, None).filter(is_automatic);
+        keys.extend(automatic.map(|service| ObjectKey::from_object(SERVICES, &service)));
+    }
+    keys
 }
 
-fn wants_hints(service: &Object) -> bool {
-    matches!(
-        service::spec::TRAFFIC_DISTRIBUTION.get(service),
-        "PreferClose" | "PreferSameZone" | PREFER_SAME_NODE
-    )
+fn is_automatic(service: &Object) -> bool {
+    matches!(MODE_ANNOTATIONS.iter().find_map(|key| service.annotation(key)), Some("Auto" | "auto"))
+}
+
+fn millicores_by_zone(view: &dyn ClusterView) -> Result<BTreeMap<String, u128>, NoZoneShares> {
+    let mut zones = BTreeMap::new();
+    for node in view.scan(NODES, None) {
+        match capacity(&node) {
+            Some(("", _) | (_, 0)) => return Err(NoZoneShares::UnplacedNode(node.name().to_owned())),
+            Some((zone, millicores)) => *zones.entry(zone.to_owned()).or_default() += u128::from(millicores),
+            None => {}
+        }
+    }
+    Ok(zones)
+}
+
+/// The zone and the millicores of a ready node.
+fn capacity(node: &Object) -> Option<(&str, u32)> {
+    let cpu = Resources::from_quantities(node::status::ALLOCATABLE.get(node)).cpu_millis;
+    condition::is_true(node, "Ready").then(|| (zone(node), cpu.try_into().unwrap_or(0)))
 }
 
 fn zone(node: &Object) -> &str {
