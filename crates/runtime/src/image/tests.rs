@@ -226,7 +226,10 @@ fn layers_are_unpacked_within_the_directory() {
 fn the_system_image_has_the_libraries_of_a_dynamic_executable() {
     let dir = TempDir::new().expect("tempdir");
     let store = ImageStore::open(dir.path()).expect("open succeeds");
-    let libraries = ["/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2"].map(Into::into);
+    let listed = std::process::Command::new("ldd").arg("/bin/echo").output().expect("ldd starts").stdout;
+    let listed = String::from_utf8(listed).expect("text");
+    let libraries: Vec<_> =
+        listed.split_whitespace().filter(|word| word.starts_with('/')).map(Into::into).collect();
     let name = store.add_system_image("/bin/echo".as_ref(), &libraries, "1").expect("the image is added");
     let image = store.find(&name).expect("find succeeds").expect("exists");
     let mut in_image = std::process::Command::new("unshare");
