@@ -12,11 +12,15 @@ GUEST_PACKAGES=(
 
 # make_guest_image SYSTEM: makes its disk and its kernel, once for each user.
 make_guest_image() {
-    local suite=${1%-*} arch=${1#*-} image=$GUEST_IMAGE/$1 root=$GUEST_IMAGE/$1/root kernel=linux-image-cloud emulate=:
+    local suite=${1%-*} arch=${1#*-} image=$GUEST_IMAGE/$1 root=$GUEST_IMAGE/$1/root emulate=:
+    local kernel=linux-image-cloud-$arch
     [ ! -e "$image/complete" ] || return 0
     echo "making the disk of $1: this takes some minutes"
-    # Debian 11's default kernel is too old for a node.
-    [ "$suite" != bullseye ] || kernel=linux-image-6.1-cloud
+    # Debian 11's default kernel is too old for a node, so it gets that of Debian 12.
+    if [ "$suite" = bullseye ]; then
+        make_guest_image "bookworm-$arch"
+        kernel=
+    fi
     if [ "$arch" = arm64 ]; then
         install_packages qemu-system-arm:qemu-system-aarch64 qemu-user-static:qemu-aarch64-static
         # The packages run their scripts. Without systemd, nothing has registered the emulator.
@@ -27,11 +31,16 @@ make_guest_image() {
     mkdir -p "$image"
     # With mounts of its own, an interrupted run leaves none behind.
     unshare --mount sh -ec "($emulate); exec \"\$@\"" sh mmdebstrap --variant=minbase --arch="$arch" --skip=check/qemu \
-        --include="$kernel-$arch ${GUEST_PACKAGES[*]}" "$suite" "$root" &>"$image/log" ||
+        --include="${GUEST_PACKAGES[*]} $kernel" "$suite" "$root" &>"$image/log" ||
         die "mmdebstrap has failed: see $image/log"
     configure_guest "$root"
-    cp --dereference "$root/vmlinuz" "$image/vmlinuz"
-    cp --dereference "$root/initrd.img" "$image/initrd"
+    if [ -n "$kernel" ]; then
+        cp --dereference "$root/vmlinuz" "$image/vmlinuz"
+        cp --dereference "$root/initrd.img" "$image/initrd"
+    else
+        cp "$GUEST_IMAGE/bookworm-$arch"/{vmlinuz,initrd} "$image"
+        debugfs -R "rdump /usr/lib/modules $root/lib" "$GUEST_IMAGE/bookworm-$arch/disk.img" &>>"$image/log"
+    fi
     mkfs.ext4 -q -d "$root" "$image/disk.img" 20G
     rm -rf --one-file-system "$root"
     touch "$image/complete"

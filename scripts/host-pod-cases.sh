@@ -105,7 +105,8 @@ EOF
     is_refused nfs 'echo >/inline/other' 'Read-only'
     on 1 xctl delete pod nfs
     await "no process holds the share" on 1 '[ -z "$(grep -s :/srv/share /proc/[0-9]*/mounts)" ]'
-    on 1 'grep shared /srv/share/file; systemctl stop nfs-server'
+    # Without its server, nfsdcld can fill the journal at full speed.
+    on 1 'grep shared /srv/share/file; systemctl stop nfs-server nfsdcld'
 }
 
 mounts_propagate_over_a_restart() {

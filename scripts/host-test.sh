@@ -77,6 +77,8 @@ prepare_guests() {
     local guest
     for guest in 1 2; do
         on $guest 'cat >xebec.deb' <"${DEBS[guest]}"
+        # Debian 11's static busybox resolves no names without the host's libraries.
+        [ "${GUEST_SYSTEMS[guest]}" != bullseye-amd64 ] || on $guest 'install /dev/stdin /bin/busybox' </bin/busybox
         start_registry $guest
     done
     on 2 'mkdir archive; tar -xz -C archive --strip-components=1' <"$ARCHIVE"
