@@ -13,7 +13,8 @@ need_root
 
 if [ $# -gt 0 ]; then
     for host in "$@"; do
-        [[ " ${HOSTS[*]} single " == *" $host "* ]] || die "unknown host '$host': use one of ${HOSTS[*]} single"
+        [[ " ${HOSTS[*]} single " == *" $host "* || ($host = n[3-9] && -d $DEMO_DIR/$host) ]] ||
+            die "unknown host '$host': use one of ${HOSTS[*]} single"
         step "cut the power of $host"
         cut_power "$host"
         done_step
@@ -41,7 +42,7 @@ if [ -d "$DEMO_DIR/single" ]; then
     done
 fi
 for host in "${HOSTS[@]}"; do remove_host "$host"; done
-# Nodes that were added by hand.
+# Nodes that were added by hand, or by XEBEC_DEMO_NODES.
 for host in "$DEMO_DIR"/n[3-9]; do [ ! -d "$host" ] || remove_host "${host##*/}"; done
 ip link del "$BRIDGE" 2>/dev/null || true
 rm -rf "${DEMO_DIR:?}"

@@ -9,7 +9,8 @@ DEMO_DIR=${XEBEC_DEMO_DIR:-/var/lib/xebec-demo}
 DEMO_FAMILY=${XEBEC_DEMO_FAMILY:-4}
 BRIDGE=xeb-br0
 MASTERS=(m1 m2 m3)
-NODES=(n1 n2)
+[[ ${XEBEC_DEMO_NODES:-2} = [2-9] ]] || { echo "error: XEBEC_DEMO_NODES must be 2 to 9" >&2 && exit 1; }
+mapfile -t NODES < <(seq -f n%g "${XEBEC_DEMO_NODES:-2}")
 HOSTS=("${MASTERS[@]}" "${NODES[@]}")
 
 # Debian packages to build and run the demo, as "package:a command or file that it installs".

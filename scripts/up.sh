@@ -10,6 +10,7 @@
 # XEBEC_PROFILE   demo builds quickly (the default), release runs at full speed
 # XEBEC_BIN       a binary to use instead of building one
 # XEBEC_DEMO_FAMILY  6 gives the five hosts only IPv6
+# XEBEC_DEMO_NODES   the number of nodes, up to 9
 #
 # The lines of $XEBEC_DEMO_DIR/cluster.toml are added to the masters' [cluster].
 set -euo pipefail
@@ -131,9 +132,13 @@ apply_webshop() {
 
 # Copies the configurations if they need a change.
 adapt_configs() {
-    [ "$DEMO_FAMILY" != 4 ] || [ -e "$DEMO_DIR/cluster.toml" ] || return 0
+    [ "$DEMO_FAMILY" != 4 ] || [ -e "$DEMO_DIR/cluster.toml" ] || [ ${#NODES[@]} != 2 ] || return 0
     cp -rT "$CONFIGS" "$DEMO_DIR/configs"
     CONFIGS=$DEMO_DIR/configs
+    local host
+    for host in "${NODES[@]:2}"; do
+        sed "s/n2/$host/; s/$(address n2 4)/$(address "$host" 4)/" "$CONFIGS/n2.toml" >"$CONFIGS/$host.toml"
+    done
     sed -i "/^\[cluster\]/r $DEMO_DIR/cluster.toml" "$CONFIGS"/m*.toml
     [ "$DEMO_FAMILY" = 4 ] || sed -Ei 's/10\.99\.0\.([0-9]+):/[fd99::\1]:/g; s/10\.99\.0\./fd99::/' "$CONFIGS"/*.toml
 }
@@ -147,7 +152,7 @@ three_masters() {
     [ "$DEMO_FAMILY" = 4 ] || node=[$node]
     URL=http://$node:30080
     INGRESS=http://$node:30880
-    step "five hosts as network namespaces"
+    step "${#HOSTS[@]} hosts as network namespaces"
     make_hosts
     done_step
     boot_masters

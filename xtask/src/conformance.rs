@@ -6,6 +6,7 @@ mod demo_cluster;
 mod selection;
 mod suite;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -13,7 +14,7 @@ use anyhow::{Result, ensure};
 use clap::Args;
 
 use self::api_suites::API_SUITES;
-use self::demo_cluster::DemoCluster;
+use self::demo_cluster::{ClusterLayout, DemoCluster};
 use self::selection::is_expected_failure;
 use self::suite::{ConformanceSuite, TestResults};
 use crate::commands::{WorkspaceDirs, named_or_release_binary};
@@ -78,17 +79,14 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
 
     println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());
-    let needs_pool =
-        |name: &&str| API_SUITES.iter().any(|api| api.needs_pool && name.starts_with(api.prefix));
-    let (with_pool, without): (Vec<&str>, Vec<&str>) = selected.iter().copied().partition(needs_pool);
+    let mut batches = BTreeMap::<ClusterLayout, Vec<&str>>::new();
+    selected.iter().for_each(|name| batches.entry(ClusterLayout::for_test(name)).or_default().push(name));
     let mut results = TestResults::new();
-    for (names, has_pool) in
-        [(without, false), (with_pool, true)].iter().filter(|(names, _)| !names.is_empty())
-    {
-        let reports = if *has_pool { reports.join("with-pool") } else { reports.clone() };
+    for (layout, names) in &batches {
+        let reports = reports.join(layout.report_folder());
         fs::create_dir_all(&reports)?;
-        let cluster = DemoCluster::boot(&scripts, &binary, &reports, *has_pool)?;
-        results.extend(run_tests(&suite, &cluster.kubeconfig(), names, &args, &reports)?);
+        let cluster = DemoCluster::boot(&scripts, &binary, &reports, *layout)?;
+        results.extend(run_tests(&suite, &cluster, names, &args, &reports)?);
     }
     let surprises: Vec<String> = selected.iter().filter_map(|name| find_surprise(name, &results)).collect();
     surprises.iter().for_each(|surprise| println!("{surprise}"));
@@ -100,7 +98,7 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
 
 fn run_tests(
     suite: &ConformanceSuite,
-    kubeconfig: &Path,
+    cluster: &DemoCluster<'_>,
     names: &[&str],
     args: &ConformanceArgs,
     reports: &Path,
@@ -111,10 +109,10 @@ fn run_tests(
         of_kubernetes.partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
     let mut results = TestResults::new();
     for (batch, names, jobs) in [("parallel", parallel, args.jobs), ("serial", serial, 1)] {
-        results.extend(suite.run(kubeconfig, &names, jobs, args.minutes, &reports.join(batch))?);
+        results.extend(suite.run(cluster, &names, jobs, args.minutes, &reports.join(batch))?);
     }
     for api in &API_SUITES {
-        results.extend(api.run(&suite.programs, kubeconfig, names, args.minutes, reports)?);
+        results.extend(api.run(&suite.programs, &cluster.kubeconfig(), names, args.minutes, reports)?);
     }
     Ok(results)
 }

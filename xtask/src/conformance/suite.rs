@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
+use super::demo_cluster::DemoCluster;
 use crate::commands::read_output;
 
 /// How much of a failure is printed. The log has all of it.
@@ -86,7 +87,7 @@ impl ConformanceSuite {
     /// Runs tests and writes `output` with the extensions `log` and `json`.
     pub(super) fn run(
         &self,
-        kubeconfig: &Path,
+        cluster: &DemoCluster<'_>,
         names: &[&str],
         jobs: u32,
         minutes: u32,
@@ -116,8 +117,8 @@ impl ConformanceSuite {
             .args([
                 "--",
                 "--provider=skeleton",
-                "--num-nodes=2",
-                &format!("--kubeconfig={}", kubeconfig.display()),
+                &format!("--num-nodes={}", cluster.node_count),
+                &format!("--kubeconfig={}", cluster.kubeconfig().display()),
             ])
             .arg(format!("--kubectl-path={}", self.programs.join("kubectl").display()))
             .stderr(log_file.try_clone()?)
