@@ -187,7 +187,8 @@ fn automatic_hints_follow_the_zones_of_the_nodes() {
             node.set(&["metadata", "labels"], json!({"topology.kubernetes.io/zone": zone}));
             node.set(&["status", "allocatable"], json!({"cpu": "2"}));
         });
-        cluster.run_controllers(&[&EndpointSlice]);
+        cluster.reconcile(&EndpointSlice, &ObjectKey::new(SERVICES, "default", "web"));
+        assert_eq!(cluster.take_log().contains("TopologyAwareHintsDisabled"), expected[0][1].is_null());
         let slice = cluster.list(ENDPOINT_SLICES, None).remove(0);
         let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("endpoints");
         assert_eq!(endpoints.iter().map(|it| json!([it["zone"], it["hints"]])).collect::<Value>(), expected);
