@@ -183,9 +183,14 @@ kernel_wireguard_carries_the_pods() {
     await_all_answers
 }
 
+# The node is away for longer than it takes to replace the pods of a lost one.
 package_upgrade_keeps_the_pods() {
+    local delay=/run/systemd/system/xebec-node.service.d/delay.conf
+    printf '[Service]\nExecStartPre=/bin/sleep 15\n' | on 2 install -D -m 644 /dev/stdin $delay
     keeps_the_pods 'agent() { systemctl show -P MainPID xebec xebec-node; }
         before=$(agent); dpkg -i xebec.deb; [ "$(agent)" != "$before" ]'
+    on 2 "rm $delay; systemctl daemon-reload"
+    await "the agents withdraw their notices" on 1 'xctl get nodes -o json >nodes; ! grep agent-restarts-until nodes'
 }
 
 service_takes_a_backup() {

@@ -169,6 +169,10 @@ fn restarted_agent_adopts_running_pods(demo: &Demo) {
     demo.run_up_script();
     assert_eq!(container_identities(demo), before, "the new agent adopts the running pods");
     assert_no_orphans(demo);
+    eventually("no notice of a slow start", TIMEOUT, || {
+        ensure!(!demo.xctl(&["get", "node", "n1", "-o", "json"])?.contains("agent-restarts-until"));
+        Ok(())
+    });
 }
 
 fn pods_move_when_their_node_loses_power(demo: &Demo) {

@@ -15,6 +15,7 @@ pub(crate) mod network_config;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
 pub(crate) mod required_lists;
+pub(crate) mod restart_notice;
 pub(crate) mod start_permit;
 pub(crate) mod system_pods;
 pub(crate) mod system_reserved;

@@ -46,6 +46,7 @@ use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
 use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
+use crate::node::restart_notice::RestartNotice;
 use crate::node::system_pods;
 use crate::node::wireguard_identity::{IdentityPublisher, new_key};
 use crate::plugins::PluginWatcher;
@@ -94,7 +95,9 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let limits = check_host(&config)?;
     join::join(&config, &pki, clock.now()).await?;
     let client = connect(&config, &pki)?;
-    let runtime = open_runtime(&config, limits).await?;
+    let notice =
+        RestartNotice { node_name: config.name.clone(), client: client.clone(), clock: clock.clone() };
+    let runtime = notice.give_if_slow(open_runtime(&config, limits)).await?;
     let host = monitor_host(&config, limits);
 
     let (policy_gate, gate_requests) = StartGate::new(&client);
@@ -151,6 +154,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         metrics_ports: kubelet_port.into_iter().chain([xebec_metrics::PROXY_PORT]).collect(),
     };
     let announced_ca = session.ca_certificate.subscribe();
+    tasks.spawn(until_stopped(&stop, notice.clone().withdraw(session.opened(), health.own_node.clone())));
+    tasks.spawn(notice.give_at_upgrade(stop.clone(), health.drain_orders.clone()));
     tasks.spawn(session.run());
     let reporter = node_reporter(&config, &client, &clock, &host, health, kubelet_port);
     tasks.spawn(until_stopped(&stop, reporter.run()));

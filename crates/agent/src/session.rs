@@ -46,6 +46,12 @@ pub(crate) struct MasterSession {
 }
 
 impl MasterSession {
+    /// Completes with the first message of a master.
+    pub(crate) fn opened(&self) -> impl Future<Output = ()> + use<> {
+        let mut messages = self.encrypts_all.subscribe();
+        async move { messages.changed().await.unwrap_or_default() }
+    }
+
     /// Keeps a session open until the agent stops.
     pub(crate) async fn run(self) {
         let reconnect = async {

@@ -1,5 +1,7 @@
 //! Labels, annotations and other names that several parts of the cluster read.
 
+use std::time::Duration;
+
 /// The label of an EndpointSlice with the name of its Service.
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
 /// The annotation with the user's reason for a rollout.
@@ -13,6 +15,15 @@ pub const IS_DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-defaul
 
 /// The annotation of a Node with the folder that contains its volumes of the StorageClass `local-path`.
 pub const LOCAL_PATH_ROOT: &str = "xebec.io/local-path-root";
+/// The annotation of a Node with the time until which its agent may be silent while its pods run.
+pub const AGENT_RESTARTS_UNTIL: &str = "xebec.io/agent-restarts-until";
+/// How far that time may lie after the agent's last heartbeat.
+pub const AGENT_RESTART_TIME: Duration = Duration::from_secs(60);
+
+/// The annotation by which a Service asks for automatic hints of zones.
+pub const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
+/// Its deprecated name, which takes precedence.
+pub const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 
 /// The type of Secrets with a ServiceAccount token.
 pub const ACCOUNT_TOKEN_SECRET: &str = "kubernetes.io/service-account-token";
@@ -31,6 +42,8 @@ pub const IP_ALLOCATOR: &str = "ipallocator.k8s.io";
 
 /// The finalizer of a ResourceClaim that the scheduler has allocated.
 pub const DEVICE_CLAIM_FINALIZER: &str = "resource.kubernetes.io/delete-protection";
+/// The most devices that a ResourceClaim can get, as in Kubernetes.
+pub const MAX_DEVICES_PER_CLAIM: usize = 32;
 
 /// What precedes the tag in the name of the system image.
 pub const SYSTEM_IMAGE_PREFIX: &str = "xebec.local/system:";

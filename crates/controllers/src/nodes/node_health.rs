@@ -10,6 +10,7 @@ use xebec_model::condition;
 use xebec_model::fencing::FENCED;
 use xebec_model::object::metadata;
 use xebec_model::taint::taints;
+use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
 
 use crate::conditions;
 use crate::resources::NODES;
@@ -24,15 +25,18 @@ const RECENT_HEARTBEAT: Duration = Duration::from_secs(3);
 const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The time since the last heartbeat of a node, limited by the time for which this leader has
-/// listened and by the age of the node.
+/// listened and by the age of the node. An announced restart of its agent does not count.
 pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Duration {
     let created = metadata::CREATION_TIMESTAMP.find(node);
     let times = [Some(view.listening_since()), view.last_seen(node.name()), created];
     let latest = times.into_iter().flatten().max().unwrap_or(now);
-    time_since(latest, now)
+    let restart_end = node.annotation(AGENT_RESTARTS_UNTIL).and_then(|text| text.parse().ok());
+    // The limit holds whatever the node's clock says.
+    let excused = restart_end.map_or(Duration::ZERO, |end| time_since(latest, end).min(AGENT_RESTART_TIME));
+    time_since(latest, now).saturating_sub(excused)
 }
 
-/// How much longer a node may stay silent, unless its time is up. It does not count the node's age.
+/// How much longer a node may stay silent, unless its time is up. It counts only heartbeats.
 pub(crate) fn time_until_timeout(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Duration> {
     let latest = view.last_seen(node)?.max(view.listening_since());
     view.settings().node_timeout.checked_sub(time_since(latest, now)).filter(|left| !left.is_zero())

@@ -144,3 +144,21 @@ fn legacy_labels_are_copied() {
     let bare = cluster.get(NODES, "", "n2").expect("the object exists");
     assert_eq!(bare.get(&["metadata", "labels", "beta.kubernetes.io/os"]), None);
 }
+
+#[test]
+fn announced_restart_is_awaited_until_its_time_and_for_a_minute_at_most() {
+    for (announced, lost_after) in [(30, 35), (60, 65), (86_400, 65), (-10, 5)] {
+        let mut cluster = cluster();
+        cluster.heartbeat_all_except(&[]);
+        let until = rfc3339(cluster.now + jiff::SignedDuration::from_secs(announced));
+        cluster.edit_unchecked(NODES, "", "n1", |node| {
+            node.set(&["metadata", "annotations"], json!({"xebec.io/agent-restarts-until": until}));
+        });
+        for (seconds, expected) in [(lost_after - 1, "Ready True"), (1, "Ready Unknown")] {
+            cluster.advance(seconds);
+            cluster.heartbeat_all_except(&["n1"]);
+            cluster.run_controllers(&[&NodeLifecycle]);
+            assert!(node(&cluster).starts_with(expected), "{announced}: {}", node(&cluster));
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Tells the leader that this agent is away for an upgrade while its pods run. A slow or busy host needs
+//! longer for that than a node may be silent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::sync::watch;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+use xebec_api::time::rfc3339;
+use xebec_client::{ApiError, Cache, Client, Patch};
+use xebec_model::node;
+use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
+
+use super::boot_id;
+use super::drain_order::DrainOrder;
+use crate::clock::Clock;
+
+/// A start that is faster needs no notice.
+const SLOW_START: Duration = Duration::from_secs(2);
+/// How long the first heartbeat may take to reach the leader.
+const HEARTBEAT_DELAY: Duration = Duration::from_secs(5);
+
+#[derive(Clone)]
+pub(crate) struct RestartNotice {
+    pub(crate) node_name: String,
+    pub(crate) client: Client,
+    pub(crate) clock: Clock,
+}
+
+impl RestartNotice {
+    /// For an agent that stops. Without a new binary, nothing says that it will return.
+    pub(crate) async fn give_at_upgrade(
+        self,
+        stop: CancellationToken,
+        drain_orders: watch::Receiver<Option<DrainOrder>>,
+    ) {
+        stop.cancelled().await;
+        let has_pods = drain_orders.borrow().is_none();
+        // The kernel appends " (deleted)" to the path.
+        if has_pods && std::env::current_exe().is_ok_and(|path| !path.exists()) {
+            self.give().await;
+        }
+    }
+
+    /// For an agent that starts, since one of 0.2.0 or earlier stops without notice.
+    pub(crate) async fn give_if_slow<T>(&self, start: impl Future<Output = T>) -> T {
+        let notice = self.clone();
+        let _timer = AbortOnDropHandle::new(tokio::spawn(async move {
+            sleep(SLOW_START).await;
+            // No pod has outlived a reboot.
+            let stored = notice.client.get(node::KIND, "", &notice.node_name).await;
+            if stored.is_ok_and(|stored| node::status::node_info::BOOT_ID.get(&stored) == boot_id()) {
+                notice.give().await;
+            }
+        }));
+        start.await
+    }
+
+    /// Withdraws the notice once the leader hears this agent.
+    pub(crate) async fn withdraw(self, session_opened: impl Future, own_node: Arc<Cache>) {
+        session_opened.await;
+        while own_node.synced().await {
+            sleep(HEARTBEAT_DELAY).await;
+            let stored = own_node.get("", &self.node_name);
+            let is_given = stored.is_some_and(|stored| stored.annotation(AGENT_RESTARTS_UNTIL).is_some());
+            if !is_given || self.annotate(None).await.is_ok() {
+                return;
+            }
+        }
+    }
+
+    async fn give(&self) {
+        match self.annotate(Some(rfc3339(self.clock.now() + AGENT_RESTART_TIME))).await {
+            Ok(()) => tracing::info!("told the masters that this agent restarts"),
+            Err(error) => tracing::warn!(%error, "failed to tell the masters that this agent restarts"),
+        }
+    }
+
+    async fn annotate(&self, until: Option<String>) -> Result<(), ApiError> {
+        let patch = Patch::Merge(json!({"metadata": {"annotations": {AGENT_RESTARTS_UNTIL: until}}}));
+        self.client.patch(node::KIND, "", &self.node_name, &patch).await.map(drop)
+    }
+}
