@@ -10,6 +10,7 @@ use xebec_model::pod::{device_claims, node_name};
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb, resource_slice};
 
+use crate::network::endpoint_slice::{has_automatic_hints, zone};
 use crate::network::load_balancer::is_edge_service;
 use crate::network::node_ipam::pod_cidrs;
 use crate::network::route_budget;
@@ -37,6 +38,8 @@ pub enum ObjectLink {
     TrackedPods,
     /// The Services that have or want a port or an address of the nodes.
     EdgeServices,
+    /// The Services whose hints follow the CPUs of each zone.
+    ServicesWithAutomaticHints,
     /// The objects of this resource and namespace whose selector first requires this `key=value`. With
     /// `""`, those whose selector requires no certain label.
     Selectors(String, String, String),
@@ -50,6 +53,8 @@ pub enum ObjectLink {
     UnreadyNodes,
     /// The nodes with the taint `node.kubernetes.io/unreachable`.
     UnreachableNodes,
+    /// The nodes that name their zone.
+    NodesWithZone,
     /// The nodes that have no pod CIDR of this family.
     NodesWithoutPodCidr(IpFamily),
     /// The nodes that have this pod CIDR.
@@ -73,7 +78,8 @@ impl ObjectLink {
             RESOURCE_SLICES => vec![pool_link(object)],
             SERVICES => {
                 let edge = is_edge_service(object).then_some(Self::EdgeServices);
-                route_budget::size_link(resource, object).into_iter().chain(edge).collect()
+                let hinted = has_automatic_hints(object).then_some(Self::ServicesWithAutomaticHints);
+                route_budget::size_link(resource, object).into_iter().chain(edge).chain(hinted).collect()
             }
             ENDPOINT_SLICES => route_budget::size_link(resource, object).into_iter().collect(),
             EVENTS if event::TYPE.get(object) != "Normal" => {
@@ -139,6 +145,7 @@ fn node_links(node: &Object) -> Vec<ObjectLink> {
     links.extend((!node_health::is_ready(node)).then_some(ObjectLink::UnreadyNodes));
     links.extend(node_lifecycle::is_settled(node).then(|| ObjectLink::SettledNode(node.name().into())));
     links.extend(is_unreachable.then_some(ObjectLink::UnreachableNodes));
+    links.extend((!zone(node).is_empty()).then_some(ObjectLink::NodesWithZone));
     let missing =
         IpFamily::BOTH.into_iter().filter(|family| !cidrs.iter().any(|cidr| family.has(cidr.addr())));
     // An invalid CIDR cannot be changed.

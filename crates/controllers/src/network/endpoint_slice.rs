@@ -19,6 +19,7 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ServiceType, service};
 
 pub(crate) use endpoint::endpoint_for_pod;
+pub(crate) use traffic_hints::{has_automatic_hints, zone};
 
 pub(crate) use port_groups::{PortGroup, PortGroups};
 pub(crate) use slices::{SliceContents, SliceSet};

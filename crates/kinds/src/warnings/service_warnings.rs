@@ -3,17 +3,16 @@
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::service::spec;
+use xebec_model::well_known::{TOPOLOGY_HINTS, TOPOLOGY_MODE};
 use xebec_model::{ServiceType, SessionAffinity};
 
 use super::address_form;
 use crate::field_ref::FieldRef;
 
-const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
-
 pub(super) fn check(service: &Object, warnings: &mut Vec<String>) {
     if service.annotation(TOPOLOGY_HINTS).is_some() {
         let path = format!("metadata.annotations[{TOPOLOGY_HINTS}]");
-        warnings.push(format!("{path} is deprecated: use service.kubernetes.io/topology-mode"));
+        warnings.push(format!("{path} is deprecated: use {TOPOLOGY_MODE}"));
     }
     let is_external_name = spec::TYPE.is(service, ServiceType::ExternalName);
     let is_headless =

@@ -178,19 +178,26 @@ fn automatic_hints_follow_the_zones_of_the_nodes() {
         service.set(&["spec", "trafficDistribution"], json!("PreferSameNode"));
     });
     let hints = |zone: &str| json!({"forZones": [{"name": zone}]});
-    for (node, zone, expected) in [
-        ("n1", "a", json!([["a", null], ["a", null]])),
-        ("n2", "b", json!([["a", hints("a")], ["a", hints("b")]])),
-        ("n1", "b", json!([["b", null], ["b", null]])),
+    let (unhinted, shared) =
+        (json!([["a", null], ["a", null]]), json!([["a", hints("a")], ["a", hints("b")]]));
+    for (node, zone, cpu, ready, expected) in [
+        ("n1", "a", "2", "True", &unhinted),
+        ("n2", "b", "2", "True", &shared),
+        ("n2", "b", "2", "False", &unhinted),
+        ("n2", "b", "2", "True", &shared),
+        ("n2", "b", "20", "True", &unhinted),
+        ("n1", "b", "2", "True", &json!([["b", null], ["b", null]])),
     ] {
         cluster.edit_unchecked(NODES, "", node, |node| {
             node.set(&["metadata", "labels"], json!({"topology.kubernetes.io/zone": zone}));
-            node.set(&["status", "allocatable"], json!({"cpu": "2"}));
+            node.set(&["status", "allocatable"], json!({"cpu": cpu}));
+            node.set(&["status", "conditions"], json!([{"type": "Ready", "status": ready}]));
         });
-        cluster.reconcile(&EndpointSlice, &ObjectKey::new(SERVICES, "default", "web"));
-        assert_eq!(cluster.take_log().contains("TopologyAwareHintsDisabled"), expected[0][1].is_null());
+        cluster.run_by_events(&[Box::new(EndpointSlice)]);
         let slice = cluster.list(ENDPOINT_SLICES, None).remove(0);
         let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("endpoints");
-        assert_eq!(endpoints.iter().map(|it| json!([it["zone"], it["hints"]])).collect::<Value>(), expected);
+        assert_eq!(endpoints.iter().map(|it| json!([it["zone"], it["hints"]])).collect::<Value>(), *expected);
     }
+    let warning = cluster.list(crate::resources::EVENTS, None).remove(0);
+    assert_eq!(xebec_model::event::REASON.get(&warning), "TopologyAwareHintsDisabled");
 }

@@ -8,22 +8,23 @@ use xebec_api::object::Object;
 use xebec_dataplane::ZONE_LABEL;
 use xebec_model::object::metadata;
 use xebec_model::resources::Resources;
+use xebec_model::well_known::{TOPOLOGY_HINTS, TOPOLOGY_MODE};
 use xebec_model::{Endpoint, condition, endpoint, node, service};
 
 use super::zone_shares::{NoZoneShares, assign_zones};
 use crate::controller::ObjectKey;
+use crate::object_link::ObjectLink;
 use crate::resources::{NODES, SERVICES};
 use crate::view::ClusterView;
 
 const PREFER_SAME_NODE: &str = "PreferSameNode";
-/// The first one that a Service has counts.
-const MODE_ANNOTATIONS: [&str; 2] =
-    ["service.kubernetes.io/topology-aware-hints", "service.kubernetes.io/topology-mode"];
 
 /// The hints of one Service.
 pub(super) struct TrafficHints<'a> {
     view: &'a dyn ClusterView,
     is_automatic: bool,
+    /// In a cluster without zones, no node is decoded.
+    has_zones: bool,
     preference: &'a str,
     /// So that each node is decoded once.
     zones_by_node: BTreeMap<String, String>,
@@ -31,15 +32,19 @@ pub(super) struct TrafficHints<'a> {
 
 impl<'a> TrafficHints<'a> {
     pub(super) fn new(view: &'a dyn ClusterView, service: &'a Object) -> Self {
-        let is_automatic = is_automatic(service);
+        let is_automatic = has_automatic_hints(service);
         let preference = if is_automatic { "" } else { service::spec::TRAFFIC_DISTRIBUTION.get(service) };
-        Self { view, is_automatic, preference, zones_by_node: BTreeMap::new() }
+        let has_zones = view.count_related(&ObjectLink::NodesWithZone) > 0;
+        Self { view, is_automatic, has_zones, preference, zones_by_node: BTreeMap::new() }
     }
 
     pub(super) fn add_to(&mut self, mut endpoint: Endpoint) -> Endpoint {
         let node = endpoint::NODE_NAME.get(&endpoint).to_owned();
         if self.preference == PREFER_SAME_NODE && !node.is_empty() {
             endpoint::hints::FOR_NODES.push(&mut endpoint, json!({"name": node}));
+        }
+        if !self.has_zones {
+            return endpoint;
         }
         let zone: &str = self
             .zones_by_node
@@ -79,14 +84,17 @@ pub(super) fn affected_services(view: &dyn ClusterView, node: &Object) -> Vec<Ob
         keys.extend(view.pods_on(node.name()).iter().flat_map(|pod| super::affected_services(view, pod)));
     }
     if before.as_ref().and_then(capacity) != now.as_ref().and_then(capacity) {
-        let automatic = view.scan(SERVICES, None).filter(is_automatic);
-        keys.extend(automatic.map(|service| ObjectKey::from_object(SERVICES, &service)));
+        let automatic = view.related(&ObjectLink::ServicesWithAutomaticHints);
+        keys.extend(automatic.iter().map(|service| ObjectKey::from_object(SERVICES, service)));
     }
     keys
 }
 
-fn is_automatic(service: &Object) -> bool {
-    matches!(MODE_ANNOTATIONS.iter().find_map(|key| service.annotation(key)), Some("Auto" | "auto"))
+pub(crate) fn has_automatic_hints(service: &Object) -> bool {
+    matches!(
+        [TOPOLOGY_HINTS, TOPOLOGY_MODE].iter().find_map(|key| service.annotation(key)),
+        Some("Auto" | "auto")
+    )
 }
 
 fn millicores_by_zone(view: &dyn ClusterView) -> Result<BTreeMap<String, u128>, NoZoneShares> {
@@ -107,6 +115,6 @@ fn capacity(node: &Object) -> Option<(&str, u32)> {
     condition::is_true(node, "Ready").then(|| (zone(node), cpu.try_into().unwrap_or(0)))
 }
 
-fn zone(node: &Object) -> &str {
+pub(crate) fn zone(node: &Object) -> &str {
     metadata::LABELS.get(node).text(ZONE_LABEL)
 }

@@ -6,7 +6,7 @@ use xebec_api::time::rfc3339;
 use xebec_model::pod;
 
 use super::{ObjectId, TestCluster, generate_name_or_name};
-use crate::plan::{Action, EventRecord, Plan};
+use crate::plan::{Action, EventRecord, EventType, Plan};
 use crate::pods;
 use crate::view::ClusterView;
 
@@ -56,17 +56,17 @@ impl TestCluster {
                     let line =
                         format!("  {kind} {}/{}: {}", event.involved.kind, event.involved.name, event.reason);
                     self.log.push(line);
-                    self.store_storage_event(event);
+                    self.store_event(event);
                 }
             }
         }
         Ok(())
     }
 
-    /// The storage controllers read their events back, to record each only once.
-    fn store_storage_event(&mut self, event: &EventRecord) {
+    /// Controllers read warnings and the events of claims back, to record each only once.
+    fn store_event(&mut self, event: &EventRecord) {
         let involved = &event.involved;
-        if involved.kind == "PersistentVolumeClaim" || event.reason == "FailedAttachVolume" {
+        if involved.kind == "PersistentVolumeClaim" || event.kind == EventType::Warning {
             self.put(json!({
                 "apiVersion": "v1", "kind": "Event", "reason": event.reason, "message": event.message,
                 "metadata": {"namespace": involved.namespace, "name": format!("event-{}", self.revision)},
