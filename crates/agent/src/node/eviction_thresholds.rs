@@ -118,6 +118,16 @@ impl EvictionConfig {
         u64::try_from(min_available).unwrap_or(u64::MAX)
     }
 
+    /// The free bytes below which any threshold of a disk is crossed.
+    pub(crate) fn min_free_disk(&self, capacity: u64) -> u64 {
+        let on_disks = self
+            .thresholds()
+            .into_iter()
+            .filter(|threshold| matches!(threshold.signal, EvictionSignal::NodeFs | EvictionSignal::ImageFs));
+        let highest = on_disks.map(|threshold| threshold.min_available.for_capacity(capacity).value()).max();
+        u64::try_from(highest.unwrap_or(0)).unwrap_or(u64::MAX)
+    }
+
     pub(crate) fn transition_period(&self) -> Duration {
         Duration::from_secs(self.pressure_transition_seconds)
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use tokio_util::sync::CancellationToken;
 
-use super::layer::{decompress, is_compressed};
+use super::layer::{CancelableReader, decompress, is_compressed};
 use super::rooted_dir::clean;
 
 /// The maximum size of a JSON document (index, manifest, config).
@@ -23,7 +23,7 @@ pub(super) struct ImageArchive {
 impl ImageArchive {
     /// Opens an archive and reads its headers. A compressed archive is first decompressed into a
     /// temporary file in `scratch`.
-    pub(super) fn open(path: &Path, scratch: &Path) -> io::Result<ImageArchive> {
+    pub(super) fn open(path: &Path, scratch: &Path, cancel: &CancellationToken) -> io::Result<ImageArchive> {
         let mut file = File::open(path)?;
         if file.metadata()?.is_dir() {
             return Err(io::Error::other("expected an archive, found a directory"));
@@ -32,7 +32,7 @@ impl ImageArchive {
         let read = file.read_at(&mut magic, 0)?;
         if is_compressed(&magic[..read]) {
             let mut plain = unnamed_file(scratch)?;
-            io::copy(&mut decompress(file, &CancellationToken::new())?, &mut plain)?;
+            io::copy(&mut CancelableReader { source: decompress(file, cancel)?, cancel }, &mut plain)?;
             plain.rewind()?;
             file = plain;
         }

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 
 use oci_spec::image::{ANNOTATION_REF_NAME, Arch, Descriptor, MediaType};
 use serde::Deserialize;
+use tokio_util::sync::CancellationToken;
 
 use super::archive::ImageArchive;
 use super::encode::ANNOTATION_IMAGE_NAME;
 use super::go_json::DocumentSource::Outside;
 use super::go_json::JsonShape::{self, List, Struct, Text};
-use super::layer::unpack;
+use super::layer::unpack_until;
 use super::pack::blob_path;
 use super::{Digest, ImageName, ImageStore, decode, encode, go_json};
 use crate::RuntimeError;
@@ -25,12 +26,16 @@ impl ImageStore {
     /// Imports all images of an OCI or Docker archive, and returns their normalized names. `name`
     /// replaces the name in the archive, which must then contain a single image.
     pub fn import(&self, path: &Path, name: Option<&str>) -> Result<Vec<String>, RuntimeError> {
-        self.import_selected(path, |found| apply_name(found, name))
+        self.import_selected(path, &CancellationToken::new(), |found| apply_name(found, name))
     }
 
     /// Like [`ImageStore::import`], but refuses an archive with an image that this machine cannot run.
-    pub fn import_runnable(&self, path: &Path) -> Result<Vec<String>, RuntimeError> {
-        self.import_selected(path, |found| {
+    pub fn import_runnable(
+        &self,
+        path: &Path,
+        cancel: &CancellationToken,
+    ) -> Result<Vec<String>, RuntimeError> {
+        self.import_selected(path, cancel, |found| {
             let is_foreign = |image: &ArchiveImage| {
                 decode::config(&image.config, Outside)
                     .is_ok_and(|it| !decode::is_native(it.os(), it.architecture()))
@@ -48,13 +53,14 @@ impl ImageStore {
     fn import_selected(
         &self,
         path: &Path,
+        cancel: &CancellationToken,
         select: impl FnOnce(Vec<ArchiveImage>) -> io::Result<Vec<ArchiveImage>>,
     ) -> Result<Vec<String>, RuntimeError> {
         let fail = |error: io::Error| RuntimeError::Image {
             image: path.display().to_string(),
             message: error.to_string(),
         };
-        let archive = ImageArchive::open(path, &self.tmp()).map_err(fail)?;
+        let archive = ImageArchive::open(path, &self.tmp(), cancel).map_err(fail)?;
         let _lock = self.lock()?;
         self.clear_tmp()?;
         let found = if archive.contains("index.json") {
@@ -67,7 +73,7 @@ impl ImageStore {
         let found = found.and_then(select).map_err(fail)?;
         let mut names = Vec::new();
         for candidate in &found {
-            self.import_image(&archive, candidate).map_err(fail)?;
+            self.import_image(&archive, candidate, cancel).map_err(fail)?;
             names.extend(candidate.names.iter().map(ImageName::to_string));
         }
         Ok(names)
@@ -93,13 +99,18 @@ impl ImageStore {
             .collect()
     }
 
-    fn import_image(&self, archive: &ImageArchive, candidate: &ArchiveImage) -> io::Result<()> {
+    fn import_image(
+        &self,
+        archive: &ImageArchive,
+        candidate: &ArchiveImage,
+        cancel: &CancellationToken,
+    ) -> io::Result<()> {
         let diff_ids = decode::diff_ids(&decode::config(&candidate.config, Outside)?)?;
         if diff_ids.len() != candidate.layers.len() {
             return Err(io::Error::other("the config and the manifest list different numbers of layers"));
         }
         for (layer, diff_id) in candidate.layers.iter().zip(&diff_ids) {
-            self.put_layer(diff_id, |dir| unpack_verified(archive, layer, diff_id, dir))?;
+            self.put_layer(diff_id, |dir| unpack_verified(archive, layer, diff_id, dir, cancel))?;
         }
         self.put_image(&candidate.config, &candidate.manifest, &candidate.names).map_err(io::Error::other)
     }
@@ -110,8 +121,9 @@ fn unpack_verified(
     layer: &ArchiveLayer,
     diff_id: &Digest,
     dir: &Path,
+    cancel: &CancellationToken,
 ) -> io::Result<()> {
-    let unpacked = unpack(archive.reader(&layer.file)?, dir)?;
+    let unpacked = unpack_until(archive.reader(&layer.file)?, dir, cancel)?;
     if layer.digest.as_ref().is_some_and(|digest| *digest != unpacked.digest) {
         return Err(io::Error::other(format!("layer {} has the digest {}", layer.file, unpacked.digest)));
     }

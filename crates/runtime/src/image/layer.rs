@@ -39,11 +39,12 @@ pub(super) struct UnpackedLayer {
 }
 
 /// Unpacks a layer, compressed or not, into the empty directory `dir`.
+#[cfg(any(test, feature = "fuzz"))]
 pub(super) fn unpack(source: impl Read, dir: &Path) -> io::Result<UnpackedLayer> {
     unpack_until(source, dir, &CancellationToken::new())
 }
 
-/// Like [`unpack`], but fails soon after a cancellation. Ending the source would not suffice: its last
+/// Unpacks a layer, and fails soon after a cancellation. Ending the source would not suffice: its last
 /// buffer can expand to gigabytes.
 pub(super) fn unpack_until(
     source: impl Read,
@@ -76,9 +77,9 @@ pub(super) fn publish_layer(partial: &Path, target: &Path) -> io::Result<()> {
     std::fs::remove_dir_all(partial)
 }
 
-struct CancelableReader<'a, R> {
-    source: R,
-    cancel: &'a CancellationToken,
+pub(super) struct CancelableReader<'a, R> {
+    pub(super) source: R,
+    pub(super) cancel: &'a CancellationToken,
 }
 
 impl<R: Read> Read for CancelableReader<'_, R> {

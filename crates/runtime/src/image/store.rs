@@ -202,7 +202,8 @@ impl ImageStore {
         }
         let partial = self.tmp().join(format!("{}.layer", diff_id.hex()));
         fs::create_dir(&partial)?;
-        fill(&partial)?;
+        // The cause may be a full disk. The next import removes what stays.
+        fill(&partial).inspect_err(|_| drop(self.clear_tmp()))?;
         publish_layer(&partial, &target)
     }
 

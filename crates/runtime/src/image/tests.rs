@@ -14,6 +14,7 @@ use std::path::Path;
 
 use expect_test::expect;
 use tempfile::TempDir;
+use tokio_util::sync::CancellationToken;
 use xebec_tests::skips::root_or_skip;
 
 use super::layer::unpack;
@@ -177,7 +178,11 @@ fn a_docker_archive_is_imported() {
     tar.into_inner().expect("finishes").finish().expect("finishes");
 
     let store = ImageStore::open(scratch.path()).expect("opens");
-    assert!(store.import_runnable(&archive).is_err_and(|error| error.to_string().contains("--platform")));
+    assert!(
+        store
+            .import_runnable(&archive, &CancellationToken::new())
+            .is_err_and(|error| error.to_string().contains("--platform"))
+    );
     let imported = store.import_dir(scratch.path());
     assert_eq!(imported[0].1.as_ref().expect("imports"), &["docker.io/library/motd:1"]);
     let image = store.find("motd:1").expect("reads").expect("exists");
