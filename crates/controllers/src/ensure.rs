@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::service;
 
 use crate::plan::Plan;
 use crate::view::ClusterView;
@@ -25,7 +26,12 @@ pub(crate) fn ensure(view: &dyn ClusterView, resource: &str, desired: Object, pl
 }
 
 pub(crate) fn merged(stored: &Object, desired: Object) -> Object {
-    let mut value = stored.clone().into_value();
+    let mut kept = stored.clone();
+    // One more key would leave the Service without pods.
+    if desired.kind() == "Service" && service::spec::SELECTOR.is_set(&desired) {
+        service::spec::SELECTOR.remove(&mut kept);
+    }
+    let mut value = kept.into_value();
     merge_value(&mut value, desired.into_value());
     object(value)
 }

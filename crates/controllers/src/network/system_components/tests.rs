@@ -233,4 +233,8 @@ fn disabled_parts_leave_and_return() {
         create Deployment ingress
     "#]]
     .assert_eq(&cluster.run_controllers(&controllers));
+    cluster.settings.disabled_parts.clear();
+    cluster.run_controllers(&controllers);
+    let service = cluster.get(SERVICES, "kube-system", "kube-dns").expect("the Service exists");
+    assert_eq!(service.get(&["spec", "selector"]), Some(&json!({"k8s-app": "kube-dns"})));
 }
