@@ -50,8 +50,12 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
         Ok(PackageFile { path: path.clone(), contents })
     };
     let packages = args.packages.iter().map(read).collect::<Result<Vec<_>>>()?;
-    let hosts = prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
-    // An earlier run may have stopped there, or at any master: their order changes with the leader.
+    let mut hosts =
+        prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
+    // An earlier run may have stopped at any master, since their order changes with the leader,
+    // or at the last node that is done. These are checked before anything is installed.
+    let has_master = |host: &HostUpgrade<'_>| host.members[0].node_name().is_none();
+    hosts.sort_by_key(|host| !(host.is_done && has_master(host)));
     let last_done = hosts.iter().take_while(|host| host.is_done).count().checked_sub(1);
     for (index, host) in hosts.iter().enumerate() {
         let (from, to) = (&host.release.version, &host.package.contents.version);
@@ -60,9 +64,7 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
             (false, true) => format!("{host}: would go from {from} to {to}"),
             (false, false) => format!("{host}: going from {from} to {to}"),
         })?;
-        if !args.dry_run
-            && (!host.is_done || last_done == Some(index) || host.members[0].node_name().is_none())
-        {
+        if !args.dry_run && (!host.is_done || last_done == Some(index) || has_master(host)) {
             let upgraded = upgrade(session, host, args.timeout).await;
             upgraded.map_err(|error| anyhow!("stopped at {host}: {error:#}\n{ADVICE}"))?;
             out.line(format!("{host}: healthy"))?;
