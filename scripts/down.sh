@@ -10,10 +10,12 @@ source "$(dirname "$0")/lib.sh"
 source "$(dirname "$0")/hosts.sh"
 case ${1:-} in -h | --help) usage && exit ;; esac
 need_root
+# Nodes that were added by hand, or by XEBEC_DEMO_NODES.
+for host in n{3..9}; do [[ ! -d $DEMO_DIR/$host || ${HOSTS[*]} == *$host* ]] || HOSTS+=("$host"); done
 
 if [ $# -gt 0 ]; then
     for host in "$@"; do
-        [[ " ${HOSTS[*]} single " == *" $host "* || ($host = n[3-9] && -d $DEMO_DIR/$host) ]] ||
+        [[ " ${HOSTS[*]} single " == *" $host "* ]] ||
             die "unknown host '$host': use one of ${HOSTS[*]} single"
         step "cut the power of $host"
         cut_power "$host"
@@ -42,8 +44,6 @@ if [ -d "$DEMO_DIR/single" ]; then
     done
 fi
 for host in "${HOSTS[@]}"; do remove_host "$host"; done
-# Nodes that were added by hand, or by XEBEC_DEMO_NODES.
-for host in "$DEMO_DIR"/n[3-9]; do [ ! -d "$host" ] || remove_host "${host##*/}"; done
 ip link del "$BRIDGE" 2>/dev/null || true
 rm -rf "${DEMO_DIR:?}"
 done_step

@@ -9,6 +9,7 @@ use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
 use xebec_model::resources::requests;
+use xebec_model::well_known::MAX_DEVICES_PER_CLAIM;
 use xebec_model::{container, device_class, pod, resource_claim};
 
 use crate::conditions;
@@ -25,8 +26,6 @@ const FAILURE_REASON: &str = "FailedResourceClaimCreation";
 const IMPLICIT_PREFIX: &str = "deviceclass.resource.kubernetes.io/";
 /// The annotation that tells drivers what kind of claim this is.
 const EXTENDED_CLAIM: &str = "resource.kubernetes.io/extended-resource-claim";
-/// The limit of a claim, as in Kubernetes.
-const MAX_DEVICES: usize = 32;
 
 /// The controller of the claims for extended resources.
 pub(crate) struct ExtendedResources;
@@ -54,7 +53,8 @@ impl Controller for ExtendedResources {
             Some(wanted) if wanted.requests.is_empty() => {}
             Some(wanted) => provide(view, &pod, wanted, &mut plan),
             None => {
-                let message = format!("a pod can get at most {MAX_DEVICES} devices as extended resources");
+                let message =
+                    format!("a pod can get at most {MAX_DEVICES_PER_CLAIM} devices as extended resources");
                 plan.warn_once(view, COMPONENT, &pod, FAILURE_REASON, message);
             }
         }
@@ -122,8 +122,9 @@ impl DeviceRequests {
         {
             let count =
                 container::resources::REQUESTS.get(user).get(resource).map_or(0, |amount| amount.value());
-            let end =
-                first_free.checked_add(usize::try_from(count).ok()?).filter(|end| *end <= MAX_DEVICES)?;
+            let end = first_free
+                .checked_add(usize::try_from(count).ok()?)
+                .filter(|end| *end <= MAX_DEVICES_PER_CLAIM)?;
             for number in first_free..end {
                 let name = format!("device-{number}");
                 if number == self.requests.len() {

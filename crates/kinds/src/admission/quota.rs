@@ -11,6 +11,7 @@ use xebec_model::pod::is_terminal;
 use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};
 use xebec_model::resources::qos_class;
+use xebec_model::well_known::MAX_DEVICES_PER_CLAIM;
 use xebec_model::{
     AllocationMode, ExactDeviceRequest, QosClass, ServiceType, container, device_request,
     exact_device_request, persistent_volume_claim as claim, pod, pod_affinity_term, resource_claim,
@@ -26,7 +27,6 @@ pub type ResourceList = BTreeMap<String, Quantity>;
 
 const DEVICE_CLAIMS: &str = "resource.k8s.io/resourceclaims";
 const DEVICES_OF_CLASS: &str = ".deviceclass.resource.k8s.io/devices";
-const MAX_DEVICES_PER_CLAIM: i64 = 32;
 
 /// The resources that each container must specify if a quota limits them.
 const REQUIRED_RESOURCES: [(&str, Requirement, &str); 6] = [
@@ -184,7 +184,7 @@ fn add_device_usage(claim: &Object, usage: &mut ResourceList) {
         for option in device_request::EXACTLY.find(request).into_iter().chain(ranked) {
             let takes_all = exact_device_request::ALLOCATION_MODE.is(option, AllocationMode::All);
             let count = if takes_all {
-                MAX_DEVICES_PER_CLAIM
+                MAX_DEVICES_PER_CLAIM as i64
             } else {
                 exact_device_request::COUNT.get(option).max(1)
             };

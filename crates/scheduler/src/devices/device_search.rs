@@ -9,6 +9,7 @@ use xebec_api::object::Object;
 use xebec_model::DeviceConstraint;
 use xebec_model::device_constraint::{DISTINCT_ATTRIBUTE, MATCH_ATTRIBUTE, REQUESTS};
 use xebec_model::resource_claim::spec;
+use xebec_model::well_known::MAX_DEVICES_PER_CLAIM;
 
 use super::inventory::{DeviceInventory, NodeDevices};
 use super::request_options::{RequestOption, request_options};
@@ -16,8 +17,6 @@ use super::resource_slice::PublishedDevice;
 use crate::FilterFailure;
 
 const MAX_STEPS: usize = 20_000;
-/// As in Kubernetes.
-const MAX_DEVICES_PER_CLAIM: usize = 32;
 /// Bounds the depth of the search.
 const MAX_DEVICES_PER_POD: usize = 256;
 const NO_FIT: &str = "cannot allocate all claims";
