@@ -127,6 +127,17 @@ impl Client {
         self.call(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await
     }
 
+    /// A connection of its own, for a call that is costly to repeat. [`Self::channel`] gives a master up when a
+    /// ping is late, as it is behind a file on a slow link.
+    ///
+    /// # Errors
+    /// No master accepts a connection before the deadline.
+    pub async fn patient_channel(&self) -> Result<Channel, ApiError> {
+        // This finds a reachable master.
+        self.channel().await?;
+        self.pool.current().patient_channel().await.map_err(|failure| failure.error)
+    }
+
     /// Sends a request to another service, with the same failover as all requests. After an unknown
     /// outcome it is repeated only if it is `repeatable`.
     ///

@@ -11,6 +11,7 @@ use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Error};
 use tower::service_fn;
@@ -33,11 +34,11 @@ const CONNECTION_WINDOW: u32 = 4 << 20;
 trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
-/// Connects, and returns when the connection is established.
+/// Connects, and returns when the connection is established. Without a limit, only [`PING_TIMEOUT`] ends it.
 pub(super) async fn connect(
     server: &Server,
     tls: Arc<ClientConfig>,
-    limit: Arc<SilenceLimit>,
+    limit: Option<Arc<SilenceLimit>>,
 ) -> Result<Channel, Error> {
     let endpoint = endpoint(server)?;
     let server = server.clone();
@@ -62,22 +63,29 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
 async fn connect_stream(
     server: Server,
     tls: Arc<ClientConfig>,
-    limit: Arc<SilenceLimit>,
+    limit: Option<Arc<SilenceLimit>>,
 ) -> io::Result<TokioIo<Box<dyn ByteStream>>> {
     let tcp = connect_tcp(&server).await?;
+    let Some(limit) = limit else {
+        return Ok(TokioIo::new(timeout(PING_TIMEOUT, secure(&server, tls, tcp)).await??));
+    };
+    setsockopt(&tcp, sockopt::TcpUserTimeout, &ACKNOWLEDGE_TIMEOUT_MS)?;
+    let stream = limit.wait_for(secure(&server, tls, tcp)).await?;
+    Ok(TokioIo::new(Box::new(SilenceGuard::new(stream, limit))))
+}
+
+async fn secure(server: &Server, tls: Arc<ClientConfig>, tcp: TcpStream) -> io::Result<Box<dyn ByteStream>> {
     if server.is_plain() {
-        return Ok(TokioIo::new(Box::new(SilenceGuard::new(tcp, limit))));
+        return Ok(Box::new(tcp));
     }
     let name = ServerName::try_from(server.tls_name.as_deref().unwrap_or(server.host()).to_owned())
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    let tls = limit.wait_for(TlsConnector::from(tls).connect(name, tcp)).await?;
-    Ok(TokioIo::new(Box::new(SilenceGuard::new(tls, limit))))
+    Ok(Box::new(TlsConnector::from(tls).connect(name, tcp).await?))
 }
 
 async fn connect_tcp(server: &Server) -> io::Result<TcpStream> {
-    let tcp = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect((server.host(), server.port()))).await;
+    let tcp = timeout(CONNECT_TIMEOUT, TcpStream::connect((server.host(), server.port()))).await;
     let tcp = tcp.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "timed out connecting"))??;
     tcp.set_nodelay(true)?;
-    setsockopt(&tcp, sockopt::TcpUserTimeout, &ACKNOWLEDGE_TIMEOUT_MS)?;
     Ok(tcp)
 }

@@ -55,10 +55,18 @@ impl PooledConnection {
     pub(crate) async fn channel(&self) -> Result<Channel, RequestFailure> {
         let MasterConnection { server, attempt, silence_limit } = &self.master;
         let connect = || async move {
-            let channel = connector::connect(server, self.tls.clone(), silence_limit.clone()).await;
+            let channel = connector::connect(server, self.tls.clone(), Some(silence_limit.clone())).await;
             channel.map_err(|error| RequestFailure::from_connect_error(&error))
         };
         Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, self.bearer.clone()))
+    }
+
+    /// Opens another connection to the same master, without a [`SilenceLimit`].
+    pub(crate) async fn patient_channel(self) -> Result<Channel, RequestFailure> {
+        match connector::connect(&self.master.server, self.tls, None).await {
+            Ok(channel) => Ok(InterceptedService::new(channel, self.bearer)),
+            Err(error) => Err(RequestFailure::from_connect_error(&error)),
+        }
     }
 }
 
@@ -189,6 +197,21 @@ mod tests {
     fn count_connections(listener: TcpListener) -> usize {
         let listener = listener.into_std().expect("a socket");
         std::iter::from_fn(|| listener.accept().ok()).count()
+    }
+
+    #[tokio::test]
+    async fn a_patient_connection_outlasts_the_silence_that_ends_others() {
+        let (_listener, pool) = pool_of_a_silent_master().await;
+        let call = |channel: Result<Channel, RequestFailure>| async move {
+            resources(channel.expect("the kernel accepts")).get(GetRequest::default()).await
+        };
+        let upload = tokio::spawn(call(pool.current().patient_channel().await));
+        for _ in 0..2 {
+            let connection = pool.current();
+            call(connection.channel().await).await.expect_err("the master is silent");
+            pool.mark_failed(&connection, true);
+        }
+        assert!(!upload.is_finished());
     }
 
     #[tokio::test]

@@ -12,7 +12,7 @@ use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
 use crate::output::Output;
-use crate::session::Session;
+use crate::session::{Session, call_error};
 
 const PARALLEL_NODES: usize = 4;
 
@@ -53,11 +53,11 @@ pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Outp
 
 async fn push(session: &Session, node: &str, archive: &Path) -> Result<Vec<String>> {
     let parts = upload::read_parts(archive, node).await?;
-    match ClusterClient::new(session.client.channel().await?).push_image(parts).await {
+    match ClusterClient::new(session.client.patient_channel().await?).push_image(parts).await {
         Ok(answer) => Ok(answer.into_inner().images),
         Err(status) if status.code() == Code::Unimplemented => {
             Err(anyhow!("the masters are too old for this: upgrade them"))
         }
-        Err(status) => Err(anyhow!("{}", status.message())),
+        Err(status) => Err(call_error(&status)),
     }
 }

@@ -26,7 +26,7 @@ use crate::session::Session;
 
 const PARALLEL_QUESTIONS: usize = 16;
 const ADVICE: &str =
-    "The hosts after it are unchanged. Read `journalctl -u 'xebec*'` there, and then repeat this command.";
+    "the hosts after it are unchanged: read `journalctl -u 'xebec*'` there, and then repeat this command";
 
 #[derive(Args)]
 pub(crate) struct UpgradeArgs {
@@ -66,7 +66,7 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
         })?;
         if !args.dry_run && (!host.is_done || last_done == Some(index) || has_master(host)) {
             let upgraded = upgrade(session, host, args.timeout).await;
-            upgraded.map_err(|error| anyhow!("stopped at {host}: {error:#}\n{ADVICE}"))?;
+            upgraded.map_err(|error| anyhow!("stopped at {host}: {error:#}; {ADVICE}"))?;
             out.line(format!("{host}: healthy"))?;
         }
     }

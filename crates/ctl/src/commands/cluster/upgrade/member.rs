@@ -11,7 +11,7 @@ use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{DescribeHostRequest, DescribeHostResponse};
 
-use crate::session::Session;
+use crate::session::{Session, call_error};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -47,7 +47,7 @@ impl ClusterMember {
             Self::Master { address, .. } => session.client.for_server(address.parse()?),
             Self::Node(_) => session.client.clone(),
         };
-        Ok(ClusterClient::new(client.channel().await?))
+        Ok(ClusterClient::new(client.patient_channel().await?))
     }
 }
 
@@ -65,6 +65,6 @@ fn explain(status: Status) -> anyhow::Error {
         Code::Unimplemented => {
             anyhow!("release 0.2.0 and earlier take no packages: install this one by hand")
         }
-        _ => anyhow!("{}", status.message()),
+        _ => call_error(&status),
     }
 }
