@@ -146,6 +146,7 @@ fn plan_that_is_cut_off_continues_in_the_next() {
 /// The number of slices at which the controller warns and stops.
 fn count_slices_at_the_limit(cluster: &mut TestCluster, controller: &dyn Controller) -> usize {
     for _ in 0..30 {
+        cluster.expire_events();
         let plan = reconcile(cluster, controller);
         assert!(plan.size_bytes() < 2 * MAX_PLAN_BYTES);
         if created(&plan, "EndpointSlice").is_empty() {

@@ -28,6 +28,7 @@ fn cluster() -> TestCluster {
 fn settle(cluster: &mut TestCluster) -> String {
     cluster.advance(1);
     let mut round = || {
+        cluster.expire_events();
         cluster.reconcile(&Ingress, &ObjectKey::new(INGRESSES, "", "*"));
         cluster.reconcile(&LoadBalancer, &ObjectKey::new(SERVICES, "", "*"));
         cluster.take_log()

@@ -8,6 +8,7 @@ use xebec_model::pod;
 use super::{ObjectId, TestCluster, generate_name_or_name};
 use crate::plan::{Action, EventRecord, EventType, Plan};
 use crate::pods;
+use crate::resources::EVENTS;
 use crate::view::ClusterView;
 
 impl TestCluster {
@@ -72,6 +73,13 @@ impl TestCluster {
                 "metadata": {"namespace": involved.namespace, "name": format!("event-{}", self.revision)},
                 "involvedObject": {"kind": involved.kind, "name": involved.name, "uid": involved.uid},
             }));
+        }
+    }
+
+    /// Removes all events, so that controllers repeat the warnings that still hold.
+    pub(crate) fn expire_events(&mut self) {
+        for event in self.list(EVENTS, None) {
+            self.delete_with_policy(EVENTS, event.namespace(), event.name(), None, None);
         }
     }
 
