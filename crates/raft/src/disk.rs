@@ -11,4 +11,5 @@ pub(crate) mod private_file;
 pub(crate) mod rebuild;
 pub(crate) mod record_cipher;
 mod sled_log;
+pub(crate) mod sled_tree;
 pub(crate) mod space;

@@ -184,10 +184,10 @@ pub(super) fn is_locked(error: &std::io::Error) -> bool {
 
 /// Syncs the database's files and folders. Data of an earlier process may exist only in the page
 /// cache, and sled never syncs folders.
-pub(crate) fn sync(db: &sled::Db, path: &Path) -> Result<(), DatabaseError> {
+pub(crate) fn sync(tree: &sled::Tree, path: &Path) -> Result<(), DatabaseError> {
     let error =
         |source: sled::Error| DatabaseError::Sled { what: format!("sync {}", path.display()), source };
-    db.flush().map_err(error)?;
+    tree.flush().map_err(error)?;
     let folders = [Some(path), path.parent(), path.parent().and_then(Path::parent)];
     for path in folders.into_iter().flatten().filter(|path| !path.as_os_str().is_empty()) {
         xebec_files::sync_folder(path).map_err(|source| error(source.into()))?;

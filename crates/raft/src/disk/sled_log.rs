@@ -18,6 +18,7 @@ use xebec_rpc::raft::v1;
 
 use crate::disk::database::{self, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
+use crate::disk::sled_tree::SledTree;
 use crate::log::positions::LogPositions;
 use crate::log::wal::BATCH_BYTES;
 use crate::types::{self, Entry, LogId};
@@ -32,15 +33,13 @@ const TRUNCATIONS: &[u8] = b"mtruncations";
 /// A verified log.
 pub(super) struct SledLog {
     pub(super) positions: LogPositions,
-    tree: Tree,
+    tree: SledTree,
     cipher: RecordCipher,
-    _db: sled::Db,
 }
 
 impl SledLog {
     pub(super) fn open(path: &Path, cipher: RecordCipher) -> Result<Self, DatabaseError> {
-        let db = database::open(path)?;
-        let tree = db.open_tree(TREE).map_err(sled_error)?;
+        let tree = SledTree::open(path, TREE)?;
         let log_id = |key| {
             Ok::<_, DatabaseError>(read::<v1::LogId>(&tree, key)?.as_ref().map(types::log_id_from_wire))
         };
@@ -52,7 +51,7 @@ impl SledLog {
             committed: log_id(COMMITTED)?,
             truncations: log_id(TRUNCATIONS)?.map_or(0, |count| count.index),
         };
-        Ok(Self { positions, tree, cipher, _db: db })
+        Ok(Self { positions, tree, cipher })
     }
 
     /// The first entries of a range, up to about [`BATCH_BYTES`].
@@ -68,8 +67,7 @@ pub(super) fn write(
     positions: LogPositions,
     read: impl Fn(Range<u64>) -> Result<Vec<Entry>, DatabaseError>,
 ) -> io::Result<()> {
-    let db = database::open(path)?;
-    let tree = db.open_tree(TREE)?;
+    let tree = SledTree::open(path, TREE)?;
     let mut rest = positions.indexes();
     while let entries @ [.., last] = &read(rest.clone())?[..] {
         for entry in entries {
@@ -89,7 +87,7 @@ pub(super) fn write(
     ] {
         body.map(|body| tree.insert(key, database::seal(&body))).transpose()?;
     }
-    Ok(database::sync(&db, path)?)
+    Ok(database::sync(&tree, path)?)
 }
 
 pub(super) fn entry_key(index: u64) -> Vec<u8> {

@@ -10,6 +10,7 @@ use sled::Tree;
 
 use crate::disk::database::{self, CHUNK_PAYLOAD_BYTES, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
+use crate::disk::sled_tree::SledTree;
 use crate::disk::space;
 
 const TREE: &str = "state";
@@ -24,8 +25,7 @@ const ROOM_TO_REOPEN_BYTES: u64 = 256 << 20;
 pub(super) struct ChunkStore {
     pub(super) path: PathBuf,
     pub(super) cipher: RecordCipher,
-    /// sled closes the database only after every tree is dropped.
-    sled: Option<(Tree, sled::Db)>,
+    sled: Option<SledTree>,
     /// The number of chunks that count.
     pub(super) length: u64,
     /// The bytes that were read or written since sled was opened.
@@ -40,7 +40,7 @@ impl ChunkStore {
     }
 
     pub(super) fn tree(&self) -> &Tree {
-        &self.sled.as_ref().expect("the store is not used after an error").0
+        self.sled.as_ref().expect("the store is not used after an error")
     }
 
     /// Frees sled's pages if more bytes than these were touched. Whatever its settings, it keeps thousands of
@@ -113,14 +113,11 @@ impl Read for ChunkReader<'_> {
     }
 }
 
-fn open_sled(path: &Path) -> Result<(Tree, sled::Db), DatabaseError> {
-    let db = database::open(path)?;
-    let tree = db
-        .open_tree(TREE)
-        .map_err(|source| DatabaseError::Sled { what: format!("open {}", path.display()), source })?;
+fn open_sled(path: &Path) -> Result<SledTree, DatabaseError> {
+    let tree = SledTree::open(path, TREE)?;
     // The log may be purged up to this state, so it must be durable.
-    database::sync(&db, path)?;
-    Ok((tree, db))
+    database::sync(&tree, path)?;
+    Ok(tree)
 }
 
 fn chunk_key(number: u64) -> Vec<u8> {
