@@ -99,10 +99,11 @@ impl Client {
         self.pool.servers()
     }
 
-    /// A client with the same credentials that calls only this master.
+    /// A client with connections of its own, to one master or to any, for calls that are costly to repeat. Others
+    /// give a master up when a ping is late, as it is behind a file on a slow link.
     #[must_use]
-    pub fn for_server(&self, server: Server) -> Self {
-        Self { pool: Arc::new(self.pool.for_server(server)), ..self.clone() }
+    pub fn patient(&self, only: Option<Server>) -> Self {
+        Self { pool: Arc::new(self.pool.patient(only)), ..self.clone() }
     }
 
     /// Replaces the list of masters. An empty list changes nothing.
@@ -125,17 +126,6 @@ impl Client {
     /// No master accepts a connection before the deadline.
     pub async fn channel(&self) -> Result<Channel, ApiError> {
         self.call(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await
-    }
-
-    /// A connection of its own, for a call that is costly to repeat. [`Self::channel`] gives a master up when a
-    /// ping is late, as it is behind a file on a slow link.
-    ///
-    /// # Errors
-    /// No master accepts a connection before the deadline.
-    pub async fn patient_channel(&self) -> Result<Channel, ApiError> {
-        // This finds a reachable master.
-        self.channel().await?;
-        self.pool.current().patient_channel().await.map_err(|failure| failure.error)
     }
 
     /// Sends a request to another service, with the same failover as all requests. After an unknown

@@ -32,6 +32,7 @@ pub use credentials::bearer::BearerInterceptor;
 pub use credentials::in_cluster::{InClusterConfig, InClusterError};
 pub use credentials::{Credentials, Identity, TlsError, Trust};
 pub use failover::master_pool::Channel;
+pub use failover::request_failure::call_error;
 pub use kubeconfig::Kubeconfig;
 pub use server::{Server, ServerError};
 pub use verbs::read::{ListParams, ObjectList};

@@ -7,12 +7,9 @@ mod custom_kinds;
 mod server_warnings;
 pub(crate) mod update;
 
-use std::error::Error as _;
 use std::sync::Arc;
 
-use anyhow::{Chain, anyhow};
 use tokio::sync::broadcast::Receiver;
-use tonic::Status;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Cache, CacheSelection, Change, Client, ListParams, ResourceName};
 use xebec_kinds::resource::Resource;
@@ -88,12 +85,4 @@ pub(crate) fn with_kind(resource: &Resource, mut object: Object) -> Object {
 pub(crate) fn without_managed_fields(mut object: Object) -> Object {
     object::metadata::MANAGED_FIELDS.remove(&mut object);
     object
-}
-
-/// Why a call has failed. tonic's own message for a lost connection is only "transport error".
-pub(crate) fn call_error(status: &Status) -> anyhow::Error {
-    match status.source().and_then(|source| Chain::new(source).next_back()) {
-        Some(cause) => anyhow!("lost the connection to the master: {cause}"),
-        None => anyhow!("{}", status.message()),
-    }
 }

@@ -19,6 +19,8 @@ pub type Channel = InterceptedService<tonic::transport::Channel, BearerIntercept
 
 pub(crate) struct MasterPool {
     state: Mutex<PoolState>,
+    /// Its connections have no [`SilenceLimit`].
+    is_patient: bool,
 }
 
 struct PoolState {
@@ -42,6 +44,7 @@ struct MasterConnection {
 /// One connection to a master, which may not be open yet. A failure names it, so that its successor stays.
 pub(crate) struct PooledConnection {
     master: MasterConnection,
+    is_patient: bool,
     tls: Arc<ClientConfig>,
     bearer: BearerInterceptor,
 }
@@ -55,18 +58,11 @@ impl PooledConnection {
     pub(crate) async fn channel(&self) -> Result<Channel, RequestFailure> {
         let MasterConnection { server, attempt, silence_limit } = &self.master;
         let connect = || async move {
-            let channel = connector::connect(server, self.tls.clone(), Some(silence_limit.clone())).await;
+            let limit = (!self.is_patient).then(|| silence_limit.clone());
+            let channel = connector::connect(server, self.tls.clone(), limit).await;
             channel.map_err(|error| RequestFailure::from_connect_error(&error))
         };
         Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, self.bearer.clone()))
-    }
-
-    /// Opens another connection to the same master, without a [`SilenceLimit`].
-    pub(crate) async fn patient_channel(self) -> Result<Channel, RequestFailure> {
-        match connector::connect(&self.master.server, self.tls, None).await {
-            Ok(channel) => Ok(InterceptedService::new(channel, self.bearer)),
-            Err(error) => Err(RequestFailure::from_connect_error(&error)),
-        }
     }
 }
 
@@ -79,19 +75,20 @@ impl MasterPool {
         assert!(!servers.is_empty(), "a client needs at least one server");
         let (tls, bearer) = tls_and_bearer(credentials)?;
         let masters = servers.into_iter().map(MasterConnection::new).collect();
-        Ok(Self { state: Mutex::new(PoolState { masters, current: 0, tls, bearer }) })
+        Ok(Self { state: Mutex::new(PoolState { masters, current: 0, tls, bearer }), is_patient: false })
     }
 
-    pub(crate) fn for_server(&self, server: Server) -> Self {
-        let (own, masters) = (self.lock(), vec![MasterConnection::new(server)]);
-        Self {
-            state: Mutex::new(PoolState {
-                masters,
-                current: 0,
-                tls: own.tls.clone(),
-                bearer: own.bearer.clone(),
-            }),
-        }
+    /// A pool without a [`SilenceLimit`]: for one master, or for all, beginning with the current one.
+    pub(crate) fn patient(&self, only: Option<Server>) -> Self {
+        let own = self.lock();
+        let (masters, current) = match only {
+            Some(server) => (vec![MasterConnection::new(server)], 0),
+            None => {
+                (own.masters.iter().map(|it| MasterConnection::new(it.server.clone())).collect(), own.current)
+            }
+        };
+        let state = PoolState { masters, current, tls: own.tls.clone(), bearer: own.bearer.clone() };
+        Self { state: Mutex::new(state), is_patient: true }
     }
 
     fn lock(&self) -> MutexGuard<'_, PoolState> {
@@ -136,7 +133,12 @@ impl MasterPool {
         if let Some(Err(_)) = master.attempt.get() {
             master.attempt = Arc::default();
         }
-        PooledConnection { master: master.clone(), tls: state.tls.clone(), bearer: state.bearer.clone() }
+        PooledConnection {
+            master: master.clone(),
+            is_patient: self.is_patient,
+            tls: state.tls.clone(),
+            bearer: state.bearer.clone(),
+        }
     }
 
     /// Switches to the next master after a failure, unless another request has already done so.
@@ -205,7 +207,7 @@ mod tests {
         let call = |channel: Result<Channel, RequestFailure>| async move {
             resources(channel.expect("the kernel accepts")).get(GetRequest::default()).await
         };
-        let upload = tokio::spawn(call(pool.current().patient_channel().await));
+        let upload = tokio::spawn(call(pool.patient(None).current().channel().await));
         for _ in 0..2 {
             let connection = pool.current();
             call(connection.channel().await).await.expect_err("the master is silent");

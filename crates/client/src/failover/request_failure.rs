@@ -27,6 +27,12 @@ pub(crate) struct RequestFailure {
     pub(crate) broken: bool,
 }
 
+/// Why a call on a [`crate::Channel`] has failed. tonic's own message for a lost connection is only "transport error".
+#[must_use]
+pub fn call_error(status: &Status) -> ApiError {
+    RequestFailure::from_status(status).error
+}
+
 impl RequestFailure {
     /// Classifies a status, which comes from the server or from the transport.
     pub(crate) fn from_status(status: &Status) -> Self {

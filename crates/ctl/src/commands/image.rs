@@ -6,13 +6,13 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Subcommand;
 use futures::{StreamExt as _, stream};
 use tonic::Code;
-use xebec_client::ListParams;
+use xebec_client::{ListParams, call_error};
 use xebec_model::node;
 use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
 use crate::output::Output;
-use crate::session::{Session, call_error};
+use crate::session::Session;
 
 const PARALLEL_NODES: usize = 4;
 
@@ -53,11 +53,11 @@ pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Outp
 
 async fn push(session: &Session, node: &str, archive: &Path) -> Result<Vec<String>> {
     let parts = upload::read_parts(archive, node).await?;
-    match ClusterClient::new(session.client.patient_channel().await?).push_image(parts).await {
+    match ClusterClient::new(session.client.patient(None).channel().await?).push_image(parts).await {
         Ok(answer) => Ok(answer.into_inner().images),
         Err(status) if status.code() == Code::Unimplemented => {
             Err(anyhow!("the masters are too old for this: upgrade them"))
         }
-        Err(status) => Err(call_error(&status)),
+        Err(status) => Err(call_error(&status).into()),
     }
 }

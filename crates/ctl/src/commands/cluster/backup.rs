@@ -214,7 +214,7 @@ async fn next_part(stream: &mut Streaming<BackupResponse>) -> Result<Part> {
     let why = match tokio::time::timeout(PART_TIMEOUT, stream.message()).await {
         Ok(Ok(Some(response))) => return response.part.context("the master is newer: upgrade xctl"),
         Ok(Ok(None)) => "it shuts down".to_owned(),
-        Ok(Err(status)) => status.message().to_owned(),
+        Ok(Err(status)) => xebec_client::call_error(&status).message,
         Err(_) => format!("nothing arrived for {PART_TIMEOUT:?}"),
     };
     bail!("the master stopped sending ({why}): try again")

@@ -50,21 +50,15 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
         Ok(PackageFile { path: path.clone(), contents })
     };
     let packages = args.packages.iter().map(read).collect::<Result<Vec<_>>>()?;
-    let mut hosts =
-        prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
-    // An earlier run may have stopped at any master, since their order changes with the leader,
-    // or at the last node that is done. These are checked before anything is installed.
-    let has_master = |host: &HostUpgrade<'_>| host.members[0].node_name().is_none();
-    hosts.sort_by_key(|host| !(host.is_done && has_master(host)));
-    let last_done = hosts.iter().take_while(|host| host.is_done).count().checked_sub(1);
-    for (index, host) in hosts.iter().enumerate() {
+    let hosts = prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
+    for host in &hosts {
         let (from, to) = (&host.release.version, &host.package.contents.version);
         out.line(match (host.is_done, args.dry_run) {
             (true, _) => format!("{host}: runs {to} already"),
             (false, true) => format!("{host}: would go from {from} to {to}"),
             (false, false) => format!("{host}: going from {from} to {to}"),
         })?;
-        if !args.dry_run && (!host.is_done || last_done == Some(index) || has_master(host)) {
+        if !args.dry_run && host.needs_check {
             let upgraded = upgrade(session, host, args.timeout).await;
             upgraded.map_err(|error| anyhow!("stopped at {host}: {error:#}; {ADVICE}"))?;
             out.line(format!("{host}: healthy"))?;

@@ -37,7 +37,18 @@ pub(super) struct HealthCheck<'a> {
 }
 
 impl<'a> HealthCheck<'a> {
+    /// An election or a late heartbeat does not stop the upgrade.
     pub(super) async fn before_installation(session: &'a Session, host: &'a HostUpgrade<'a>) -> Result<Self> {
+        let deadline = Instant::now() + STEADY_TIME;
+        loop {
+            match Self::on_healthy_cluster(session, host).await {
+                Err(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn on_healthy_cluster(session: &'a Session, host: &'a HostUpgrade<'a>) -> Result<Self> {
         check_masters(session).await?;
         let mut ready_before = BTreeSet::new();
         for member in &host.members {

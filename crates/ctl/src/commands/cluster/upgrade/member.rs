@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use tonic::{Code, Status};
-use xebec_client::Channel;
+use xebec_client::{Channel, call_error};
 use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{DescribeHostRequest, DescribeHostResponse};
 
-use crate::session::{Session, call_error};
+use crate::session::Session;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -43,11 +43,11 @@ impl ClusterMember {
     }
 
     async fn connect(&self, session: &Session) -> Result<ClusterClient<Channel>> {
-        let client = match self {
-            Self::Master { address, .. } => session.client.for_server(address.parse()?),
-            Self::Node(_) => session.client.clone(),
+        let only = match self {
+            Self::Master { address, .. } => Some(address.parse()?),
+            Self::Node(_) => None,
         };
-        Ok(ClusterClient::new(client.patient_channel().await?))
+        Ok(ClusterClient::new(session.client.patient(only).channel().await?))
     }
 }
 
@@ -65,6 +65,6 @@ fn explain(status: Status) -> anyhow::Error {
         Code::Unimplemented => {
             anyhow!("release 0.2.0 and earlier take no packages: install this one by hand")
         }
-        _ => call_error(&status),
+        _ => call_error(&status).into(),
     }
 }

@@ -22,6 +22,8 @@ pub(super) struct HostUpgrade<'a> {
     pub(super) release: DescribeHostResponse,
     pub(super) package: &'a PackageFile,
     pub(super) is_done: bool,
+    /// It is not done, or an earlier run may have stopped at it.
+    pub(super) needs_check: bool,
 }
 
 impl fmt::Display for HostUpgrade<'_> {
@@ -30,7 +32,7 @@ impl fmt::Display for HostUpgrade<'_> {
     }
 }
 
-/// Keeps the order of the members.
+/// Keeps the order of the members, but the masters that are done come first.
 pub(super) fn plan_upgrade(
     members: impl Iterator<Item = (ClusterMember, DescribeHostResponse)>,
     packages: &[PackageFile],
@@ -52,8 +54,16 @@ pub(super) fn plan_upgrade(
             host.members.push(member);
             host.is_done &= is_done;
         } else {
-            hosts.push(HostUpgrade { members: vec![member], release, package, is_done });
+            hosts.push(HostUpgrade { members: vec![member], release, package, is_done, needs_check: true });
         }
+    }
+    // An earlier run may have stopped at any master, since their order changes with the leader,
+    // or at the last node that is done. These are checked before anything is installed.
+    let has_master = |host: &HostUpgrade<'_>| host.members[0].node_name().is_none();
+    hosts.sort_by_key(|host| !(host.is_done && has_master(host)));
+    let done = hosts.iter().take_while(|host| host.is_done).count();
+    for (number, host) in (1..).zip(&mut hosts) {
+        host.needs_check = !host.is_done || number == done || has_master(host);
     }
     Ok(hosts)
 }
@@ -111,8 +121,9 @@ mod tests {
         };
         let master = |name: &str| ClusterMember::Master { name: name.into(), address: String::new() };
         let members = [
-            (master("m2"), "a", "0.4.0/amd64"),
             (master("m1"), "b", "0.4.0/amd64"),
+            (master("m2"), "a", "0.4.0/amd64"),
+            (ClusterMember::Node("n2".into()), "d", "0.4.0/amd64"),
             (ClusterMember::Node("pi".into()), "c", "0.3.0/arm64"),
             (ClusterMember::Node("n1".into()), "b", "0.3.0/amd64"),
         ];
@@ -134,7 +145,14 @@ mod tests {
         match plan_upgrade(members.into_iter(), &packages.split(' ').map(package).collect::<Vec<_>>()) {
             Ok(hosts) => hosts
                 .iter()
-                .map(|it| format!("{it}: {}, done: {}\n", it.package.path.display(), it.is_done))
+                .map(|it| {
+                    format!(
+                        "{it}: {}, done: {}, checked: {}\n",
+                        it.package.path.display(),
+                        it.is_done,
+                        it.needs_check
+                    )
+                })
                 .collect(),
             Err(error) => format!("{error:#}\n"),
         }
@@ -150,12 +168,13 @@ mod tests {
             "0.5.0/amd64 0.5.0/arm64",
         ];
         expect![[r"
-            master m2: 0.4.0/amd64, done: true
-            master m1 and node n1: 0.4.0/amd64, done: false
-            node pi: 0.4.0/arm64, done: false
+            master m2: 0.4.0/amd64, done: true, checked: true
+            master m1 and node n1: 0.4.0/amd64, done: false, checked: true
+            node n2: 0.4.0/amd64, done: true, checked: false
+            node pi: 0.4.0/arm64, done: false, checked: true
             node pi: it needs the .deb for arm64: name that too
             0.4.0/amd64 and 0.4.1/arm64 are different releases: name the packages of one
-            master m2: it runs 0.4.0, which is newer than 0.4.0-rc.1: see `xebec downgrade`
+            master m1: it runs 0.4.0, which is newer than 0.4.0-rc.1: see `xebec downgrade`
             node pi: it runs 0.3.0, and 0.5.0 skips a release: install each in turn
         "]]
         .assert_eq(&cases.map(plan).concat());
