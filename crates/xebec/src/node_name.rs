@@ -16,7 +16,7 @@ pub(crate) async fn release(admin: &Client, name: &str) -> Result<()> {
     if admin.find(NODES, "", name).await?.is_none() {
         return Ok(());
     }
-    let unbound = Patch::Merge(json!({"metadata": {"annotations": {NODE_KEY: null}}}));
+    let unbound = Patch::annotations(&json!({NODE_KEY: null}));
     admin.patch(NODES, "", name, &unbound).await?;
     let unreported = Patch::Merge(json!({"status": {"nodeInfo": null}}));
     admin.patch_subresource(NODES, "", name, "status", &unreported).await?;

@@ -50,7 +50,7 @@ impl LeaseClient {
     /// Announces the delay, or with `None` that the node no longer fences itself.
     pub(super) async fn announce(&self, delay: Option<Duration>) -> Result<(), ApiError> {
         let seconds = delay.map(|delay| delay.as_secs().to_string());
-        let patch = Patch::Merge(json!({"metadata": {"annotations": {FENCE_DELAY: seconds}}}));
+        let patch = Patch::annotations(&json!({FENCE_DELAY: seconds}));
         self.client.patch(node::KIND, "", &self.node_name, &patch).await.map(drop)
     }
 

@@ -111,20 +111,20 @@ impl EvictionConfig {
 
     /// The amount of a resource that must stay available. Soft thresholds reserve nothing.
     pub(crate) fn reserved_amount(&self, signal: EvictionSignal, capacity: u64) -> u64 {
-        let mut hard = self.thresholds().into_iter().filter(|threshold| threshold.grace_period.is_none());
-        let threshold = hard.find(|threshold| threshold.signal == signal);
-        let min_available =
-            threshold.map_or(0, |threshold| threshold.min_available.for_capacity(capacity).value());
-        u64::try_from(min_available).unwrap_or(u64::MAX)
+        self.highest_threshold(capacity, |it| it.signal == signal && it.grace_period.is_none())
     }
 
     /// The free bytes below which any threshold of a disk is crossed.
     pub(crate) fn min_free_disk(&self, capacity: u64) -> u64 {
-        let on_disks = self
-            .thresholds()
-            .into_iter()
-            .filter(|threshold| matches!(threshold.signal, EvictionSignal::NodeFs | EvictionSignal::ImageFs));
-        let highest = on_disks.map(|threshold| threshold.min_available.for_capacity(capacity).value()).max();
+        self.highest_threshold(capacity, |it| {
+            matches!(it.signal, EvictionSignal::NodeFs | EvictionSignal::ImageFs)
+        })
+    }
+
+    fn highest_threshold(&self, capacity: u64, counts: impl Fn(&EvictionThreshold) -> bool) -> u64 {
+        let thresholds = self.thresholds().into_iter().filter(counts);
+        let highest =
+            thresholds.map(|threshold| threshold.min_available.for_capacity(capacity).value()).max();
         u64::try_from(highest.unwrap_or(0)).unwrap_or(u64::MAX)
     }
 

@@ -148,9 +148,7 @@ impl NodeReporter {
         }
         let annotations = self.annotations();
         if !is_current(object::metadata::ANNOTATIONS.untyped().get(&stored), &annotations) {
-            self.client
-                .patch(node::KIND, "", name, &Patch::Merge(json!({"metadata": {"annotations": annotations}})))
-                .await?;
+            self.client.patch(node::KIND, "", name, &Patch::annotations(&annotations)).await?;
         }
         let expected = self.status(&stored, self.clock.now());
         if is_current(node::STATUS.get(&stored).json(), &expected) {

@@ -80,7 +80,7 @@ impl RestartNotice {
     }
 
     async fn annotate(&self, until: Option<String>) -> Result<(), ApiError> {
-        let patch = Patch::Merge(json!({"metadata": {"annotations": {AGENT_RESTARTS_UNTIL: until}}}));
+        let patch = Patch::annotations(&json!({AGENT_RESTARTS_UNTIL: until}));
         self.client.patch(node::KIND, "", &self.node_name, &patch).await.map(drop)
     }
 }

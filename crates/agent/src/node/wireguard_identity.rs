@@ -100,7 +100,7 @@ impl IdentityPublisher {
             return Ok(());
         }
         let text = identity.map(|identity| json!(identity).to_string());
-        let patch = Patch::Merge(json!({"metadata": {"annotations": {ANNOTATION: text}}}));
+        let patch = Patch::annotations(&json!({ANNOTATION: text}));
         self.client.patch(node::KIND, "", &self.node_name, &patch).await.map(drop)
     }
 }

@@ -31,6 +31,14 @@ pub enum Patch {
     Strategic(Value),
 }
 
+impl Patch {
+    /// Sets these annotations; `null` removes one.
+    #[must_use]
+    pub fn annotations(annotations: &Value) -> Self {
+        Self::Merge(serde_json::json!({"metadata": {"annotations": annotations}}))
+    }
+}
+
 /// What happens to the dependents of a deleted object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Propagation {

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use tokio_util::sync::CancellationToken;
 
-use super::layer::{CancelableReader, decompress, is_compressed};
+use super::layer::{decompress, is_compressed};
 use super::rooted_dir::clean;
 
 /// The maximum size of a JSON document (index, manifest, config).
@@ -32,7 +32,7 @@ impl ImageArchive {
         let read = file.read_at(&mut magic, 0)?;
         if is_compressed(&magic[..read]) {
             let mut plain = unnamed_file(scratch)?;
-            io::copy(&mut CancelableReader { source: decompress(file, cancel)?, cancel }, &mut plain)?;
+            io::copy(&mut decompress(file, cancel)?, &mut plain)?;
             plain.rewind()?;
             file = plain;
         }

@@ -44,8 +44,7 @@ pub(super) fn unpack(source: impl Read, dir: &Path) -> io::Result<UnpackedLayer>
     unpack_until(source, dir, &CancellationToken::new())
 }
 
-/// Unpacks a layer, and fails soon after a cancellation. Ending the source would not suffice: its last
-/// buffer can expand to gigabytes.
+/// Unpacks a layer, and fails soon after a cancellation.
 pub(super) fn unpack_until(
     source: impl Read,
     dir: &Path,
@@ -53,8 +52,7 @@ pub(super) fn unpack_until(
 ) -> io::Result<UnpackedLayer> {
     let mut compressed = HashingStream::new(source);
     let diff_id = {
-        let source = decompress(&mut compressed, cancel)?;
-        let mut plain = HashingStream::new(CancelableReader { source, cancel });
+        let mut plain = HashingStream::new(decompress(&mut compressed, cancel)?);
         extract::extract(BufReader::with_capacity(BUFFER_BYTES, &mut plain), dir, extract::MAX_FILES)?;
         // Both digests include the padding after the last entry.
         io::copy(&mut plain, &mut io::sink())?;
@@ -75,18 +73,4 @@ pub(super) fn publish_layer(partial: &Path, target: &Path) -> io::Result<()> {
         }
     }
     std::fs::remove_dir_all(partial)
-}
-
-pub(super) struct CancelableReader<'a, R> {
-    pub(super) source: R,
-    pub(super) cancel: &'a CancellationToken,
-}
-
-impl<R: Read> Read for CancelableReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.cancel.is_cancelled() {
-            return Err(LayerError::Canceled.into());
-        }
-        self.source.read(buffer)
-    }
 }

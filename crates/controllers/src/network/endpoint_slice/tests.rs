@@ -193,11 +193,14 @@ fn automatic_hints_follow_the_zones_of_the_nodes() {
             node.set(&["status", "allocatable"], json!({"cpu": cpu}));
             node.set(&["status", "conditions"], json!([{"type": "Ready", "status": ready}]));
         });
+        cluster.expire_events();
         cluster.run_by_events(&[Box::new(EndpointSlice)]);
         let slice = cluster.list(ENDPOINT_SLICES, None).remove(0);
         let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("endpoints");
         assert_eq!(endpoints.iter().map(|it| json!([it["zone"], it["hints"]])).collect::<Value>(), *expected);
+        let events = cluster.list(crate::resources::EVENTS, None);
+        let is_warned =
+            events.iter().any(|it| xebec_model::event::REASON.get(it) == "TopologyAwareHintsDisabled");
+        assert_eq!(is_warned, expected[0][1].is_null());
     }
-    let warning = cluster.list(crate::resources::EVENTS, None).remove(0);
-    assert_eq!(xebec_model::event::REASON.get(&warning), "TopologyAwareHintsDisabled");
 }

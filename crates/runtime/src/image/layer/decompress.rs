@@ -35,22 +35,38 @@ pub(in crate::image) fn is_compressed(start: &[u8]) -> bool {
     is_gzip(start) || is_zstd(start)
 }
 
-/// Returns uncompressed data unchanged. `cancel` ends a wait for memory.
+/// Returns uncompressed data unchanged. Fails soon after a cancellation. Ending the source would not suffice:
+/// its last buffer can expand to gigabytes.
 pub(in crate::image) fn decompress<'a>(
     source: impl Read + 'a,
-    cancel: &CancellationToken,
-) -> io::Result<Box<dyn Read + 'a>> {
+    cancel: &'a CancellationToken,
+) -> io::Result<impl Read + 'a> {
     let mut source = BufReader::with_capacity(BUFFER_BYTES, source);
     let mut start = Vec::new();
     source.by_ref().take(4).read_to_end(&mut start)?;
     let whole = io::Cursor::new(start.clone()).chain(source);
-    Ok(if is_gzip(&start) {
+    let source: Box<dyn Read + 'a> = if is_gzip(&start) {
         Box::new(flate2::bufread::MultiGzDecoder::new(whole))
     } else if is_zstd(&start) {
         Box::new(ZstdReader::new(whole, &WINDOW_BUDGET, cancel.clone()))
     } else {
         Box::new(whole)
-    })
+    };
+    Ok(CancelableReader { source, cancel })
+}
+
+struct CancelableReader<'a, R> {
+    source: R,
+    cancel: &'a CancellationToken,
+}
+
+impl<R: Read> Read for CancelableReader<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.cancel.is_cancelled() {
+            return Err(LayerError::Canceled.into());
+        }
+        self.source.read(buffer)
+    }
 }
 
 struct ZstdReader<'a, R> {
