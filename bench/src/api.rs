@@ -4,6 +4,7 @@
 //! then on the other. Every client has its own HTTP/2 connection over TLS.
 
 pub(crate) mod connection;
+pub(crate) mod history_cost;
 mod kubernetes;
 pub(crate) mod samples;
 mod watchers;
@@ -81,10 +82,7 @@ async fn measure_members(options: &BenchOptions, report: &mut Report, members: u
 
 async fn run_round(options: &BenchOptions, members: usize) -> Result<RoundStats> {
     let master = MasterGroup::boot(&options.xebec, members).await?;
-    let ours = MeasuredServer {
-        endpoint: master.endpoint(master.leader(0).await?)?,
-        processes: master.processes.iter().collect(),
-    };
+    let ours = MeasuredServer::from_masters(&master).await?;
     let baseline = KubernetesServer::boot(&options.kubernetes, members).await?;
     let theirs = MeasuredServer { endpoint: baseline.endpoint.clone(), processes: baseline.processes() };
     // Only now do both hold the same: later, the faster one has more objects.
@@ -96,7 +94,14 @@ async fn run_round(options: &BenchOptions, members: usize) -> Result<RoundStats>
     Ok(RoundStats { workloads, filled_mib })
 }
 
-impl MeasuredServer<'_> {
+impl<'a> MeasuredServer<'a> {
+    async fn from_masters(masters: &'a MasterGroup) -> Result<Self> {
+        Ok(Self {
+            endpoint: masters.endpoint(masters.leader(0).await?)?,
+            processes: masters.processes.iter().collect(),
+        })
+    }
+
     /// Creates the objects, and returns the resident memory in MiB.
     async fn fill(&self, objects: usize) -> Result<f64> {
         workload::fill(&self.endpoint, objects).await?;

@@ -86,6 +86,8 @@ enum Subject {
     Writes,
     /// Creates, gets, patches, lists and watches over REST, compared with kube-apiserver.
     Api,
+    /// The writes of `api`, with and without the history of changes.
+    History,
     /// Creates on one core and on all, and the share of a write that only one core can do.
     Cores,
     /// Startup time of a master and of `xebec up`.
@@ -186,6 +188,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
     for subject in options.chosen_subjects() {
         match subject {
             Subject::Writes => writes::measure(options, &mut report).await?,
+            Subject::History => api::history_cost::measure(options, &mut report).await?,
             Subject::Api => api::measure(options, &mut report).await?,
             Subject::Cores => cores::measure(options, &mut report).await?,
             Subject::Bursts => bursts::measure(options, &mut report).await?,

@@ -30,6 +30,8 @@ pub(crate) struct MasterGroup {
     xebec: PathBuf,
     /// Further tables for each master's configuration.
     extra_config: &'static str,
+    /// Added to every port.
+    port_offset: usize,
 }
 
 impl MasterGroup {
@@ -40,11 +42,26 @@ impl MasterGroup {
 
     /// Like [`MasterGroup::boot`], with further tables for each master's configuration.
     pub(crate) async fn boot_with(xebec: &Path, count: usize, extra_config: &'static str) -> Result<Self> {
+        Self::boot_at(xebec, count, extra_config, 0).await
+    }
+
+    /// Like [`MasterGroup::boot_with`], on ports that another group leaves free.
+    pub(crate) async fn boot_beside(xebec: &Path, count: usize, extra_config: &'static str) -> Result<Self> {
+        Self::boot_at(xebec, count, extra_config, 10).await
+    }
+
+    async fn boot_at(
+        xebec: &Path,
+        count: usize,
+        extra_config: &'static str,
+        port_offset: usize,
+    ) -> Result<Self> {
         let mut masters = Self {
             processes: Vec::new(),
             dir: TempDir::with_prefix("xebec-bench-")?,
             xebec: xebec.to_owned(),
             extra_config,
+            port_offset,
         };
         for index in 0..count {
             if index > 0 {
@@ -72,13 +89,16 @@ impl MasterGroup {
         let (name, dir) = (name(index), self.dir.path().display());
         let mut text = format!(
             "name = \"{name}\"\ndata_dir = \"{dir}/{name}\"\nclient_address = \"{}\"\npeer_address = \"{HOST_ADDRESS}:{}\"\n",
-            client_address(index),
-            6500 + index,
+            client_address(self.port_offset + index),
+            6500 + self.port_offset + index,
         );
         if index == 0 {
             text += &format!("bootstrap = true\nadmin_kubeconfig = \"{dir}/admin.kubeconfig\"\n");
         } else {
-            text += &format!("join = [\"{}\"]\ntoken_file = \"{dir}/{name}.token\"\n", client_address(0));
+            text += &format!(
+                "join = [\"{}\"]\ntoken_file = \"{dir}/{name}.token\"\n",
+                client_address(self.port_offset)
+            );
         }
         text + self.extra_config
     }
@@ -97,7 +117,7 @@ impl MasterGroup {
     pub(crate) fn client(&self, first: usize) -> Result<Client> {
         let config = Kubeconfig::read(&self.kubeconfig_path())?;
         let count = self.processes.len().max(1);
-        let servers = (0..count).map(|i| client_address((first + i) % count).parse());
+        let servers = (0..count).map(|i| client_address(self.port_offset + (first + i) % count).parse());
         Ok(Client::new(servers.collect::<Result<Vec<Server>, _>>()?, &config.credentials)?)
     }
 
@@ -150,7 +170,10 @@ impl MasterGroup {
 
     /// The REST API of one master, for the administrator.
     pub(crate) fn endpoint(&self, index: usize) -> Result<ApiEndpoint> {
-        ApiEndpoint::new(&client_address(index), &Kubeconfig::read(&self.kubeconfig_path())?.credentials)
+        ApiEndpoint::new(
+            &client_address(self.port_offset + index),
+            &Kubeconfig::read(&self.kubeconfig_path())?.credentials,
+        )
     }
 
     /// The labels and the value of each sample of one of the first master's metrics.

@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let files = [
         "xebec/v1/resources.proto",
         "xebec/v1/cluster.proto",
+        "xebec/v1/history.proto",
         "xebec/v1/nodes.proto",
         "xebec/v1/metrics.proto",
         "xebec/v1/pods.proto",

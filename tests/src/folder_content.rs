@@ -16,7 +16,11 @@ pub fn read_files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         if path.is_dir() {
             files.extend(read_files(&path));
         } else {
-            files.insert(path.clone(), fs::read(path).expect("the file is readable"));
+            match fs::read(&path) {
+                // A running master replaces its files.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                content => drop(files.insert(path, content.expect("the file is readable"))),
+            }
         }
     }
     files

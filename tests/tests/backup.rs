@@ -182,6 +182,8 @@ fn terminal_asks_for_the_passphrase(masters: &Masters) {
 fn restored_cluster_has_the_objects_and_keys_of_the_backup(masters: &mut Masters) {
     let account = service_account(masters);
     create_secret(masters, "m1", "before");
+    let history = masters.xctl().json(&["history", "secrets"]).expect("a history");
+    assert_eq!(history["items"][0]["target"]["name"], "before");
     run(masters, &masters.xctl_for("m3"), "backup full").expect("a backup");
     let last_seen = create_secret(masters, "m1", "after");
 
@@ -206,6 +208,11 @@ fn restored_cluster_has_the_objects_and_keys_of_the_backup(masters: &mut Masters
     masters.kill("m3");
     join_with_empty_folders(masters, "m2");
     assert_eq!([secrets(masters, "m1"), secrets(masters, "m3")], [restored.clone(), restored]);
+    masters.eventually("the history to follow the snapshot", || {
+        let found = masters.xctl_for("m3").json(&["history", "secrets"])?;
+        ensure!(found == history, "{found}");
+        Ok(())
+    });
     assert_watch_expired(masters, last_seen);
 }
 

@@ -321,6 +321,8 @@ fn data_files_are_private() {
     let masters = Masters::three();
     let mut files = vec![masters.kubeconfig()];
     for name in masters.names() {
+        // A running master replaces its files.
+        masters.freeze(&name);
         collect_files_of_private_dirs(&masters.data_dir(&name), &mut files);
     }
     assert!(files.len() > 3 * 8, "expected keys and databases: {files:?}");

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::watch;
+use xebec_history::{AppliedChange, HistoryIndex, HistoryPage, HistoryQuery, HistoryRecord};
 use xebec_state::{ProposalId, State, Transaction, TransactionReply};
 
 use crate::clock::{Clock, IdGenerator};
@@ -28,6 +29,7 @@ struct MemoryStoreState {
     faults: VecDeque<ProposalFault>,
     delayed: Option<Transaction>,
     cut_off: bool,
+    history: HistoryIndex<HistoryRecord>,
 }
 
 /// A fault of the next proposal.
@@ -54,6 +56,7 @@ impl Default for MemoryStore {
             faults: VecDeque::new(),
             delayed: None,
             cut_off: false,
+            history: HistoryIndex::default(),
         };
         Self { inner: Mutex::new(inner), revisions: watch::Sender::new(0) }
     }
@@ -67,8 +70,7 @@ impl MemoryStore {
 
     /// Applies a write of another process. This process sees it at its next barrier or write.
     pub fn propose_elsewhere(&self, transaction: &Transaction) -> TransactionReply {
-        let inner = &mut *self.lock();
-        apply(&mut inner.latest, transaction, inner.term)
+        self.lock().apply(transaction)
     }
 
     /// The committed state, whatever this process has applied.
@@ -81,6 +83,11 @@ impl MemoryStore {
     /// writes, and its barriers fail.
     pub fn cut_off(&self, is: bool) {
         self.lock().cut_off = is;
+    }
+
+    /// Adds a gap to the history.
+    pub fn add_gap(&self, gap: HistoryRecord) {
+        self.lock().add_record(gap);
     }
 
     /// Starts a new term. Fenced writes of the old one fail.
@@ -98,8 +105,21 @@ impl MemoryStore {
     }
 }
 
-fn apply(state: &mut State, transaction: &Transaction, term: u64) -> TransactionReply {
-    state.apply(transaction, term).expect("the transaction has no state hash")
+impl MemoryStoreState {
+    fn apply(&mut self, transaction: &Transaction) -> TransactionReply {
+        let change = AppliedChange::new(&self.latest, transaction);
+        let reply = self.latest.apply(transaction, self.term).expect("the transaction has no state hash");
+        if let (TransactionReply::Applied { .. }, Some(record)) =
+            (&reply, change.and_then(AppliedChange::into_record))
+        {
+            self.add_record(record);
+        }
+        reply
+    }
+
+    fn add_record(&mut self, record: HistoryRecord) {
+        self.history.extend(vec![self.history.entry(&record.clone(), 0, record)]);
+    }
 }
 
 #[tonic::async_trait]
@@ -109,7 +129,7 @@ impl Store for MemoryStore {
         tokio::task::yield_now().await;
         let inner = &mut *self.lock();
         if let Some(delayed) = inner.delayed.take() {
-            apply(&mut inner.latest, &delayed, inner.term);
+            inner.apply(&delayed);
         }
         match inner.faults.pop_front() {
             Some(ProposalFault::Delayed) => {
@@ -120,16 +140,16 @@ impl Store for MemoryStore {
             Some(ProposalFault::ProposalLost) => return Err(StoreError::Unknown("injected fault".into())),
             Some(ProposalFault::LostToTwin) => {
                 let twin = Transaction { id: Some(ProposalId::from_random(u64::MAX)), ..transaction };
-                apply(&mut inner.latest, &twin, inner.term);
+                inner.apply(&twin);
                 return Err(StoreError::Unknown("injected fault".into()));
             }
             Some(ProposalFault::AnswerLost) => {
-                apply(&mut inner.latest, &transaction, inner.term);
+                inner.apply(&transaction);
                 return Err(StoreError::Unknown("injected fault".into()));
             }
             None => {}
         }
-        let reply = apply(&mut inner.latest, &transaction, inner.term);
+        let reply = inner.apply(&transaction);
         self.publish(inner);
         Ok(reply)
     }
@@ -151,6 +171,16 @@ impl Store for MemoryStore {
 
     fn revisions(&self) -> watch::Receiver<u64> {
         self.revisions.subscribe()
+    }
+
+    async fn read_history(&self, query: HistoryQuery) -> std::io::Result<Option<HistoryPage>> {
+        let inner = self.lock();
+        let (entries, next) = inner.history.select(&query);
+        Ok(Some(HistoryPage {
+            records: entries.iter().map(|it| it.location.clone()).collect(),
+            next,
+            is_incomplete: false,
+        }))
     }
 }
 

@@ -29,6 +29,7 @@ mod custom_kinds;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod grpc;
+mod history;
 mod long_work;
 mod object_rules;
 mod outbound;

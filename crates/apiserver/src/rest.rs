@@ -20,6 +20,7 @@ mod compression;
 mod discovery;
 mod forward;
 mod health;
+mod history;
 mod issuer_discovery;
 mod list_body;
 mod metrics;
@@ -78,6 +79,7 @@ pub fn router(server: Arc<ApiServer>) -> Router {
         .merge(discovery::routes())
         .merge(openapi::routes())
         .merge(metrics::routes())
+        .merge(history::routes())
         .route("/api/{version}/{*rest}", any(resources::handle))
         .route("/apis/{group}/{version}/{*rest}", any(resources::handle))
         .fallback(not_found)

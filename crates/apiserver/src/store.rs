@@ -12,6 +12,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_state::{ObjectEntry, State, Transaction, TransactionReply};
 
 /// The API object of an entry, with its `resourceVersion`. Logs an error if the entry is not an object.
@@ -42,6 +43,12 @@ pub trait Store: Send + Sync + 'static {
 
     /// The revision of [`Store::state`], updated after each published batch.
     fn revisions(&self) -> watch::Receiver<u64>;
+
+    /// One page of the history, which has the changes up to [`Store::state`]. `None` if it is switched off.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    async fn read_history(&self, query: HistoryQuery) -> std::io::Result<Option<HistoryPage>>;
 }
 
 /// Why a store operation failed.

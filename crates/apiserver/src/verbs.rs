@@ -27,6 +27,7 @@ use xebec_model::object::metadata::{DELETION_TIMESTAMP, NAMESPACE};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 
 use crate::custom_kinds::custom_storage;
+use crate::history::author;
 use crate::object_rules::allocation::{self, Allocation};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
@@ -95,7 +96,8 @@ async fn store_object(
     }
     let mut operations = vec![Operation::Put(key, value)];
     operations.extend(extra.operations);
-    let transaction = Transaction { preconditions, operations, ..Transaction::default() };
+    let author = author::of_write(admission, &object, object.is_terminating());
+    let transaction = Transaction { preconditions, operations, author, ..Transaction::default() };
     let finish = move |revisions: &[u64]| {
         if let Some(revision) = revisions.first() {
             codec::set_revision(&mut object, *revision);
@@ -114,7 +116,8 @@ fn remove_object(
     let preconditions = vec![Precondition::AtRevision(admission.target.key(), revision(old))];
     let mut operations = vec![Operation::Delete(admission.target.key())];
     operations.extend(allocate(admission, Some(old), None)?.operations);
-    let transaction = Transaction { preconditions, operations, ..Transaction::default() };
+    let author = author::of_write(admission, old, true);
+    let transaction = Transaction { preconditions, operations, author, ..Transaction::default() };
     Ok(WriteDecision { transaction, finish: Box::new(move |_| response) })
 }
 

@@ -1,11 +1,12 @@
 //! The content of a backup, unencrypted: `[length u16, head, snapshot of the state]`.
 //!
 //! The state has the CA and the ServiceAccount key, and the head has the key that unseals them. Nothing of
-//! Raft is in an archive, so it fits a cluster of any size.
+//! Raft is in an archive, so it fits a cluster of any size. The records of the history are attachments of the snapshot.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use prost::Message;
-use xebec_state::{SnapshotReader, State};
+use xebec_history::HistoryRecord;
+use xebec_state::{SnapshotReader, State, encode_attachment};
 
 use crate::error::BackupError;
 
@@ -22,6 +23,8 @@ pub struct BackupContent {
     pub sealing_key: Vec<u8>,
     /// All objects.
     pub state: State,
+    /// The history of changes.
+    pub history: Vec<HistoryRecord>,
 }
 
 #[derive(Message)]
@@ -37,11 +40,33 @@ struct ArchiveHead {
 impl BackupContent {
     /// Encodes lazily, in chunks of at most 64 KiB. Omits the events, which still hold deleted Secrets.
     pub fn encode(self) -> impl Iterator<Item = Bytes> + Send {
-        let Self { taken_at_us, sealing_key, state } = self;
+        let (start, rest) = self.encode_split();
+        std::iter::once(start).chain(rest)
+    }
+
+    /// Like [`Self::encode`]. Chunks of [`Self::encode_history`] may go between the two parts.
+    pub fn encode_split(self) -> (Bytes, impl Iterator<Item = Bytes> + Send) {
+        let Self { taken_at_us, sealing_key, state, history } = self;
         let head = ArchiveHead { format: FORMAT, taken_at_us, sealing_key }.encode_to_vec();
         let length = u16::try_from(head.len()).expect("a head has one key and two numbers");
-        let head = Bytes::from([&length.to_be_bytes(), head.as_slice()].concat());
-        std::iter::once(head).chain(state.without_events().into_snapshot(CHUNK_BYTES).flat_map(split_chunk))
+        let (snapshot_head, objects) = state.without_events().into_split_snapshot(CHUNK_BYTES);
+        let start = Bytes::from([&length.to_be_bytes(), head.as_slice(), &snapshot_head].concat());
+        (start, Self::encode_history(history).chain(objects.flat_map(split_chunk)))
+    }
+
+    /// Encodes records lazily, in chunks of at most 64 KiB.
+    pub fn encode_history(records: Vec<HistoryRecord>) -> impl Iterator<Item = Bytes> + Send {
+        let mut records = records.into_iter();
+        let chunks = std::iter::from_fn(move || {
+            let mut chunk = BytesMut::new();
+            while chunk.len() < CHUNK_BYTES / 2
+                && let Some(record) = records.next()
+            {
+                encode_attachment(&mut chunk, record.encode_to_vec().into());
+            }
+            (!chunk.is_empty()).then(|| chunk.freeze())
+        });
+        chunks.flat_map(split_chunk)
     }
 
     /// Decodes and verifies an archive. The first chunk must hold the whole head.
@@ -58,7 +83,14 @@ impl BackupContent {
         for chunk in chunks {
             snapshot.add(&chunk?)?;
         }
-        Ok(Self { taken_at_us: head.taken_at_us, sealing_key: head.sealing_key, state: snapshot.finish()? })
+        let history: Result<_, _> = snapshot.attachments.drain(..).map(HistoryRecord::decode).collect();
+        let history = history.map_err(|error| BackupError::Damaged(error.to_string()))?;
+        Ok(Self {
+            taken_at_us: head.taken_at_us,
+            sealing_key: head.sealing_key,
+            state: snapshot.finish()?,
+            history,
+        })
     }
 }
 
@@ -85,7 +117,7 @@ pub(crate) mod tests {
         let operations = vec![put("replaced".into()), put(vec![b'x'; secret_bytes].into())];
         let mut state = State::default();
         state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
-        BackupContent { taken_at_us: 7, sealing_key: vec![9; 32], state }
+        BackupContent { taken_at_us: 7, sealing_key: vec![9; 32], state, history: Vec::new() }
     }
 
     pub(crate) fn encoded(archive: BackupContent) -> Vec<u8> {

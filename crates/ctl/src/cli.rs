@@ -7,6 +7,7 @@ pub(crate) mod dry_run;
 pub(crate) mod dry_run_output;
 pub(crate) mod durations;
 pub(crate) mod help;
+pub(crate) mod moments;
 pub(crate) mod pairs;
 
 use std::path::PathBuf;
@@ -52,6 +53,10 @@ pub(crate) enum Command {
     Describe(describe::DescribeArgs),
     /// Explain why an object is unhealthy and how to fix it
     Why(why::WhyArgs),
+    /// Show who changed what, and when
+    History(history::HistoryArgs),
+    /// Take changes back, also deletions
+    Undo(undo::UndoArgs),
     /// Find out why a pod does not reach something
     #[command(subcommand)]
     Net(net::NetCommand),

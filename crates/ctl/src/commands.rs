@@ -26,6 +26,7 @@ pub(crate) mod exec;
 pub(crate) mod explain;
 pub(crate) mod expose;
 pub(crate) mod get;
+pub(crate) mod history;
 pub(crate) mod image;
 pub(crate) mod label;
 pub(crate) mod logs;
@@ -41,6 +42,7 @@ pub(crate) mod set;
 pub(crate) mod taint;
 pub(crate) mod token;
 pub(crate) mod top;
+pub(crate) mod undo;
 pub(crate) mod version;
 pub(crate) mod wait;
 pub(crate) mod why;
@@ -93,6 +95,8 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Delete(args) => return Box::pin(delete::run(session, &args, out)).await,
         Command::Exec(args) => return Box::pin(exec::run(session, &args, out)).await,
         Command::Why(args) => Box::pin(why::run(session, &args, out)).await?,
+        Command::History(args) => Box::pin(history::run(session, &args, out)).await?,
+        Command::Undo(args) => Box::pin(undo::run(session, &args, out)).await?,
         Command::Auth(command) => return Box::pin(auth::run(session, &command, out)).await,
         Command::Drain(args) => Box::pin(drain::run(session, &args, out)).await?,
         Command::Replace(args) => return Box::pin(replace::run(session, &args, out)).await,

@@ -4,7 +4,6 @@
 mod download;
 pub(crate) mod merge;
 pub(crate) mod private_dir;
-pub(crate) mod server_fields;
 
 use std::fs;
 use std::io::Read as _;

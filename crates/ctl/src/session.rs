@@ -4,6 +4,7 @@ mod certificate_expiry;
 pub(crate) mod connection;
 pub(crate) mod container_process;
 mod custom_kinds;
+mod history;
 mod server_warnings;
 pub(crate) mod update;
 
@@ -33,7 +34,12 @@ pub(crate) struct Session {
 impl Session {
     /// Returns this session with the namespace of the object.
     pub(crate) fn in_namespace_of(&self, object: &Object) -> Self {
-        Self { namespace: object.namespace().to_owned(), ..self.clone() }
+        self.in_namespace(object.namespace())
+    }
+
+    /// Returns this session with another namespace.
+    pub(crate) fn in_namespace(&self, namespace: &str) -> Self {
+        Self { namespace: namespace.to_owned(), ..self.clone() }
     }
 
     /// The namespace for objects of this kind, or `""` for cluster-scoped kinds.

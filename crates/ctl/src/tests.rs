@@ -5,6 +5,7 @@ mod custom_kinds;
 mod get_round_trip;
 mod guestbook;
 mod hidden_characters;
+mod history;
 mod manifest_sources;
 mod masters;
 mod progress_line;

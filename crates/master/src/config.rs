@@ -170,6 +170,7 @@ mod tests {
             ("[cluster]\nservice_cidr = \"10.43.0.0/24\"", "cluster.service_cidr"),
             ("[cluster]\nstore_quota = \"2GB\"", "cluster.store_quota = \"2GB\": expected a size"),
             ("[cluster]\nstore_quota = \"2\"", "at least 16Mi"),
+            ("[cluster]\nhistory_size = \"0\"", "cluster.history_size = \"0\": expected 16Mi to 4Gi"),
             ("[cluster]\nnode_cidr_mask_size = 29", "cluster.node_cidr_mask_size = 29: expected 16 to 28"),
             ("[cluster]\npod_cidr = \"10.42.0.0\"", "cluster.pod_cidr"),
             ("[cluster]\npod_cidr = \"10.43.8.0/21\"", "overlaps cluster.service_cidr"),

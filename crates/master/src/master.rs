@@ -206,6 +206,7 @@ async fn start(
     }
     let configured = std::mem::replace(&mut config.cluster, settings);
     node.set_quota(parse_setting(config.cluster.store_quota())?);
+    node.set_history_limits(parse_setting(config.cluster.history_limits())?).await;
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
     api.aggregator().set_front_proxy(issue_front_proxy(&keys)?);
     let client_port = PortTls::new(MasterPort::Client);

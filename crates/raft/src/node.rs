@@ -93,7 +93,7 @@ impl RaftNode {
         generation::remove_others(dir, &options.cipher)?;
         let published = PublishedState::new(&applied);
         let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
-        let state_writer = store.observer();
+        let (state_writer, history) = (store.observer(), store.history.clone());
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
         let config = Arc::new(
@@ -114,6 +114,7 @@ impl RaftNode {
             own_member: Arc::new(options.member.clone()),
             log: observer,
             state_writer,
+            history,
             published,
             leadership: leadership.clone(),
             health,
@@ -134,6 +135,8 @@ impl RaftNode {
             spawn(log_retention::run(handle.clone()).boxed()),
             spawn(handle.clone().monitor_health().boxed()),
             spawn(handle.clone().monitor_folder().boxed()),
+            spawn(handle.clone().bound_history().boxed()),
+            spawn(handle.clone().complete_history().boxed()),
             // Ends when Raft ends, after it has published that this master does not lead.
             tokio::spawn(leadership::publish_leadership(handle.raft.clone(), handle.peers.clone(), sender)),
         ];

@@ -37,16 +37,33 @@ pub fn find<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<
     })
 }
 
-/// A copy of an object without the member at a path. `None` if there is none.
+/// A copy of an object without the members at these paths, made in one pass.
 #[must_use]
-pub fn without_member(json: &[u8], path: &[&str]) -> Option<Vec<u8>> {
-    let value = find(json, path.iter().copied())?;
-    // The key has two quotes and a colon.
-    let (before, after) = (&json[..json.len() - value.len() - path.last()?.len() - 3], skip_value(value));
-    Some(match before.strip_suffix(b",") {
-        Some(before) => [before, after].concat(),
-        None => [before, after.strip_prefix(b",").unwrap_or(after)].concat(),
-    })
+pub fn without_members(json: &[u8], paths: &[&[&str]]) -> Vec<u8> {
+    let mut copy = Vec::with_capacity(json.len());
+    copy_other_members(json, paths, &mut copy);
+    copy
+}
+
+/// Returns what follows the object.
+fn copy_other_members<'a>(mut json: &'a [u8], paths: &[&[&str]], copy: &mut Vec<u8>) -> &'a [u8] {
+    copy.push(b'{');
+    while let Some((key, value)) = split_key(json) {
+        let matching =
+            paths.iter().filter_map(|path| path.split_first()).filter(|(name, _)| name.as_bytes() == key);
+        let below: Vec<&[&str]> = matching.map(|(_, rest)| rest).collect();
+        if below.iter().any(|rest| rest.is_empty()) {
+            json = skip_value(value);
+            continue;
+        }
+        copy.extend((copy.last() != Some(&b'{')).then_some(b','));
+        let descends = !below.is_empty() && value.starts_with(b"{\"");
+        let rest = if descends { value } else { skip_value(value) };
+        copy.extend_from_slice(&json[1..json.len() - rest.len()]);
+        json = if descends { copy_other_members(rest, &below, copy) } else { rest };
+    }
+    copy.push(b'}');
+    json.get(1..).unwrap_or_default()
 }
 
 /// Splits `{"key":…` or `,"key":…` into the key and what follows the colon.

@@ -16,6 +16,7 @@
 //! ```
 
 mod apply;
+mod change_author;
 mod event_records;
 mod event_ring;
 mod history_reset;
@@ -29,11 +30,12 @@ mod state;
 mod transaction;
 
 pub use apply::StateDivergence;
+pub use change_author::ChangeAuthor;
 pub use event_records::{RingExtent, StoredRing};
 pub use event_ring::{Compacted, Event, EventKind};
 pub use key::{INTERNAL_PREFIX, Key};
 pub use proposal_id::ProposalId;
-pub use snapshot::{SnapshotError, SnapshotReader, StateBuilder, encode_object};
+pub use snapshot::{SnapshotError, SnapshotReader, StateBuilder, encode_attachment, encode_object};
 pub use state::{ObjectEntry, State};
 pub use transaction::{
     DecodeError, Operation, Precondition, RefusalReason, StateHash, Transaction, TransactionReply,

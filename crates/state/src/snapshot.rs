@@ -15,6 +15,7 @@ use bytes::Bytes;
 use prost::Message;
 
 pub use self::reader::SnapshotReader;
+pub use self::writer::encode_attachment;
 use crate::apply::fingerprint;
 use crate::{Key, ObjectEntry, State};
 

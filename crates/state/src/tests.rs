@@ -50,6 +50,9 @@ fn any_transaction() -> impl Strategy<Value = Transaction> {
             fence,
             expect_hash: None,
             id,
+            author: fence.map(|number| {
+                Box::new(crate::ChangeAuthor { user: number.to_string(), ..Default::default() })
+            }),
         },
     )
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
-use crate::{Key, ProposalId};
+use crate::{ChangeAuthor, Key, ProposalId};
 
 /// The newest format that this binary reads and writes. A newer one stops the replica.
 pub(crate) const FORMAT: u32 = 1;
@@ -23,6 +23,8 @@ pub struct Transaction {
     pub expect_hash: Option<StateHash>,
     /// Stored with the resulting events, so that a proposer finds them if the reply is lost.
     pub id: Option<ProposalId>,
+    /// Set if the first operation belongs in the history of changes.
+    pub author: Option<Box<ChangeAuthor>>,
 }
 
 /// The hash of a state at a revision.
@@ -153,7 +155,7 @@ impl TransactionReply {
 /// The protobuf messages. Field numbers never change.
 mod wire {
     use super::{Bytes, DecodeError, FORMAT, RefusalReason, StateHash};
-    use crate::{Key, ProposalId};
+    use crate::{ChangeAuthor, Key, ProposalId};
 
     #[derive(Clone, PartialEq, prost::Message)]
     pub(super) struct Transaction {
@@ -170,6 +172,9 @@ mod wire {
         /// Zero means none. Masters of version 0.1.0 ignore this field and preserve it.
         #[prost(fixed64, tag = "6")]
         pub(super) id: u64,
+        /// Masters up to version 0.2.0 ignore this field and preserve it.
+        #[prost(message, optional, boxed, tag = "7")]
+        pub(super) author: Option<Box<ChangeAuthor>>,
     }
 
     #[derive(Clone, PartialEq, prost::Message)]
@@ -247,6 +252,7 @@ mod wire {
                 fence: from.fence,
                 expect_hash: from.expect_hash.map(|hash| Hash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::to_wire(from.id),
+                author: from.author.clone(),
             }
         }
     }
@@ -267,6 +273,7 @@ mod wire {
                     .expect_hash
                     .map(|hash| StateHash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::from_wire(from.id),
+                author: from.author,
             })
         }
     }

@@ -23,7 +23,8 @@ use xebec_api::object::Object;
 use xebec_model::ServiceType;
 use xebec_model::service::spec;
 
-use causes::{preemption, terminating};
+pub use causes::unresolved_name::outside_names;
+use causes::{preemption, recent_change, terminating};
 pub use evidence::cluster_facts::{ClusterFacts, LogKey};
 pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
@@ -61,15 +62,18 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         _ => generic::explain(facts, object),
     };
     debug_assert!(!explanation.reasons.is_empty(), "an explanation starts with its cause");
-    explanation
+    // A workload that is scaled to 0 is healthy, but has a fix.
+    let is_fine = explanation.healthy && explanation.fixes.is_empty();
+    explanation.reason_if_some(if is_fine { None } else { recent_change::describe_last(facts, object) })
 }
 
-/// For an object that does not exist: says that it was preempted or suggests a similar name, and lists
+/// For an object that does not exist: says that it was preempted or deleted, or suggests a similar name, and lists
 /// the objects that refer to it.
 pub fn explain_missing(facts: &ClusterFacts, kind: &str, namespace: &str, name: &str) -> Vec<String> {
     let names = facts.objects(kind).filter(|object| object.namespace() == namespace).map(Object::name);
     let suggestion = similar_name(name, names).map(|suggestion| format!("Did you mean {suggestion}?"));
     preemption::describe_removed_victim(facts, kind, namespace, name)
+        .or_else(|| recent_change::describe_deletion(facts, kind, name))
         .or(suggestion)
         .into_iter()
         .chain(config_map::describe_dangling_references(facts, kind, namespace, name))

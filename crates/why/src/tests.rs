@@ -10,6 +10,7 @@ mod jobs;
 mod pods;
 mod scheduling;
 mod services;
+mod silent_programs;
 mod situations;
 mod stateful_sets;
 mod volume_claims;
@@ -62,6 +63,7 @@ impl Situation {
             self.objects.iter().find(|it| it.kind() == kind && it.name() == name).expect("object exists");
         let mut explanation = explain(&facts, subject);
         while let (Some(key), Some(lines)) = (explanation.missing_log.clone(), &self.log) {
+            facts.unresolved_names.extend(crate::outside_names(&facts, &key));
             facts.add_log(key, lines.clone());
             explanation = explain(&facts, subject);
         }

@@ -57,6 +57,7 @@ pub(crate) async fn identify(
     };
     audit.record_sender(&context);
     context.audit = audit.clone();
+    context.user_agent = headers.get(http::header::USER_AGENT).cloned();
     if let Some(IdentityObserver(observe)) = extensions.get() {
         observe();
     }

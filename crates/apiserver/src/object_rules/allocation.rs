@@ -74,6 +74,23 @@ pub(crate) fn plan(
     Ok(allocation)
 }
 
+/// Removes the addresses and ports of a deleted Service that others have now. Returns whether there were any.
+pub(crate) fn give_up_taken(state: &State, service: &mut Object) -> bool {
+    let is_taken = |key: Option<Key>| key.is_some_and(|key| state.get(&key).is_some());
+    let before = allocated_keys(service);
+    if spec::CLUSTER_IPS.get(service).any(|ip| is_taken(ip.parse().ok().map(address_key))) {
+        spec::CLUSTER_IP.remove(service);
+        spec::CLUSTER_IPS.remove(service);
+    }
+    if is_taken(health_check_key(service)) {
+        spec::HEALTH_CHECK_NODE_PORT.remove(service);
+    }
+    for port in spec::PORTS.items_mut(service).filter(|port| is_taken(node_port(port).map(port_key))) {
+        service_port::NODE_PORT.remove(port);
+    }
+    allocated_keys(service) != before
+}
+
 /// The allocation keys of a stored Service.
 fn allocated_keys(service: &Object) -> BTreeSet<Key> {
     let mut keys: BTreeSet<Key> = spec::PORTS.get(service).filter_map(node_port).map(port_key).collect();

@@ -83,6 +83,8 @@ pub struct RequestContext {
     pub read_fields: Vec<String>,
     /// The owner of the fields that a write changes.
     pub field_manager: String,
+    /// How the client names itself.
+    pub user_agent: Option<http::HeaderValue>,
     /// Validates the request without writing anything.
     pub dry_run: bool,
     /// How to treat unknown fields.
@@ -147,6 +149,7 @@ impl RequestContext {
             is_internal: false,
             read_fields: Vec::new(),
             field_manager,
+            user_agent: None,
             dry_run: false,
             field_validation: FieldValidation::default(),
             warnings: Warnings::default(),

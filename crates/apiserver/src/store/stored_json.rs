@@ -71,7 +71,7 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::{Value, json};
     use xebec_api::object::Object;
-    use xebec_state::json_scan::{labels, plain_text, without_member};
+    use xebec_state::json_scan::{labels, plain_text, without_members};
 
     use super::*;
     use crate::store::codec;
@@ -97,12 +97,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn removing_a_member_agrees_with_the_tree(
+        fn removing_members_agrees_with_the_tree(
             members in btree_map("[a-c]", btree_map("[a-c]", value(), 0..4), 0..4),
         ) {
             let mut object = Object::from_typed(&members);
-            let found = without_member(&object.to_json(), &["b", "b"]);
-            prop_assert_eq!(found, object.remove(&["b", "b"]).map(|_| object.to_json()));
+            let paths: [&[&str]; 3] = [&["a", "a"], &["a", "c"], &["b"]];
+        let found = without_members(&object.to_json(), &paths);
+        paths.iter().for_each(|path| drop(object.remove(path)));
+        prop_assert_eq!(found, object.to_json());
         }
 
         #[test]

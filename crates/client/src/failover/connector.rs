@@ -52,12 +52,20 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
     let origin = server.to_string().parse().expect("a server address is a valid URI");
     Ok(Endpoint::from_shared(address)?
         .origin(origin)
-        .user_agent(concat!("xebec/", env!("CARGO_PKG_VERSION")))?
+        .user_agent(user_agent())?
         .http2_keep_alive_interval(TICK)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW))
+}
+
+/// The history and the audit log show it.
+fn user_agent() -> String {
+    let is_xctl = std::env::args_os()
+        .take(2)
+        .any(|word| word == "ctl" || std::path::Path::new(&word).ends_with("xctl"));
+    format!("{}/{}", if is_xctl { "xctl" } else { "xebec" }, env!("CARGO_PKG_VERSION"))
 }
 
 async fn connect_stream(

@@ -188,8 +188,8 @@ fn positional_values(line: &CommandLine<'_>, last: &str) -> Candidates {
             if last.contains('/') { kind_and_name(last) } else { names_of_kind("pods", "") }
         }
         [
-            "get" | "describe" | "why" | "delete" | "edit" | "patch" | "label" | "annotate" | "wait"
-            | "scale" | "autoscale" | "expose" | "taint",
+            "get" | "describe" | "why" | "history" | "undo" | "delete" | "edit" | "patch" | "label"
+            | "annotate" | "wait" | "scale" | "autoscale" | "expose" | "taint",
         ]
         | ["rollout" | "set", _] => object_args(line, last),
         _ => Candidates::ShellDefault,

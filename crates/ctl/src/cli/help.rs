@@ -9,7 +9,10 @@ use crate::output::{terminal, wrap};
 
 /// The groups. Every command is in exactly one.
 const COMMAND_GROUPS: &[(&str, &[&str])] = &[
-    ("Inspect objects", &["get", "describe", "why", "net", "events", "top", "logs", "diff", "wait"]),
+    (
+        "Inspect objects",
+        &["get", "describe", "why", "history", "net", "events", "top", "logs", "diff", "wait"],
+    ),
     (
         "Create and change objects",
         &[
@@ -26,6 +29,7 @@ const COMMAND_GROUPS: &[(&str, &[&str])] = &[
             "scale",
             "autoscale",
             "delete",
+            "undo",
         ],
     ),
     ("Manage rollouts", &["rollout"]),
@@ -54,6 +58,7 @@ Examples:
   xctl get pods -o wide                list pods with their nodes
   xctl get -w deployments              watch for changes
   xctl why pod/web                     explain why it is not running
+  xctl history --since 1h              see who changed what
   xctl logs -f deployment/web          stream its logs
   xctl rollout undo deployment/web     roll back to the previous revision
 
@@ -61,6 +66,22 @@ Examples:
 
 /// The examples of single commands.
 const COMMAND_EXAMPLES: &[(&str, &str)] = &[
+    (
+        "history",
+        "\
+Examples:
+  xctl history deployment/web        every change of one object
+  xctl history -n shop --since 2h    the timeline of a namespace
+  xctl history -A --since 14:00      the timeline of the cluster",
+    ),
+    (
+        "undo",
+        "\
+Examples:
+  xctl undo configmap/shop              take its last change back, or its deletion
+  xctl undo deployment/web --to 4711    bring the version of that revision back
+  xctl undo -n shop --to 14:00          plan the way back for a namespace, and ask",
+    ),
     (
         "get",
         "\

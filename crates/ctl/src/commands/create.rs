@@ -19,12 +19,12 @@ use std::process::ExitCode;
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
 use xebec_api::object::Object;
+use xebec_history::without_server_fields;
 use xebec_kinds::resource_table;
 use xebec_model::object;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::apply::describe_error;
-use crate::manifest::server_fields::without_server_fields;
 use crate::manifest::{self, ManifestArgs};
 use crate::output::Output;
 use crate::session::Session;

@@ -1,6 +1,7 @@
 //! `get`: prints objects as tables, as whole objects or through templates.
 
 mod output_format;
+mod past;
 mod print;
 mod watch;
 
@@ -66,6 +67,9 @@ pub(crate) struct GetArgs {
     /// Ignore objects that do not exist
     #[arg(long)]
     pub(crate) ignore_not_found: bool,
+    /// Show objects as they were, such as at 10m, 14:02 or a revision
+    #[arg(long, value_name = "TIME|REVISION", conflicts_with_all = ["watch", "watch_only", "filename"])]
+    pub(crate) at: Option<String>,
 }
 
 /// Formats that need no template.
@@ -122,6 +126,9 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
     let is_empty = groups.iter().all(|(_, objects)| objects.is_empty());
     // If a named object is missing, print nothing: a script would take an empty list for the object.
     if !is_empty || (!is_named && missing.is_empty()) {
+        if args.at.is_some() {
+            out.note("The history has no status, and not what controllers have changed or replaced.")?;
+        }
         print::print_objects(session, args, groups, out)?;
     }
     if missing.is_empty() { Ok(()) } else { bail!("{}", missing.join("; ")) }
@@ -156,6 +163,14 @@ async fn fetch_objects(
     arg: &ResourceArg,
     missing: &mut Vec<String>,
 ) -> Result<Vec<Object>> {
+    if !arg.names.is_empty()
+        && (args.all_namespaces || !args.selector.is_empty() || !args.field_selector.is_empty())
+    {
+        bail!("names cannot be combined with -A, -l or --field-selector");
+    }
+    if args.at.is_some() {
+        return past::fetch_objects(session, args, arg, missing).await;
+    }
     if arg.names.is_empty() {
         let params = ListParams {
             label_selector: args.selector.clone(),
@@ -165,9 +180,7 @@ async fn fetch_objects(
         let namespace = request_namespace(session, args, arg.resource);
         return Ok(session.client.list(arg.resource, namespace, &params).await?.items);
     }
-    if args.all_namespaces || !args.selector.is_empty() || !args.field_selector.is_empty() {
-        bail!("names cannot be combined with -A, -l or --field-selector");
-    }
+
     let mut found = Vec::new();
     for name in &arg.names {
         match session.client.get(arg.resource, session.namespace_for(arg.resource), name).await {

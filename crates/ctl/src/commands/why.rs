@@ -85,11 +85,15 @@ async fn explain_object(session: &Session, resource: &'static Resource, name: &s
     };
     let mut facts = new_facts(session);
     facts_query::add_related(session, resource, &object, &mut facts).await?;
+    facts_query::add_changes(session, resource, name, &mut facts).await;
     let mut explanation = xebec_why::explain(&facts, &object);
     for _ in 0..MAX_LOGS {
         let Some(log_key) = explanation.missing_log.clone() else { break };
         // If the node cannot be reached, the explanation is complete without the log.
         let Ok(lines) = facts_query::log_tail(session, &log_key).await else { break };
+        if lines.is_empty() {
+            facts_query::resolve_names(&log_key, &mut facts).await;
+        }
         facts.add_log(log_key, lines);
         explanation = xebec_why::explain(&facts, &object);
     }
@@ -112,6 +116,7 @@ async fn explain_missing(
     let mut facts = new_facts(session);
     let namespace = session.namespace_for(resource);
     facts_query::add_similar(session, resource, namespace, &mut facts).await?;
+    facts_query::add_changes(session, resource, name, &mut facts).await;
     let hints = xebec_why::explain_missing(&facts, resource.kind(), namespace, name);
     if hints.is_empty() {
         return Err(error.into());

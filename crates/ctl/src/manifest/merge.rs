@@ -6,11 +6,10 @@
 
 use serde_json::{Map, Value};
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_history::without_server_fields;
 use xebec_model::object::{STATUS, metadata};
 use xebec_schema::normal_form;
 use xebec_schema::schema_table::{self, FieldSchema, ListType, Shape, TypeSchema};
-
-use crate::manifest::server_fields::without_server_fields;
 
 /// The value of the annotation for a manifest.
 pub(crate) fn last_applied_value(manifest: &Object) -> String {

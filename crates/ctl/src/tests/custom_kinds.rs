@@ -24,7 +24,7 @@ metadata: {name: ferry}
 spec: {crew: 9}
 ";
 
-async fn define(admin: &Client, kind: &str, plural: &str) {
+pub(super) async fn define(admin: &Client, kind: &str, plural: &str) {
     let crew = json!({"type": "integer", "description": "Who sails.\u{1b}[2J"});
     let spec = json!({"type": "object", "properties": {"crew": crew}});
     let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});

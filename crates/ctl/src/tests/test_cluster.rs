@@ -6,8 +6,9 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{CertificateDer, Server as TonicServer};
 use xebec_apiserver::fake::FakeApiServer;
-use xebec_apiserver::grpc::{PeerCertificates, ResourcesService};
+use xebec_apiserver::grpc::{HistoryService, PeerCertificates, ResourcesService};
 use xebec_client::{Client, Credentials, Identity, Trust};
+use xebec_rpc::v1::history_server::HistoryServer;
 use xebec_rpc::v1::pods_server::PodsServer;
 use xebec_rpc::v1::resources_server::ResourcesServer;
 
@@ -78,19 +79,20 @@ pub(super) async fn serve_as(
     agent: Option<FakeAgent>,
 ) -> Client {
     let chain: PeerCertificates = Arc::new(vec![certificate(user, group)]);
-    let service = ResourcesServer::with_interceptor(
-        ResourcesService::new(fixture.server.clone()),
-        move |mut request: tonic::Request<()>| {
-            request.extensions_mut().insert(Arc::clone(&chain));
-            Ok(request)
-        },
-    );
+    let identify = move |mut request: tonic::Request<()>| {
+        request.extensions_mut().insert(Arc::clone(&chain));
+        Ok(request)
+    };
+    let history = HistoryServer::with_interceptor(HistoryService(fixture.server.clone()), identify.clone());
+    let service = ResourcesServer::with_interceptor(ResourcesService::new(fixture.server.clone()), identify);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let server = format!("http://{}", listener.local_addr().expect("listener is bound"))
         .parse()
         .expect("valid server URL");
-    let services =
-        TonicServer::builder().add_service(service).add_optional_service(agent.map(PodsServer::new));
+    let services = TonicServer::builder()
+        .add_service(service)
+        .add_service(history)
+        .add_optional_service(agent.map(PodsServer::new));
     tokio::spawn(services.serve_with_incoming(TcpListenerStream::new(listener)));
     let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
     Client::new(vec![server], &anonymous).expect("valid client settings")

@@ -48,7 +48,7 @@ async fn install_archive(
     archive: BackupContent,
     now: Timestamp,
 ) -> Result<(), MasterError> {
-    let BackupContent { taken_at_us, sealing_key, mut state } = archive;
+    let BackupContent { taken_at_us, sealing_key, mut state, history } = archive;
     let keys = ClusterKeys::load(&state, &sealing_key)?;
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
     check_no_other_master(config, &state, &keys.server_authority().hash()).await.map_err(|address| {
@@ -67,7 +67,7 @@ async fn install_archive(
     encryption.apply(&config.name)?;
     let (folder, cipher, raft_id, member) =
         (dir.clone(), encryption.cipher(), identity.raft_id, member_from_config(config));
-    let seed = move || xebec_raft::seed_databases(&folder, &cipher, raft_id, member, state);
+    let seed = move || xebec_raft::seed_databases(&folder, &cipher, raft_id, member, state, history);
     let seeded = tokio::task::spawn_blocking(seed).await.unwrap_or_else(|panic| Err(panic.into()));
     seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;
     write_founder_files(config, files, &keys, &sealing_key, now)?;

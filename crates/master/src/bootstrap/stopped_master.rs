@@ -6,7 +6,7 @@ use std::fs;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_backup::{BackupContent, staging};
 use xebec_raft::identity::{self, Identity};
-use xebec_raft::{EncryptionPlan, RecordCipher};
+use xebec_raft::{EncryptionPlan, RecordCipher, StoppedState};
 
 use super::file_check::damaged_sealing_key;
 use super::removed_error;
@@ -75,7 +75,7 @@ async fn read_content(
     source: DataSource,
 ) -> Result<(BackupContent, ClusterKeys), MasterError> {
     let (dir, name, (mut identity, cipher)) = (&config.data_dir, &config.name, open_folder(config).await?);
-    let state = match source {
+    let StoppedState { state, history } = match source {
         DataSource::StateOnly => xebec_raft::read_state_without_log(dir, name, &cipher)?,
         DataSource::StateAndLog => {
             xebec_raft::upgrade_folder(dir, name, &cipher, &mut identity)?;
@@ -86,7 +86,7 @@ async fn read_content(
     let keys = ClusterKeys::load(&state, &sealing_key).map_err(|error| damaged_sealing_key(config, error))?;
     let keys =
         keys.ok_or_else(|| MasterError::Refused(format!("{} has no objects of a cluster", dir.display())))?;
-    Ok((BackupContent { taken_at_us: SystemClock.now().as_microsecond(), sealing_key, state }, keys))
+    Ok((BackupContent { taken_at_us: SystemClock.now().as_microsecond(), sealing_key, state, history }, keys))
 }
 
 async fn open_folder(config: &MasterConfig) -> Result<(Identity, RecordCipher), MasterError> {

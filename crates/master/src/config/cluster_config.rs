@@ -10,12 +10,15 @@ use xebec_api::ip::{DualStackCidr, IpFamily, is_special};
 use xebec_api::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::{AddressPool, ClusterSettings};
+use xebec_raft::HistoryLimits;
 
 /// A master takes a few times the size of its objects in memory, and twice that while it receives a snapshot.
 const MEMORY_PER_QUOTA_BYTE: u64 = 8;
 /// Less would not hold a cluster's own objects for long.
 const MIN_QUOTA_BYTES: u64 = 16 << 20;
 const MAX_DEFAULT_QUOTA_BYTES: u64 = 8 << 30;
+/// The index of the history takes up to a twentieth of this in memory.
+const HISTORY_BYTES: RangeInclusive<u64> = 16 << 20..=4 << 30;
 /// A /28 has addresses for 13 pods.
 const NODE_MASK_SIZES: RangeInclusive<u8> = 16..=28;
 
@@ -40,6 +43,10 @@ pub struct ClusterConfig {
     pub pod_security: Option<PodSecurityDefaults>,
     /// The size of all objects from which the cluster refuses growth, such as `2Gi`.
     pub store_quota: Option<String>,
+    /// How long the history keeps a change. 0 switches it off.
+    pub history_days: Option<u16>,
+    /// The size of the history on each master, such as `1Gi`.
+    pub history_size: Option<String>,
     /// An address of the masters' network at which one healthy master answers.
     pub virtual_ip: Option<IpAddr>,
     /// More names and addresses for the API's certificate.
@@ -83,6 +90,7 @@ impl ClusterConfig {
             levels.check().map_err(|why| format!("cluster.pod_security.{why}"))?;
         }
         self.store_quota()?;
+        self.history_limits()?;
         if let Some(size) = self.node_cidr_mask_size.filter(|size| !NODE_MASK_SIZES.contains(size)) {
             let (least, most) = NODE_MASK_SIZES.into_inner();
             return Err(format!(
@@ -218,10 +226,19 @@ impl ClusterConfig {
             let memory = nix::sys::sysinfo::sysinfo().map_or(u64::MAX, |host| host.ram_total());
             return Ok((memory / MEMORY_PER_QUOTA_BYTE).clamp(MIN_QUOTA_BYTES, MAX_DEFAULT_QUOTA_BYTES));
         };
-        let bytes = xebec_api::quantity::parse(text).ok().and_then(|size| u64::try_from(size.value()).ok());
-        bytes.filter(|bytes| *bytes >= MIN_QUOTA_BYTES).ok_or_else(|| {
+        parse_bytes(text).filter(|bytes| *bytes >= MIN_QUOTA_BYTES).ok_or_else(|| {
             format!("cluster.store_quota = {text:?}: expected a size of at least 16Mi, such as \"2Gi\"")
         })
+    }
+
+    /// `None` if the history is switched off.
+    pub(crate) fn history_limits(&self) -> Result<Option<HistoryLimits>, String> {
+        let (days, size) = (self.history_days.unwrap_or(7), self.history_size.as_deref().unwrap_or("256Mi"));
+        let bytes = parse_bytes(size).filter(|bytes| HISTORY_BYTES.contains(bytes)).ok_or_else(|| {
+            format!("cluster.history_size = {size:?}: expected 16Mi to 4Gi; history_days = 0 switches it off")
+        })?;
+        Ok((days > 0)
+            .then(|| HistoryLimits { age: jiff::SignedDuration::from_hours(24 * i64::from(days)), bytes }))
     }
 
     /// The ranges that `externalIPs` may use, or `None` for any address.
@@ -229,6 +246,10 @@ impl ClusterConfig {
         let ranges = self.external_ip_ranges.as_ref();
         ranges.map(|ranges| ranges.iter().map(|range| range.parse()).collect()).transpose()
     }
+}
+
+fn parse_bytes(text: &str) -> Option<u64> {
+    u64::try_from(xebec_api::quantity::parse(text).ok()?.value()).ok()
 }
 
 fn too_small(pods: DualStackCidr, node_prefix: u8) -> String {

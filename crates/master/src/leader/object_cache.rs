@@ -85,12 +85,11 @@ impl ObjectCache {
 /// Leaves out the field owners, which are up to half of an object's tree. Only those of an Ingress are read.
 pub(crate) fn decode_for_loops(entry: &ObjectEntry) -> Option<Object> {
     let kind = json_scan::plain_text(&entry.value, [object::KIND.name()]);
-    match json_scan::without_member(&entry.value, MANAGED_FIELDS.path())
-        .filter(|_| kind != Some(ingress::KIND.name))
-    {
-        Some(value) => decode_entry(&ObjectEntry { value: value.into(), revision: entry.revision }),
-        None => decode_entry(entry),
+    if kind.is_none_or(|kind| kind == ingress::KIND.name) {
+        return decode_entry(entry);
     }
+    let value = json_scan::without_members(&entry.value, &[MANAGED_FIELDS.path()]);
+    decode_entry(&ObjectEntry { value: value.into(), revision: entry.revision })
 }
 
 impl CachedObjects {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use xebec_apiserver::store::{Store, StoreError};
+use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_raft::{ProposeError, RaftNode};
 use xebec_state::{State, Transaction, TransactionReply};
 
@@ -26,6 +27,10 @@ impl Store for RaftStore {
 
     fn revisions(&self) -> watch::Receiver<u64> {
         self.0.revisions()
+    }
+
+    async fn read_history(&self, query: HistoryQuery) -> std::io::Result<Option<HistoryPage>> {
+        self.0.read_history(query).await
     }
 }
 

@@ -8,7 +8,7 @@ use tonic::service::{InterceptorLayer, Routes};
 use tonic::transport::Server;
 use tonic::{Request, Status};
 use xebec_apiserver::authentication::certificate_revocation::is_of_replaced_ca;
-use xebec_apiserver::grpc::{PodsService, ResourcesService, guard};
+use xebec_apiserver::grpc::{HistoryService, PodsService, ResourcesService, guard};
 use xebec_apiserver::rest;
 use xebec_raft::RaftNode;
 use xebec_rpc::raft::v1::host_server::HostServer;
@@ -25,10 +25,11 @@ use crate::services::{ClusterService, HostService, MetricsService, NodesService,
 const PEER_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The services that gRPC reflection lists: only those on this port.
-const REFLECTED_SERVICES: [&str; 7] = [
+const REFLECTED_SERVICES: [&str; 8] = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
     "xebec.v1.Cluster",
+    "xebec.v1.History",
     "xebec.v1.Metrics",
     "xebec.v1.Nodes",
     "xebec.v1.Pods",
@@ -51,6 +52,7 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
     let grpc = Routes::new(health_service)
         .add_service(v1::metrics_server::MetricsServer::new(MetricsService(shared.clone())))
         .add_service(reflection)
+        .add_service(v1::history_server::HistoryServer::new(HistoryService(shared.api.clone())))
         .add_service(v1::resources_server::ResourcesServer::new(ResourcesService::new(shared.api.clone())))
         .add_service(v1::cluster_server::ClusterServer::new(ClusterService(shared.clone())))
         .add_service(v1::nodes_server::NodesServer::new(NodesService(shared.clone())))

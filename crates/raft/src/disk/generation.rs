@@ -14,6 +14,7 @@ use crate::disk::data_dir_error::DataDirError;
 use crate::disk::database;
 use crate::disk::rebuild::{ASIDE_FOLDER, PARTIAL_ASIDE_FOLDER};
 use crate::disk::record_cipher::RecordCipher;
+use crate::history::HISTORY_FOLDER;
 use crate::log::segments;
 use crate::state::database::NEXT_FOLDER;
 use crate::state::reserve::RESERVE_FILE;
@@ -89,7 +90,7 @@ pub(super) fn remove_matching(folder: &Path, is_selected: impl Fn(&Path) -> bool
 pub(super) fn is_store_file(path: &Path) -> bool {
     database::is_sled_file(path)
         || segments::is_log_file(path)
-        || [NEXT_FOLDER, RESERVE_FILE].contains(&file_name(path))
+        || [HISTORY_FOLDER, NEXT_FOLDER, RESERVE_FILE].contains(&file_name(path))
 }
 
 fn file_name(path: &Path) -> &str {

@@ -73,7 +73,8 @@ pub fn downgrade_folder(
     let [log_dir, state_dir] = generation::folders(dir, cipher);
     if identity.format >= identity::WAL_FORMAT {
         let stores = OpenStores::open_whole(dir, name, cipher)?;
-        if FeatureLevel::from_state(&state_after_log(&stores, dir, name)?) >= FeatureLevel::KEY_ROTATION {
+        if FeatureLevel::from_state(&state_after_log(&stores, dir, name)?.state) >= FeatureLevel::KEY_ROTATION
+        {
             return Err(StartError::UpgradeFinished);
         }
         let positions = without_applied(stores.log.positions(), stores.applied.last);
@@ -81,6 +82,8 @@ pub fn downgrade_folder(
             sled_log::write(&log_dir, cipher, positions, |indexes| stores.log.read(indexes))?;
             check_copy(SledLog::open(&log_dir, cipher.clone())?.positions, positions)
         })?;
+        // Release 0.2.0 would neither expire nor encrypt it.
+        stores.store.history.remove().map_err(|source| folder_error(&state_dir, source))?;
         // This release reads both layouts, so the state can change before the format.
         drop(stores.store);
         StateDatabase::create_keyed(&state_dir, cipher, &stores.applied, positions.durable_position())

@@ -1,4 +1,4 @@
-//! Copies the log and the state into a new generation. Overwriting records would not do: both keep old values in
+//! Copies the log, the state and the history into a new generation. Overwriting records would not do: they keep old values in
 //! their files until they happen to reuse the space.
 
 use std::io;
@@ -6,6 +6,7 @@ use std::path::Path;
 
 use super::EncryptionError;
 use crate::disk::generation;
+use crate::history::store::HistoryStore;
 use crate::log::wal::WriteAheadLog;
 use crate::node::stores::OpenStores;
 use crate::state::database::StateDatabase;
@@ -41,6 +42,7 @@ pub(super) fn copy_databases(
 fn write_copy(dir: &Path, source: &OpenStores, cipher: &RecordCipher) -> io::Result<()> {
     let ([log_dir, state_dir], positions) = (generation::folders(dir, cipher), source.log.positions());
     WriteAheadLog::open(&log_dir, cipher.clone())?.import(positions, |indexes| source.log.read(indexes))?;
-    StateDatabase::create(&state_dir, cipher, &source.applied, positions.durable_position(), &mut None)
-        .map(drop)
+    StateDatabase::create(&state_dir, cipher, &source.applied, positions.durable_position(), &mut None)?;
+
+    HistoryStore::new(&state_dir, cipher).copy_from(&source.store.history)
 }

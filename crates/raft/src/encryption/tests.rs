@@ -64,8 +64,14 @@ impl TestFolder {
         }
         plan.apply("m1").expect("applied");
         if plan.source.is_none() {
-            let seeded =
-                crate::seed_databases(&self.data, &plan.cipher(), 1, Member::default(), State::default());
+            let seeded = crate::seed_databases(
+                &self.data,
+                &plan.cipher(),
+                1,
+                Member::default(),
+                State::default(),
+                Vec::new(),
+            );
             seeded.expect("seeded");
             identity.store(&self.data).expect("stored");
         }

@@ -21,6 +21,7 @@ use xebec_rpc::raft::v1::peer_client::PeerClient;
 use xebec_state::TransactionReply;
 
 use crate::health::monitor::HealthMonitor;
+use crate::history::store::HistoryStore;
 use crate::log::store::LogObserver;
 use crate::node::forwarding::ForwardingQueue;
 use crate::node::leadership::{Leadership, has_lost_quorum};
@@ -103,6 +104,7 @@ pub(crate) struct RaftHandle {
     pub(crate) own_member: Arc<Member>,
     pub(crate) log: LogObserver,
     pub(crate) state_writer: StateObserver,
+    pub(crate) history: Arc<HistoryStore>,
     pub(crate) published: Arc<PublishedState>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) health: Arc<HealthMonitor>,

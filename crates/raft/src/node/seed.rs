@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fs, io};
 
+use xebec_history::HistoryRecord;
 use xebec_state::State;
 
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::{generation, rebuild};
+use crate::history::store::HistoryStore;
 use crate::log::positions::LogPositions;
 use crate::log::wal::WriteAheadLog;
 use crate::state::database::StateDatabase;
@@ -30,6 +32,7 @@ pub fn seed_databases(
     raft_id: u64,
     member: Member,
     state: State,
+    history: Vec<HistoryRecord>,
 ) -> io::Result<()> {
     generation::DATABASES.iter().try_for_each(|name| clear_folder(&dir.join(name)))?;
     rebuild::clear(dir)?;
@@ -40,7 +43,8 @@ pub fn seed_databases(
     let membership = Membership::new(vec![BTreeSet::from([raft_id])], BTreeMap::from([(raft_id, member)]));
     let membership = StoredMembership::new(last, membership.expect("the voter is a member"));
     let applied = AppliedState { state, last, membership };
-    StateDatabase::create(&state_dir, cipher, &applied, positions.durable_position(), &mut None).map(drop)
+    StateDatabase::create(&state_dir, cipher, &applied, positions.durable_position(), &mut None)?;
+    HistoryStore::new(&state_dir, cipher).import(history, applied.state.revision())
 }
 
 /// Keeps the folder itself, which may be a disk of its own.

@@ -4,27 +4,44 @@ use std::io;
 use std::path::Path;
 
 use openraft::EntryPayload;
-use xebec_state::{State, Transaction};
+use xebec_history::{AppliedChange, HistoryRecord};
+use xebec_state::{State, Transaction, TransactionReply};
 
 use crate::disk::database::{DatabaseError, catch_sled_panic, lock_folder};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::{derived_files, generation, rebuild};
 use crate::encryption::load_cipher;
+use crate::history::store::HistoryStore;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
 use crate::state::database::StateDatabase;
+
+/// What the folder of a stopped master holds.
+pub struct StoppedState {
+    /// The objects.
+    pub state: State,
+    /// The history of their changes.
+    pub history: Vec<HistoryRecord>,
+}
 
 /// The state after every entry of the log. Nobody can tell which of the last ones were committed. So it has them
 /// all: a client that got no answer to a write must expect that it took effect.
 ///
 /// # Errors
 /// [`StartError`], as for a start of master `name`.
-pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<State, StartError> {
-    state_after_log(&OpenStores::open_whole(dir, name, cipher)?, dir, name)
+pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<StoppedState, StartError> {
+    let stores = OpenStores::open_whole(dir, name, cipher)?;
+    let StoppedState { state, history } = state_after_log(&stores, dir, name)?;
+    let history = stores.store.history.export(stores.applied.state.revision()).chain(history).collect();
+    Ok(StoppedState { state, history })
 }
 
-/// The stored state with the rest of the log applied. `dir` and `name` are for errors.
-pub(crate) fn state_after_log(stores: &OpenStores, dir: &Path, name: &str) -> Result<State, StartError> {
+/// The stored state with the rest of the log applied, and the changes of that rest. `dir` and `name` are for errors.
+pub(crate) fn state_after_log(
+    stores: &OpenStores,
+    dir: &Path,
+    name: &str,
+) -> Result<StoppedState, StartError> {
     let OpenStores { log, applied, .. } = stores;
     let damaged = |cause| StartError::from_database_error(dir, name, cause);
     let (mut state, mut rest) = (applied.state.clone(), log.positions().indexes());
@@ -34,6 +51,7 @@ pub(crate) fn state_after_log(stores: &OpenStores, dir: &Path, name: &str) -> Re
     } else {
         rest.end
     };
+    let mut history = Vec::new();
     while let entries @ [.., last] = &log.read(rest.clone()).map_err(damaged)?[..] {
         for entry in entries {
             let EntryPayload::Normal(command) = &entry.payload else { continue };
@@ -42,13 +60,17 @@ pub(crate) fn state_after_log(stores: &OpenStores, dir: &Path, name: &str) -> Re
             };
             let transaction =
                 Transaction::decode(command.0.clone()).map_err(|error| invalid(error.to_string()))?;
-            state
+            let change = AppliedChange::new(&state, &transaction);
+            let reply = state
                 .apply(&transaction, entry.log_id.leader_id.term)
                 .map_err(|error| invalid(error.to_string()))?;
+            if let TransactionReply::Applied { .. } = reply {
+                history.extend(change.and_then(AppliedChange::into_record));
+            }
         }
         rest.start = last.log_id.index + 1;
     }
-    Ok(state)
+    Ok(StoppedState { state, history })
 }
 
 /// The Raft id under which the state knows master `name`, and that state, for a folder that has lost its identity.
@@ -73,7 +95,11 @@ pub async fn reclaim_raft_id(
 ///
 /// # Errors
 /// [`StartError`], as for a start of master `name`.
-pub fn read_state_without_log(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<State, StartError> {
+pub fn read_state_without_log(
+    dir: &Path,
+    name: &str,
+    cipher: &RecordCipher,
+) -> Result<StoppedState, StartError> {
     let [log_dir, state_dir] = generation::folders(dir, cipher);
     let read = || {
         let io_error =
@@ -82,7 +108,9 @@ pub fn read_state_without_log(dir: &Path, name: &str, cipher: &RecordCipher) -> 
         if !derived_files::has_records(&state_dir) {
             return Err(DatabaseError::Missing { what: format!("{} has no state", state_dir.display()) });
         }
-        Ok(StateDatabase::open(&state_dir, cipher.clone())?.1.applied.state)
+        let state = StateDatabase::open(&state_dir, cipher.clone())?.1.applied.state;
+        let history = HistoryStore::new(&state_dir, cipher).export(state.revision()).collect();
+        Ok(StoppedState { state, history })
     };
     catch_sled_panic(&state_dir, read).map_err(|cause| StartError::from_database_error(dir, name, cause))
 }

@@ -11,6 +11,7 @@ use futures::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
+use xebec_history::AppliedChange;
 use xebec_state::{Key, Operation, State, Transaction, TransactionReply};
 
 use crate::health::digests::DigestHistory;
@@ -64,11 +65,13 @@ pub(crate) struct StateMachine {
     applied: AppliedState,
     published: Arc<PublishedState>,
     store: StateStore,
+    /// What the current batch has for the history.
+    changes: Vec<AppliedChange>,
 }
 
 impl StateMachine {
     pub(crate) fn new(applied: AppliedState, store: StateStore, published: Arc<PublishedState>) -> Self {
-        Self { applied, published, store }
+        Self { applied, published, store, changes: Vec::new() }
     }
 
     fn apply_entry(
@@ -103,8 +106,15 @@ impl StateMachine {
         let halt = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("entry {id}: {why}"));
         let transaction = Transaction::decode(command.0.clone()).map_err(|error| halt(error.to_string()))?;
         let term = id.leader_id.term;
+        let change = self
+            .store
+            .history
+            .is_on()
+            .then(|| AppliedChange::new(&self.applied.state, &transaction))
+            .flatten();
         let reply = self.applied.state.apply(&transaction, term).map_err(|error| halt(error.to_string()))?;
         if matches!(reply, TransactionReply::Applied { .. }) {
+            self.changes.extend(change);
             dirty.extend(transaction.operations.into_iter().map(|operation| match operation {
                 Operation::Put(key, _) | Operation::Delete(key) => key,
             }));
@@ -129,6 +139,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         let (mut answers, mut dirty, mut outcome) = (Vec::new(), BTreeSet::new(), Ok(()));
+        let first_revision = self.applied.state.revision() + 1;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             match self.apply_entry(&entry, &mut dirty) {
@@ -139,6 +150,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 }
             }
         }
+        let revisions = first_revision..self.applied.state.revision() + 1;
+        self.store.history.enqueue(std::mem::take(&mut self.changes), revisions);
         self.published.publish(&self.applied);
         self.store.write_behind(self.applied.clone(), dirty);
         debug_assert_eq!(*self.published.applied.borrow(), self.applied.last, "a proposer finds its write");

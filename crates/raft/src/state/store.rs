@@ -20,6 +20,7 @@ use xebec_state::{Key, State};
 use crate::disk::database::{DatabaseError, panic_message};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
+use crate::history::store::HistoryStore;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::database::{StateDatabase, fits_compressed};
 use crate::state::reserve;
@@ -53,6 +54,7 @@ pub(crate) struct LoadedState {
 
 /// Writes states in the background.
 pub(crate) struct StateStore {
+    pub(crate) history: Arc<HistoryStore>,
     shared: Arc<WriterShared>,
     _thread: WorkerThread,
 }
@@ -90,6 +92,7 @@ pub(crate) struct PendingState {
 
 /// The state of the thread.
 struct StateWriter {
+    history: Arc<HistoryStore>,
     path: PathBuf,
     cipher: RecordCipher,
     durable_position: SharedDurablePosition,
@@ -117,8 +120,10 @@ impl StateStore {
         }
         let (mut database, loaded) = StateDatabase::open(path, cipher.clone())?;
         database.reserve_room();
+        let history = Arc::new(HistoryStore::new(path, &cipher));
         let (path, applied, database) = (path.to_owned(), loaded.applied.clone(), Some(database));
         let mut writer = StateWriter {
+            history: history.clone(),
             path,
             cipher,
             durable_position,
@@ -128,10 +133,10 @@ impl StateStore {
             slack_bytes: SLACK_BYTES,
         };
         let store = Self::start(loaded.applied.last, move |pending| writer.write(pending));
-        Ok((
-            store.map_err(|source| DatabaseError::Io { what: "start the state writer".into(), source })?,
-            loaded,
-        ))
+        let mut store =
+            store.map_err(|source| DatabaseError::Io { what: "start the state writer".into(), source })?;
+        store.history = history;
+        Ok((store, loaded))
     }
 
     /// Starts the thread. `write` returns the last entry of what it has written, if it could.
@@ -145,7 +150,11 @@ impl StateStore {
             changed: Condvar::new(),
             written: watch::Sender::new(Ok(last)),
         });
-        Ok(Self { _thread: WorkerThread::spawn(QueueReader { shared: shared.clone(), write })?, shared })
+        Ok(Self {
+            _thread: WorkerThread::spawn(QueueReader { shared: shared.clone(), write })?,
+            shared,
+            history: Arc::default(),
+        })
     }
 
     /// Queues a state, with the keys that changed since the previous one.
@@ -266,6 +275,12 @@ impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> DiskW
     }
 }
 
+impl Drop for StateWriter {
+    fn drop(&mut self) {
+        self.history.close();
+    }
+}
+
 impl StateWriter {
     fn write(
         &mut self,
@@ -275,6 +290,8 @@ impl StateWriter {
             (self.database, self.next_rewrite) = (None, Instant::now());
         }
         if let Some(applied) = next {
+            // A start replays only the entries after this state.
+            self.history.sync();
             self.applied = applied;
             // A database is not used again after a failure or a panic.
             if let Some(mut database) = self.database.take() {

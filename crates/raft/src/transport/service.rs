@@ -252,6 +252,15 @@ impl v1::peer_server::Peer for PeerRpc {
         Ok(Response::new(self.0.health_message(from)))
     }
 
+    async fn read_history(
+        &self,
+        request: Request<v1::ReadHistoryRequest>,
+    ) -> Result<Response<v1::ReadHistoryResponse>, Status> {
+        let wire = request.into_inner();
+        self.0.admit(wire.envelope.as_ref())?;
+        Ok(Response::new(self.0.answer_history(wire.first_revision).await?))
+    }
+
     async fn announce(
         &self,
         request: Request<v1::AnnounceRequest>,

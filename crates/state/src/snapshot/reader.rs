@@ -24,6 +24,8 @@ pub struct SnapshotReader {
     received: HashMap<Key, Bytes>,
     objects: u64,
     events: u64,
+    /// The attachments so far.
+    pub attachments: Vec<Bytes>,
 }
 
 impl SnapshotReader {
@@ -85,6 +87,10 @@ impl SnapshotReader {
             (Record::Head(head), false) => self.read_head(head),
             (Record::Head(_), true) => Err(SnapshotError::Malformed("duplicate head record")),
             (_, false) => Err(SnapshotError::Malformed("the first record is not the head")),
+            (Record::Ring(wire::Ring { attachment: Some(bytes), .. }), true) => {
+                self.attachments.push(bytes);
+                Ok(())
+            }
             (Record::Ring(ring), true) => {
                 let resource: Arc<str> = ring.resource.into();
                 self.ring = Some(resource.clone());

@@ -42,6 +42,9 @@ pub(crate) struct Ring {
     pub(crate) resource: String,
     #[prost(uint64, tag = "2")]
     pub(crate) floor: u64,
+    /// Makes this record an attachment. Releases up to 0.2.0 read an empty ring, where a new type of record would stop them.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub(crate) attachment: Option<Bytes>,
 }
 
 /// An event of the preceding ring. A missing `previous` equals the key's last value, if there is

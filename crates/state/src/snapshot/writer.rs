@@ -16,16 +16,19 @@ impl State {
     /// Encodes this state as chunks of about `chunk_bytes`. A chunk with a large object is larger.
     /// Encodes lazily, one chunk at a time.
     pub fn into_snapshot(self, chunk_bytes: usize) -> impl Iterator<Item = Bytes> + Send {
-        let mut frames = SnapshotRecords::new(self);
-        std::iter::from_fn(move || {
-            let mut chunk = BytesMut::new();
-            while chunk.len() < chunk_bytes {
-                let Some(record) = frames.next() else { break };
-                put_frame(&mut chunk, record);
-            }
-            (!chunk.is_empty()).then(|| chunk.freeze())
-        })
+        SnapshotRecords::new(self).into_chunks(chunk_bytes)
     }
+
+    /// Like [`State::into_snapshot`], with the head apart, so that [attachments](encode_attachment) can follow it.
+    pub fn into_split_snapshot(self, chunk_bytes: usize) -> (Bytes, impl Iterator<Item = Bytes> + Send) {
+        let mut records = SnapshotRecords::new(self);
+        (records.next_chunk(1).unwrap_or_default(), records.into_chunks(chunk_bytes))
+    }
+}
+
+/// Adds the frame of bytes that travel in a snapshot and are no part of the state.
+pub fn encode_attachment(chunk: &mut BytesMut, attachment: Bytes) {
+    put_frame(chunk, Record::Ring(wire::Ring { attachment: Some(attachment), ..wire::Ring::default() }));
 }
 
 pub(super) fn put_frame(chunk: &mut BytesMut, record: Record) {
@@ -63,6 +66,19 @@ impl SnapshotRecords {
         Self { state, stage: NextRecord::Head, sent: HashMap::new(), objects: 0, events: 0 }
     }
 
+    fn into_chunks(mut self, chunk_bytes: usize) -> impl Iterator<Item = Bytes> + Send {
+        std::iter::from_fn(move || self.next_chunk(chunk_bytes))
+    }
+
+    fn next_chunk(&mut self, chunk_bytes: usize) -> Option<Bytes> {
+        let mut chunk = BytesMut::new();
+        while chunk.len() < chunk_bytes {
+            let Some(record) = self.next() else { break };
+            put_frame(&mut chunk, record);
+        }
+        (!chunk.is_empty()).then(|| chunk.freeze())
+    }
+
     fn next(&mut self) -> Option<Record> {
         loop {
             match std::mem::replace(&mut self.stage, NextRecord::Done) {
@@ -72,7 +88,7 @@ impl SnapshotRecords {
                 }
                 NextRecord::Ring(after) => match self.ring_after(after.as_ref()) {
                     Some((resource, floor)) => {
-                        let record = wire::Ring { resource: resource.to_string(), floor };
+                        let record = wire::Ring { resource: resource.to_string(), floor, attachment: None };
                         self.stage = NextRecord::Event(resource, 0);
                         return Some(Record::Ring(record));
                     }

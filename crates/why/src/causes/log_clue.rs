@@ -148,17 +148,22 @@ fn unresolved_host(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<Log
     let host =
         after.trim_start_matches(['\'', '"', '`', '‘', '“']).split(|letter| !is_name(letter)).next()?;
     let host = host.trim_end_matches('.');
-    if host.is_empty() {
-        return None;
-    }
+    explain_host(facts, pod, host).filter(|_| !host.is_empty())
+}
+
+pub(super) fn is_cluster_name(facts: &ClusterFacts, host: &str) -> bool {
+    // The second label is a namespace if one with this name exists.
+    let is_short = |(_, rest)| facts.objects("Service").any(|known| known.namespace() == rest);
+    host.split_once('.').is_none_or(is_short) || host.ends_with(".svc") || host.contains(".svc.")
+}
+
+/// Why a name does not resolve. `None` if it is that of a Service.
+pub(super) fn explain_host(facts: &ClusterFacts, pod: &Object, host: &str) -> Option<LogClue> {
     let cause = format!("cannot resolve the host name {host}");
     let mut labels = host.split('.');
     let (service, namespace) = (labels.next()?, labels.next().unwrap_or(pod.namespace()));
     let services: Vec<&Object> = facts.objects("Service").collect();
-    // The second label is a namespace if one with this name exists.
-    let is_short =
-        host.matches('.').count() == 1 && services.iter().any(|known| known.namespace() == namespace);
-    let is_cluster_name = !host.contains('.') || is_short || host.ends_with(".svc") || host.contains(".svc.");
+    let is_cluster_name = is_cluster_name(facts, host);
     if services.iter().any(|known| known.name() == service && known.namespace() == namespace) {
         return None;
     }

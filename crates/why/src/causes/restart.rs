@@ -9,7 +9,7 @@ use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, MESSAGE, R
 use xebec_model::pod::phase;
 use xebec_model::{ContainerStateTerminated, PodPhase, RestartPolicy, pod};
 
-use super::{log_clue, probe_kill, service_dependency};
+use super::{log_clue, probe_kill, service_dependency, unresolved_name};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
 use crate::evidence::log_tail::{self, LogTail};
@@ -56,8 +56,16 @@ fn explain_termination(
         match service_dependency::explain(facts, pod, container, &log.lines).filter(|_| is_failure) {
             Some(dependency) => dependency,
             None => {
-                let clue = log_clue::find(facts, pod, &log.lines).filter(|_| is_failure);
-                let (cause, fix) = match clue {
+                let clue = if log.is_silent() {
+                    unresolved_name::find(facts, pod, container.spec)
+                } else {
+                    log_clue::find(facts, pod, &log.lines)
+                };
+                let (cause, fix) = match clue.filter(|_| is_failure) {
+                    Some(clue) if log.is_silent() => (
+                        format!("{} without a word, and {}", describe_termination(termination), clue.cause),
+                        clue.fix,
+                    ),
                     Some(clue) => (clue.cause, clue.fix),
                     None => cause_and_fix(facts, pod, container, termination, &log),
                 };

@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::env_var::value_from::config_map_key_ref;
 use xebec_model::service::spec;
-use xebec_model::{config_map, container, env_from_source, env_var};
+use xebec_model::{Container, config_map, container, env_from_source, env_var};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
@@ -21,8 +21,9 @@ pub(crate) fn explain(
     log_lines: &[String],
 ) -> Option<Explanation> {
     let visited_facts = facts.visit(pod)?;
-    let mut texts = configured_texts(facts, pod, container);
-    texts.extend(log_lines.iter().cloned());
+    let values = configured_values(facts, pod.namespace(), container.spec);
+    let texts: Vec<&str> =
+        values.iter().map(|(_, text)| *text).chain(log_lines.iter().map(String::as_str)).collect();
     let mut services = facts.in_namespace("Service", pod.namespace()).into_iter().filter(|service| {
         !selects(service, pod)
             && texts.iter().any(|text| hosts(text).any(|host| names_service(host, service)))
@@ -55,29 +56,37 @@ fn selects(service: &Object, pod: &Object) -> bool {
     !pairs.is_empty() && LabelSelector::from_pairs(pairs).matches(pod)
 }
 
-/// The texts of a container's command and environment.
-fn configured_texts(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Vec<String> {
-    let words = container::COMMAND.get(container.spec).chain(container::ARGS.get(container.spec));
-    let mut texts: Vec<String> = words.map(str::to_owned).collect();
-    let map = |name: &str| facts.find("ConfigMap", pod.namespace(), name);
-    for variable in container::ENV.get(container.spec) {
-        texts.push(env_var::VALUE.get(variable).to_owned());
+/// The texts of a container's command and environment, each with the name of its variable.
+pub(super) fn configured_values<'a>(
+    facts: &'a ClusterFacts,
+    namespace: &str,
+    container: &'a Container,
+) -> Vec<(&'a str, &'a str)> {
+    let words = container::COMMAND.get(container).chain(container::ARGS.get(container));
+    let mut values: Vec<_> = words.map(|word| ("", word)).collect();
+    let data = |name: &str| facts.find("ConfigMap", namespace, name).map(|map| config_map::DATA.get(map));
+    for variable in container::ENV.get(container) {
         let [name, key] =
             [config_map_key_ref::NAME, config_map_key_ref::KEY].map(|field| field.get(variable));
-        texts.extend(map(name).map(|map| config_map::DATA.get(map).text(key).to_owned()));
+        values.push((
+            env_var::NAME.get(variable),
+            data(name).map_or(env_var::VALUE.get(variable), |data| data.text(key)),
+        ));
     }
-    for source in container::ENV_FROM.get(container.spec) {
-        let maps = map(env_from_source::config_map_ref::NAME.get(source)).into_iter();
-        texts.extend(maps.flat_map(|map| config_map::DATA.get(map)).map(|(_, value)| value.to_owned()));
+    for source in container::ENV_FROM.get(container) {
+        values.extend(data(env_from_source::config_map_ref::NAME.get(source)).into_iter().flatten());
     }
-    texts
+    values
+}
+
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| letter.is_whitespace() || "'\"`=,;()[]{}<>|&".contains(letter))
 }
 
 /// The words of a text that may be host names: `db` in `postgres://me@db:5432/shop`, but not
 /// `shop`.
-fn hosts(text: &str) -> impl Iterator<Item = &str> {
-    let is_separator = |letter: char| letter.is_whitespace() || "'\"`=,;()[]{}<>|&".contains(letter);
-    text.split(is_separator).map(|word| {
+pub(super) fn hosts(text: &str) -> impl Iterator<Item = &str> {
+    words(text).map(|word| {
         let word = word.split_once("://").map_or(word, |(_, rest)| rest);
         let word = word.split('/').next().unwrap_or_default();
         let word = word.rsplit('@').next().unwrap_or_default();

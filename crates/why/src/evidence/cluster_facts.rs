@@ -3,12 +3,14 @@
 //! A kind is unknown if the user may not read it. In that case, a missing object does not mean that
 //! it does not exist.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
+use jiff::tz::TimeZone;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_history::answers::Change;
 use xebec_model::event::{self, involved_object};
 use xebec_model::pod::node_name;
 
@@ -42,6 +44,12 @@ pub struct ClusterFacts {
     logs: Arc<BTreeMap<LogKey, Vec<String>>>,
     /// The ConfigMap [`crate::HOST_OWNERS`], or an empty object.
     pub host_owners: Arc<Object>,
+    /// The recent changes, the newest first.
+    pub changes: Arc<[Change]>,
+    /// The zone of the times in an explanation, unless it is UTC.
+    pub time_zone: Option<TimeZone>,
+    /// Those of the [`crate::outside_names`] that do not exist.
+    pub unresolved_names: BTreeSet<String>,
     /// The uids of objects that were already visited while following causes.
     visited: Vec<String>,
 }

@@ -230,6 +230,11 @@ struct RuleBackend<'a> {
     port: Option<IntOrString<'a>>,
 }
 
+/// The names of the Services that an Ingress routes to.
+pub(crate) fn backend_services(ingress: &Object) -> impl Iterator<Item = &str> {
+    backends(ingress).into_iter().map(|backend| backend.service)
+}
+
 fn backends(ingress: &Object) -> Vec<RuleBackend<'_>> {
     let default = spec::DEFAULT_BACKEND.find(ingress);
     let mut all: Vec<RuleBackend<'_>> = default

@@ -57,7 +57,7 @@ async fn frequent_requests_allocate_no_more_than_before() {
     let watched = allocations(&rest, &mut watches, |number| create(&format!("w{number}"))).await;
     let events = watched.saturating_sub(creates).div_ceil(WATCHERS);
 
-    let costs = [("create", creates, 305), ("patch", patches, 445), ("get", gets, 90), ("event", events, 5)];
+    let costs = [("create", creates, 325), ("patch", patches, 470), ("get", gets, 90), ("event", events, 5)];
     let is_bounded = |(_, count, bound): &(_, usize, usize)| (1..=*bound).contains(count);
     assert!(costs.iter().all(is_bounded), "allocations and their bounds: {costs:?}");
 }

@@ -4,13 +4,13 @@ use anyhow::{Result, bail};
 use clap::Args;
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_client::ClientSettings;
+use xebec_history::without_server_fields;
 use xebec_kinds::resource::Resource;
 use xebec_model::managed_fields_entry::MANAGER;
 use xebec_model::object::metadata::{ANNOTATIONS, MANAGED_FIELDS};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::manifest::merge;
-use crate::manifest::server_fields::without_server_fields;
 use crate::session::Session;
 use crate::session::connection::FIELD_MANAGER as CLIENT_SIDE_MANAGER;
 use crate::session::update::retry_on_conflict;

@@ -8,13 +8,13 @@ use std::path::PathBuf;
 use xebec_api::error::bad_request;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, DeleteParams, Reason};
+use xebec_history::without_server_fields;
 use xebec_kinds::resource::Resource;
 use xebec_schema::text_format::yaml;
 
 use crate::cli::dry_run::{DryRunArgs, DryRunMode};
 use crate::commands::delete::{delete_found, wait_until_gone};
 use crate::manifest::private_dir;
-use crate::manifest::server_fields::without_server_fields;
 use crate::session::{Session, without_managed_fields};
 
 /// Replaces the object of this name by a new one. Creates it if there is none.

@@ -1,15 +1,20 @@
 //! Reads the objects that an explanation may depend on. Kinds that the user may not read stay
 //! unknown, which is not an error.
 
+use std::time::Duration;
+
 use anyhow::Result;
 use futures::StreamExt as _;
+use futures::future::join_all;
+use tokio::net::lookup_host;
+use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::api_service;
 use xebec_model::pod::node_name;
-use xebec_rpc::v1::LogsRequest;
+use xebec_rpc::v1::{HistoryRequest, LogsRequest};
 use xebec_why::{ClusterFacts, HOST_OWNERS, LogKey};
 
 use crate::commands::logs::request_logs;
@@ -19,6 +24,10 @@ use crate::session::{Session, with_kind};
 /// The limits for a container's log.
 const MAX_LOG_LINES: u32 = 20;
 const MAX_LOG_BYTES: usize = 8192;
+/// The changes that may explain something.
+const MAX_CHANGE_AGE: &str = "24h";
+const MAX_CHANGES: u64 = 500;
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Kinds that affect pods in the same namespace.
 const POD_KINDS: &[&str] = &["pods", "configmaps", "secrets", "persistentvolumeclaims"];
@@ -173,6 +182,31 @@ async fn add_kind(
         Err(error) if matches!(error.reason, Reason::Forbidden | Reason::NotFound) => Ok(false),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Reads the recent changes of the namespace, or of an object that has none. An explanation can do without them.
+pub(super) async fn add_changes(
+    session: &Session,
+    resource: &Resource,
+    name: &str,
+    facts: &mut ClusterFacts,
+) {
+    let (resource, name) = if resource.namespaced { (None, "") } else { (Some(resource), name) };
+    if let Ok(request) = session.history_request(resource, name, Some(MAX_CHANGE_AGE))
+        && let Ok(list) = session.list_changes(&HistoryRequest { limit: MAX_CHANGES, ..request }).await
+    {
+        facts.changes = list.items.into();
+        facts.time_zone = Some(session.local_time().time_zone().clone());
+    }
+}
+
+/// Looks up the outside names that a container is configured with. A resolver that does not answer proves nothing.
+pub(super) async fn resolve_names(key: &LogKey, facts: &mut ClusterFacts) {
+    let lookups = xebec_why::outside_names(facts, key).into_iter().map(|name| async {
+        let error = timeout(LOOKUP_TIMEOUT, lookup_host((name.clone(), 0))).await.ok()?.err()?;
+        (!error.to_string().contains("Temporary failure")).then_some(name)
+    });
+    facts.unresolved_names.extend(join_all(lookups).await.into_iter().flatten());
 }
 
 /// Reads the last lines of a container's log.

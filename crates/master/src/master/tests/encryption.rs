@@ -109,8 +109,12 @@ fn backup_of_an_encrypted_master_restores_with_or_without_keys() {
     for (config, is_plain) in
         [(numbered_config(&dir, 12), true), (with_keys(numbered_config(&dir, 13)), false)]
     {
-        let archive =
-            BackupContent { taken_at_us: 0, sealing_key: sealing_key.clone(), state: State::clone(&state) };
+        let archive = BackupContent {
+            taken_at_us: 0,
+            sealing_key: sealing_key.clone(),
+            state: State::clone(&state),
+            history: Vec::new(),
+        };
         staging::store(&config.data_dir, archive).expect("staged");
         for start in ["restore", "restart"] {
             assert_eq!(IsolatedMaster::start(&config).formats(), (2, is_plain), "{start}");

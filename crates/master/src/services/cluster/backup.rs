@@ -1,10 +1,11 @@
 //! Streams a backup. It is encoded from an O(1) clone of the state as fast as the client reads, so it
 //! holds up no write and needs no second copy in memory.
 
-use futures::stream::{self, BoxStream, StreamExt as _};
+use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use tonic::Status;
 use xebec_api::error::ApiError;
 use xebec_backup::BackupContent;
+use xebec_history::HistoryQuery;
 use xebec_rpc::v1::BackupResponse;
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_state::{Key, Operation, State, Transaction};
@@ -20,12 +21,20 @@ pub(super) async fn open_stream(master: &MasterContext) -> Result<BackupStream, 
     let state = State::clone(&master.node.state());
     let summary = Summary { revision: state.revision(), objects: state.object_count() as u64 };
     let taken_at_us = master.now().as_microsecond();
-    let archive = BackupContent { taken_at_us, sealing_key: master.sealing_key.clone(), state };
-    let parts = archive.encode().map(Part::Data);
-    let responses = stream::iter(parts).then(|part| async {
+    let archive =
+        BackupContent { taken_at_us, sealing_key: master.sealing_key.clone(), state, history: Vec::new() };
+    let (start, objects) = archive.encode_split();
+    let first_page = (master.node.clone(), Some(HistoryQuery::copy(0..summary.revision + 1)));
+    let history = stream::try_unfold(first_page, |(node, query)| async {
+        let Some(query) = query else { return Ok::<_, Status>(None) };
+        let page = node.export_history(query).await?;
+        Ok(Some((stream::iter(BackupContent::encode_history(page.records)).map(Ok), (node, page.next))))
+    });
+    let chunks = stream::iter([Ok(start)]).chain(history.try_flatten()).chain(stream::iter(objects).map(Ok));
+    let responses = chunks.and_then(|chunk| async {
         // Encoding never waits, and Raft's heartbeats need this thread too.
         tokio::task::yield_now().await;
-        Ok(BackupResponse { part: Some(part) })
+        Ok(BackupResponse { part: Some(Part::Data(chunk)) })
     });
     let (node, time) = (master.node.clone(), master.now().as_second().to_string());
     let record = stream::once(async move {

@@ -32,7 +32,7 @@ fn downgrade(dir: &Path) {
 }
 
 fn assert_has_last_write(dir: &Path) {
-    let state = crate::read_stopped_state(dir, "m1", &RecordCipher::default()).expect("opens");
+    let state = crate::read_stopped_state(dir, "m1", &RecordCipher::default()).expect("opens").state;
     assert!(state.get(&Key::new("configmaps", "harbour", "last")).is_some());
 }
 

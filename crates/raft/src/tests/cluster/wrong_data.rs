@@ -182,6 +182,6 @@ async fn damaged_member_rebuilds_and_a_single_one_says_so() {
             && refusal.contains("xebec recover"),
         "{refusal}"
     );
-    let state = crate::read_state_without_log(&folder, "m9", &RecordCipher::default()).expect("read");
+    let state = crate::read_state_without_log(&folder, "m9", &RecordCipher::default()).expect("read").state;
     assert!(state.get(&key("kept")).is_some());
 }

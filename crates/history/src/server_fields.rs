@@ -23,7 +23,8 @@ const JOB_LABELS: [&str; 4] =
     ["batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name", "controller-uid", "job-name"];
 
 /// Returns the object without the server's fields, ready for a create request.
-pub(crate) fn without_server_fields(object: &Object) -> Object {
+#[must_use]
+pub fn without_server_fields(object: &Object) -> Object {
     let mut new = object.clone();
     if has_generated_selector(object) {
         spec::SELECTOR.remove(&mut new);

@@ -1,0 +1,57 @@
+//! Decides whether a write belongs in the history, and names its author.
+
+use xebec_api::excerpt::shorten;
+use xebec_api::object::Object;
+use xebec_kinds::object_part::ObjectPart;
+use xebec_model::{condition, pod};
+use xebec_state::ChangeAuthor;
+
+use crate::pipeline::AdmissionContext;
+
+const MAX_USER_BYTES: usize = 512;
+const MAX_CLIENT_BYTES: usize = 64;
+/// What the controllers delete as a matter of course, although it has no owner.
+const TRANSIENT_KINDS: [&str; 5] =
+    ["CertificateSigningRequest", "Endpoints", "IPAddress", "PodCertificateRequest", "VolumeAttachment"];
+
+/// `None` for a write that stays out.
+pub(crate) fn of_write(
+    admission: &AdmissionContext<'_>,
+    object: &Object,
+    is_deletion: bool,
+) -> Option<Box<ChangeAuthor>> {
+    let (ctx, kind) = (admission.ctx, admission.target.row.built_in_kind().unwrap_or_default());
+    let is_progress = matches!(kind, "Event" | "Lease")
+        || !admission.target.part().is_some_and(ObjectPart::is_desired_state);
+    // Nothing makes such an object again, as when it goes with its namespace.
+    let is_loss = || {
+        is_deletion
+            && object.controller_uid().is_none()
+            && !has_ended(kind, object)
+            && !TRANSIENT_KINDS.contains(&kind)
+            && (kind, object.name()) != ("ConfigMap", "kube-root-ca.crt")
+    };
+    if is_progress || ctx.is_internal || ctx.user.node().is_some() || ctx.fence.is_some() && !is_loss() {
+        return None;
+    }
+    let program = ctx.user_agent.as_ref().and_then(|agent| agent.to_str().ok()?.split_whitespace().next());
+    Some(Box::new(ChangeAuthor {
+        time_ms: admission.settings.clock.now().as_millisecond(),
+        user: shorten(ctx.user.name.clone(), MAX_USER_BYTES),
+        impersonator: ctx
+            .impersonator
+            .as_ref()
+            .map(|it| shorten(it.name.clone(), MAX_USER_BYTES))
+            .unwrap_or_default(),
+        client: shorten(program.unwrap_or_default().to_owned(), MAX_CLIENT_BYTES),
+    }))
+}
+
+/// An undo must not run such an object again.
+fn has_ended(kind: &str, object: &Object) -> bool {
+    match kind {
+        "Job" => ["Complete", "Failed"].into_iter().any(|end| condition::is_true(object, end)),
+        "Pod" => pod::is_terminal(object),
+        _ => false,
+    }
+}

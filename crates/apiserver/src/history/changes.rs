@@ -1,0 +1,42 @@
+//! Lists changes with their authors and short diffs.
+
+use std::ops::ControlFlow;
+
+use prost::Message as _;
+use xebec_api::error::ApiError;
+use xebec_history::answers::ChangeList;
+use xebec_history::{HistoryRecord, RecordSelection};
+use xebec_rpc::v1::HistoryRequest;
+
+use super::reader::{HistoryReader, INCOMPLETE, describe_gap};
+
+const DEFAULT_LIMIT: u64 = 100;
+const MAX_LIMIT: u64 = 1000;
+/// A page also ends once records of this size were compared.
+const MAX_COMPARED_BYTES: usize = 16 << 20;
+
+pub(super) async fn list(
+    mut reader: HistoryReader<'_>,
+    request: &HistoryRequest,
+) -> Result<ChangeList, ApiError> {
+    let limit = if request.limit == 0 { DEFAULT_LIMIT } else { request.limit.min(MAX_LIMIT) };
+    if request.r#continue > 0 {
+        reader.query.revisions.end = reader.query.revisions.end.min(request.r#continue);
+    }
+    let (mut list, mut bytes) = (ChangeList::default(), 0);
+    let add = |record: HistoryRecord| {
+        if list.items.len() as u64 == limit || bytes > MAX_COMPARED_BYTES {
+            list.next = Some(record.revision + 1);
+            return ControlFlow::Break(());
+        }
+        bytes += record.encoded_len();
+        list.items.push(record.into());
+        ControlFlow::Continue(())
+    };
+    if reader.visit(RecordSelection::Changes, add).await? {
+        list.notes.push(INCOMPLETE.to_owned());
+    }
+    let gap = reader.newest(RecordSelection::Gaps).await?.filter(|gap| Some(gap.revision) >= list.next);
+    list.notes.extend(gap.as_ref().map(describe_gap));
+    Ok(list)
+}

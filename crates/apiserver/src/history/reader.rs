@@ -1,0 +1,251 @@
+//! Reads the records that a user may see. No question gets a record in any other way.
+//!
+//! The rights are those for the objects themselves, as of now. They are rights in today's namespace, so the records
+//! of an earlier one with that name need the rights in all namespaces.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_api::time::rfc3339;
+use xebec_history::{
+    HistoryPage, HistoryQuery, HistoryRecord, Moment, NAMESPACES, RecordScope, RecordSelection,
+    namespace_uid, remembered_form,
+};
+use xebec_rpc::v1::{self, HistoryRequest};
+use xebec_state::{Key, State};
+
+use super::check_size;
+use crate::pipeline::{Selectors, attributes, refused};
+use crate::request::option_parsing::invalid;
+use crate::{AccessRequest, ApiServer, RequestContext, Target};
+
+pub(super) const INCOMPLETE: &str =
+    "this master lacks a part of the history, and is asking the others for it";
+/// What remembering an object takes beside its JSON.
+const KEY_BYTES: usize = 256;
+
+pub(super) struct HistoryReader<'a> {
+    pub(super) server: &'a ApiServer,
+    /// The history is read up to this state.
+    pub(super) state: Arc<State>,
+    /// `None` for all kinds.
+    pub(super) target: Option<Target>,
+    pub(super) query: HistoryQuery,
+    /// Records must be of the namespace with this uid.
+    pub(super) only_namespace: Option<String>,
+}
+
+/// The objects that have changed since a moment.
+#[derive(Default)]
+pub(super) struct RewoundObjects {
+    /// Each in its remembered form. `None` if it did not exist.
+    pub(super) known: BTreeMap<Key, Option<Bytes>>,
+    /// Those of which the history lacks a change.
+    pub(super) unknown: BTreeSet<Key>,
+}
+
+impl<'a> HistoryReader<'a> {
+    pub(super) async fn authorize(
+        server: &'a ApiServer,
+        ctx: &RequestContext,
+        wanted: &v1::Target,
+        request: &HistoryRequest,
+    ) -> Result<Self, ApiError> {
+        server.store().barrier().await?;
+        let state = server.state();
+        let target = find_target(server, &state, wanted)?;
+        let namespace = match &target {
+            Some(target) if target.row.storage_name() == NAMESPACES => non_empty(&target.name),
+            Some(target) if !target.row.namespaced => Some(String::new()),
+            _ => non_empty(&wanted.namespace),
+        };
+        let uid = namespace.as_ref().and_then(|name| namespace_uid(&state, name));
+        let only_namespace = uid.filter(|_| !request.earlier_namespaces).map(str::to_owned);
+        let rights_in = namespace.as_deref().filter(|_| only_namespace.is_some()).unwrap_or_default();
+        let resources = readable_resources(server, ctx, &state, target.as_ref(), rights_in)?;
+        ctx.audit.record_authorization(true);
+        let query = HistoryQuery {
+            selection: RecordSelection::Changes,
+            revisions: 0..state.revision() + 1,
+            after: parse_moment(&request.at, &state)?,
+            resources,
+            namespace,
+            name: non_empty(&wanted.name),
+        };
+        Ok(Self { server, state, target, query, only_namespace })
+    }
+
+    /// Visits the records of a type, the newest first. Returns whether this master may lack some.
+    pub(super) async fn visit(
+        &self,
+        selection: RecordSelection,
+        mut visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
+    ) -> Result<bool, ApiError> {
+        let (mut next, mut is_incomplete) = (Some(HistoryQuery { selection, ..self.query.clone() }), false);
+        if let (RecordSelection::Gaps, Some(query)) = (selection, &mut next) {
+            // The gap of a change may be newer than this state.
+            query.revisions.end = self.server.state().revision() + 1;
+        }
+        while let Some(query) = next {
+            let page = self.read_page(query).await?;
+            is_incomplete |= page.is_incomplete;
+            let mut visible = page.records.into_iter().filter(|record| {
+                record.scope() == RecordScope::Cluster
+                    || self.only_namespace.as_ref().is_none_or(|uid| *uid == record.namespace_uid)
+            });
+            next = visible.try_for_each(&mut visit).continue_value().and(page.next);
+        }
+        Ok(is_incomplete)
+    }
+
+    pub(super) async fn newest(&self, selection: RecordSelection) -> Result<Option<HistoryRecord>, ApiError> {
+        let mut newest = None;
+        let take = |record| {
+            newest = Some(record);
+            ControlFlow::Break(())
+        };
+        self.visit(selection, take).await?;
+        Ok(newest)
+    }
+
+    /// Takes the changes back, the newest first. `step` gets an object and returns it without one change.
+    ///
+    /// # Errors
+    /// `Expired` if the history cannot even tell which objects have changed.
+    pub(super) async fn rewind(
+        &self,
+        step: fn(Option<&Bytes>, &HistoryRecord) -> Option<Bytes>,
+    ) -> Result<RewoundObjects, ApiError> {
+        let (mut objects, mut bytes) = (RewoundObjects::default(), 0);
+        let size = |object: &Option<Bytes>| KEY_BYTES + object.as_ref().map_or(0, Bytes::len);
+        let take_back = |change: HistoryRecord| {
+            let key = change.key();
+            let later = objects.known.remove(&key).inspect(|later| bytes -= size(later));
+            let later =
+                later.unwrap_or_else(|| self.state.get(&key).map(|entry| remembered_form(&entry.value)));
+            let earlier = step(later.as_ref(), &change);
+            bytes += size(&earlier);
+            objects.known.insert(key, earlier);
+            if check_size(bytes).is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        let mut is_incomplete = self.visit(RecordSelection::Changes, take_back).await?;
+        check_size(bytes)?;
+
+        let mut wide_gap = None;
+        let note_gap = |gap: HistoryRecord| {
+            if gap.scope() != RecordScope::Object || self.query.name.is_some() {
+                wide_gap = Some(gap);
+                return ControlFlow::Break(());
+            }
+            objects.known.remove(&gap.key());
+            objects.unknown.insert(gap.key());
+            ControlFlow::Continue(())
+        };
+        is_incomplete |= self.visit(RecordSelection::Gaps, note_gap).await?;
+        match wide_gap {
+            Some(gap) => {
+                Err(ApiError::new(Reason::Expired, format!("{}: choose a later point", describe_gap(&gap))))
+            }
+            None if is_incomplete => {
+                Err(ApiError::new(Reason::ServiceUnavailable, format!("{INCOMPLETE}: try again")))
+            }
+            None => Ok(objects),
+        }
+    }
+
+    pub(super) async fn read_page(&self, mut query: HistoryQuery) -> Result<HistoryPage, ApiError> {
+        if let Some(Moment::Revision(revision)) = query.after {
+            query.revisions.start = revision;
+        }
+        match self.server.store().read_history(query).await {
+            Ok(Some(page)) => Ok(page),
+            Ok(None) => Err(ApiError::new(
+                Reason::MethodNotAllowed,
+                "the history is switched off by cluster.history_days = 0",
+            )),
+            Err(error) => {
+                Err(ApiError::new(Reason::ServiceUnavailable, format!("cannot read the history: {error}")))
+            }
+        }
+    }
+}
+
+fn find_target(server: &ApiServer, state: &State, wanted: &v1::Target) -> Result<Option<Target>, ApiError> {
+    let v1::Target { group, version, resource, namespace, name, subresource } = wanted;
+    if !subresource.is_empty() {
+        return Err(bad_request("the history is that of whole objects: leave the subresource out"));
+    }
+    if [group, resource, name].iter().all(|part| part.is_empty()) {
+        return Ok(None);
+    }
+    let target = Target::in_registry(&server.kinds(state), group, version, resource, namespace, name, "")?;
+    target.check_scope(!name.is_empty())?;
+    Ok(Some(target))
+}
+
+/// The storage names of the wanted kinds that the user may read. `None` is everything, also kinds that are gone.
+fn readable_resources(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    state: &State,
+    target: Option<&Target>,
+    namespace: &str,
+) -> Result<Option<Vec<String>>, ApiError> {
+    let allows = |request: &AccessRequest<'_>| server.authorizer().allows(state, &ctx.user, request);
+    if let Some(target) = target {
+        let verb = if target.name.is_empty() { "list" } else { "get" };
+        let request = AccessRequest {
+            namespace,
+            ..attributes(verb, target, target.row.plural(), Selectors::default())
+        };
+        return if allows(&request) {
+            Ok(Some(vec![target.stored().row.storage_name()]))
+        } else {
+            Err(refused(ctx, &request))
+        };
+    }
+    let everything = AccessRequest::new("list", "*", "*", namespace, "");
+    if allows(&everything) {
+        return Ok(None);
+    }
+    let kinds = server.kinds(state);
+    let listable = kinds
+        .stored()
+        .filter(|row| row.namespaced || namespace.is_empty() || row.storage_name() == NAMESPACES);
+    let listable = listable
+        .filter(|row| allows(&AccessRequest { group: row.group(), resource: row.plural(), ..everything }));
+    let names: Vec<String> = listable.map(|row| row.storage_name()).collect();
+    if names.is_empty() { Err(refused(ctx, &everything)) } else { Ok(Some(names)) }
+}
+
+fn parse_moment(text: &str, state: &State) -> Result<Option<Moment>, ApiError> {
+    match text.parse() {
+        _ if text.is_empty() => Ok(None),
+        Ok(Moment::Revision(revision)) if revision > state.revision() => Err(bad_request(format!(
+            "there is no revision {revision} yet: the newest is {}",
+            state.revision()
+        ))),
+        Ok(moment) => Ok(Some(moment)),
+        Err(_) => Err(invalid("at", "must be a revision, or a time such as 2026-01-31T14:02:00Z")),
+    }
+}
+
+fn non_empty(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
+}
+
+pub(super) fn describe_gap(gap: &HistoryRecord) -> String {
+    let subject = match gap.scope() {
+        RecordScope::Object => format!(" of {}", describe_key(&gap.key())),
+        _ => String::new(),
+    };
+    format!("the history lacks changes{subject} up to {} (revision {})", rfc3339(gap.time()), gap.revision)
+}
+
+/// Such as `deployments/web`.
+pub(super) fn describe_key(key: &Key) -> String {
+    format!("{}/{}", key.resource.rsplit('/').next().unwrap_or_default(), key.name)
+}

@@ -1,0 +1,114 @@
+//! Plans the writes that take an object or a namespace back.
+
+use bytes::Bytes;
+use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_api::object::Object;
+use xebec_history::answers::UndoPlan;
+use xebec_history::undo::{self, UndoDecision};
+use xebec_history::{HistoryQuery, Moment, NAMESPACES, RecordSelection};
+use xebec_state::Key;
+
+use super::check_size;
+use super::reader::{HistoryReader, describe_key};
+use crate::object_rules::allocation;
+use crate::store::codec;
+
+pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiError> {
+    if reader.query.namespace.is_none() {
+        return Err(bad_request("an undo needs a namespace or the name of an object"));
+    }
+    if reader.query.after.is_none() {
+        reader.query.after = Some(before_last_change(&reader).await?);
+    }
+    check_namespace_existed(&reader).await?;
+    let (past, mut plan, mut bytes) = (reader.rewind(undo::revert).await?, UndoPlan::default(), 0);
+    if reader.target.is_none() && reader.query.resources.is_some() {
+        plan.notes.push("the plan has only the kinds that you may list".to_owned());
+    }
+    plan.notes.extend(
+        past.unknown
+            .iter()
+            .map(|key| format!("{} stays: the history lacks changes of it", describe_key(key))),
+    );
+    for (key, wanted) in past.known {
+        tokio::task::consume_budget().await;
+        match decide(&reader, &key, wanted).await {
+            Ok(UndoDecision::Unchanged) => {}
+            Ok(UndoDecision::Refused(why)) => plan.notes.push(format!("{} {why}", describe_key(&key))),
+            // The conversion webhook of one kind must not keep the others from coming back.
+            Err(error) => plan.notes.push(format!("{} stays: {}", describe_key(&key), error.message)),
+            Ok(UndoDecision::Write(step)) => {
+                bytes += step.object.get().len();
+                check_size(bytes)?;
+                plan.steps.push(*step);
+            }
+        }
+    }
+    undo::sort_steps(&mut plan.steps);
+    Ok(plan)
+}
+
+/// The plan would delete everything, such as what an undo of the namespace's deletion has just brought back.
+async fn check_namespace_existed(reader: &HistoryReader<'_>) -> Result<(), ApiError> {
+    let query =
+        HistoryQuery { resources: Some(vec![NAMESPACES.to_owned()]), name: None, ..reader.query.clone() };
+    let changes = reader.read_page(query).await?.records;
+    match changes
+        .iter()
+        .find(|it| it.before.is_none() && reader.only_namespace.as_ref() == Some(&it.namespace_uid))
+    {
+        Some(creation) => Err(bad_request(format!(
+            "namespace {} exists only since revision {}: choose a later point, or add --earlier-namespaces",
+            creation.name, creation.revision
+        ))),
+        None => Ok(()),
+    }
+}
+
+async fn before_last_change(reader: &HistoryReader<'_>) -> Result<Moment, ApiError> {
+    let named = reader.target.as_ref().filter(|target| !target.name.is_empty());
+    let name = describe_key(
+        &named.ok_or_else(|| bad_request("name an object, or a revision or a time in `at`"))?.key(),
+    );
+    match reader.newest(RecordSelection::Changes).await? {
+        None => Err(ApiError::new(Reason::NotFound, format!("the history has no change of {name}"))),
+        Some(change) if change.before.is_none() => Err(bad_request(format!(
+            "{name} has not changed since it was created: delete it, or name an earlier revision"
+        ))),
+        Some(change) => Ok(Moment::Revision(change.revision - 1)),
+    }
+}
+
+async fn decide(
+    reader: &HistoryReader<'_>,
+    key: &Key,
+    wanted: Option<Bytes>,
+) -> Result<UndoDecision, ApiError> {
+    let present = reader.state.get(key).map(codec::decode).transpose()?;
+    let mut versions = [present, wanted.map(|json| codec::decode_at(&json, 0)).transpose()?];
+    // Its controller follows the owner.
+    let is_controlled = |object: &Object| reader.target.is_none() && object.controller_uid().is_some();
+    if versions.iter().flatten().all(is_controlled) {
+        return Ok(UndoDecision::Unchanged);
+    }
+    let (kinds, (group, plural)) =
+        (reader.server.kinds(&reader.state), key.resource.split_once('/').unwrap_or(("", &key.resource)));
+    let Some(row) =
+        reader.target.as_ref().map(|it| &it.row).or_else(|| kinds.find_version(group, "", plural))
+    else {
+        return Ok(UndoDecision::Refused("has no definition: bring its CustomResourceDefinition back first"));
+    };
+    for object in versions.iter_mut().flatten() {
+        *object = reader.server.served_kinds().convert_one(row, std::mem::take(object)).await?;
+    }
+    let [present, mut wanted] = versions;
+    let is_new_service = present.is_none() && row.built_in_kind() == Some("Service");
+    let is_moved =
+        is_new_service && wanted.as_mut().is_some_and(|it| allocation::give_up_taken(&reader.state, it));
+    let mut decision = undo::decide(&reader.state, key, present, wanted);
+    if let (UndoDecision::Write(step), true) = (&mut decision, is_moved) {
+        step.warnings
+            .push("another Service has its address or a node port now, so it gets a new one".to_owned());
+    }
+    Ok(decision)
+}

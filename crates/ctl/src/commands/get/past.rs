@@ -1,0 +1,36 @@
+//! `get --at`: reads objects from the history.
+
+use anyhow::Result;
+use xebec_api::object::Object;
+use xebec_rpc::v1::HistoryRequest;
+
+use super::{GetArgs, request_namespace};
+use crate::selection::resource_arg::ResourceArg;
+use crate::session::{Session, reference};
+
+/// Adds to `missing` what did not exist then, or what the history cannot tell.
+pub(super) async fn fetch_objects(
+    session: &Session,
+    args: &GetArgs,
+    arg: &ResourceArg,
+    missing: &mut Vec<String>,
+) -> Result<Vec<Object>> {
+    let session = session.in_namespace(request_namespace(session, args, arg.resource));
+    let mut found = Vec::new();
+    for name in arg.names.iter().map(String::as_str).chain(arg.names.is_empty().then_some("")) {
+        let request = HistoryRequest {
+            label_selector: args.selector.clone(),
+            field_selector: args.field_selector.clone(),
+            ..session.history_request(Some(arg.resource), name, args.at.as_deref())?
+        };
+        let past = session.list_past_objects(&request).await?;
+        if past.items.is_empty() && past.notes.is_empty() && !name.is_empty() && !args.ignore_not_found {
+            missing.push(format!("the history has no {} at that point", reference(arg.resource, name)));
+        }
+        missing.extend(past.notes);
+        for item in past.items {
+            found.push(Object::from_json(item.get().as_bytes())?);
+        }
+    }
+    Ok(found)
+}

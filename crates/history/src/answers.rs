@@ -1,0 +1,168 @@
+//! What the API says about the history. REST and gRPC send the same JSON.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use xebec_api::object::Object;
+use xebec_state::Key;
+
+use crate::diff::compare;
+use crate::record::HistoryRecord;
+
+/// One page of changes, the newest first.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ChangeList {
+    /// The changes.
+    pub items: Vec<Change>,
+    /// Asks for the next page.
+    #[serde(rename = "continue", skip_serializing_if = "Option::is_none")]
+    pub next: Option<u64>,
+    /// What the answer lacks.
+    pub notes: Vec<String>,
+}
+
+/// Objects as they were.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct PastObjects {
+    /// The objects, without a status.
+    pub items: Vec<Box<RawValue>>,
+    /// What the answer lacks.
+    pub notes: Vec<String>,
+}
+
+/// The writes that take changes back, in their order.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct UndoPlan {
+    /// The writes.
+    pub steps: Vec<UndoStep>,
+    /// What the plan does not take back.
+    pub notes: Vec<String>,
+}
+
+/// What a write does to its object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    /// It makes the object.
+    Create,
+    /// It changes the object.
+    Update,
+    /// It begins or completes the deletion.
+    Delete,
+}
+
+impl Action {
+    /// The verb for a plan, and the one for a report.
+    #[must_use]
+    pub fn verbs(self) -> [&'static str; 2] {
+        match self {
+            Self::Create => ["create", "created"],
+            Self::Update => ["change", "changed"],
+            Self::Delete => ["delete", "deleted"],
+        }
+    }
+}
+
+/// Names an object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectName {
+    /// The API group.
+    pub group: String,
+    /// The plural.
+    pub resource: String,
+    /// The kind.
+    pub kind: String,
+    /// Empty for an object of the whole cluster.
+    pub namespace: String,
+    /// The name.
+    pub name: String,
+}
+
+impl ObjectName {
+    pub(crate) fn new(key: &Key, kind: &str) -> Self {
+        let (group, resource) = key.resource.split_once('/').unwrap_or(("", &key.resource));
+        let [group, resource, kind, namespace, name] =
+            [group, resource, kind, &key.namespace, &key.name].map(str::to_owned);
+        Self { group, resource, kind, namespace, name }
+    }
+}
+
+/// A field that differs. Long values are cut to the place of the difference.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FieldChange {
+    /// Such as `spec.containers[web].image`.
+    pub path: String,
+    /// `None` if the field is new.
+    pub before: Option<String>,
+    /// `None` if the field is gone.
+    pub after: Option<String>,
+}
+
+/// A short diff.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ObjectDiff {
+    /// The first fields that differ.
+    pub fields: Vec<FieldChange>,
+    /// The number of the others.
+    pub more_fields: usize,
+}
+
+/// One change of an object.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Change {
+    /// The revision that it gave the store.
+    pub revision: u64,
+    /// When a master took the request.
+    pub time: Timestamp,
+    /// Whose rights the request had.
+    pub user: String,
+    /// Who sent it, if that is somebody else.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub impersonator: String,
+    /// The program, by its own word.
+    pub client: String,
+    /// What happened.
+    pub action: Action,
+    /// To what.
+    pub target: ObjectName,
+    /// Empty unless it is an update.
+    pub diff: ObjectDiff,
+}
+
+impl From<HistoryRecord> for Change {
+    fn from(record: HistoryRecord) -> Self {
+        let (key, time) = (record.key(), record.time());
+        let [before, after] = [record.before, record.after].map(|json| Object::from_json(&json?).ok());
+        let target = ObjectName::new(&key, after.as_ref().or(before.as_ref()).map_or("", Object::kind));
+        let (action, diff) = match (before, after) {
+            (Some(before), Some(after)) => (Action::Update, compare(before, after)),
+            (None, _) => (Action::Create, ObjectDiff::default()),
+            (_, None) => (Action::Delete, ObjectDiff::default()),
+        };
+        let (user, impersonator, client) =
+            (record.author.user, record.author.impersonator, record.author.client);
+        Self { revision: record.revision, time, user, impersonator, client, action, target, diff }
+    }
+}
+
+/// One ordinary write.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UndoStep {
+    /// Its verb.
+    pub action: Action,
+    /// Its object.
+    pub target: ObjectName,
+    /// The body. For an update or a deletion, its `uid` and `resourceVersion` are the precondition.
+    pub object: Box<RawValue>,
+    /// What an update changes.
+    pub diff: ObjectDiff,
+    /// What the write does not bring back, or does besides.
+    pub warnings: Vec<String>,
+}
+
+/// An object as part of an answer, in which it takes no more memory than its text.
+#[must_use]
+pub fn embed(object: &Object) -> Box<RawValue> {
+    serde_json::value::to_raw_value(object.as_map()).expect("a map of JSON values always serializes")
+}

@@ -1,0 +1,120 @@
+//! Turns an applied transaction into a record. Every master does that itself, so the log carries only the author.
+//!
+//! The first step runs between two entries of the log and copies no object. The second runs on another thread.
+
+use bytes::Bytes;
+use xebec_model::object::metadata::{DELETION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, UID};
+use xebec_model::pod;
+use xebec_state::{ChangeAuthor, Key, Operation, State, Transaction, json_scan};
+
+use crate::record::{HistoryRecord, NAMESPACES, RecordScope, SECRETS};
+use crate::secret_values;
+
+/// The memory of a change beside its objects.
+const OVERHEAD_BYTES: usize = 512;
+
+/// A change with its objects as they are stored.
+pub struct AppliedChange {
+    revision: u64,
+    scope: RecordScope,
+    author: ChangeAuthor,
+    key: Key,
+    stored_namespace: Option<Bytes>,
+    before: Option<Bytes>,
+    after: Option<Bytes>,
+}
+
+impl AppliedChange {
+    /// The revision that it gave the store.
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// What a transaction with an author changes, if this state accepts it.
+    #[must_use]
+    pub fn new(state: &State, transaction: &Transaction) -> Option<Self> {
+        let author = transaction.author.as_deref()?.clone();
+        let (key, after) = match transaction.operations.first()? {
+            Operation::Put(key, value) => (key.clone(), Some(value.clone())),
+            Operation::Delete(key) => (key.clone(), None),
+        };
+        let before = state.get(&key).map(|entry| entry.value.clone());
+        let stored_namespace = match &*key.resource {
+            NAMESPACES => before.clone().or_else(|| after.clone()),
+            _ => stored_namespace(state, &key.namespace).cloned(),
+        };
+        let (revision, scope) = (state.revision() + 1, RecordScope::Change);
+        Some(Self { revision, scope, author, key, stored_namespace, before, after })
+    }
+
+    /// The memory that it holds.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        OVERHEAD_BYTES + self.before.iter().chain(&self.after).map(Bytes::len).sum::<usize>()
+    }
+
+    /// Frees the objects. The record will be a gap.
+    pub fn forget_content(&mut self) {
+        (self.scope, self.before, self.after) = (RecordScope::Object, None, None);
+    }
+
+    /// `None` for a change that only reports progress.
+    #[must_use]
+    pub fn into_record(self) -> Option<HistoryRecord> {
+        let Self { revision, scope, author, key, stored_namespace, before, after } = self;
+        let [mut before, mut after] = [before, after].map(|object| object.as_deref().map(remembered_form));
+        // A deletion counts when somebody asks for it. What follows is its progress.
+        if before.as_deref().is_some_and(is_terminating) {
+            return None;
+        }
+        after.take_if(|object| is_terminating(object));
+        if scope == RecordScope::Change && !differs(before.as_deref(), after.as_deref()) {
+            return None;
+        }
+        if *key.resource == *SECRETS {
+            [before, after] = secret_values::hide([before, after]);
+        }
+        Some(HistoryRecord {
+            revision,
+            scope: scope.into(),
+            author,
+            resource: key.resource.to_string(),
+            namespace: if *key.resource == *NAMESPACES { &key.name } else { &key.namespace }.to_string(),
+            namespace_uid: stored_namespace.as_deref().and_then(uid).unwrap_or_default().to_owned(),
+            name: key.name.to_string(),
+            before,
+            after,
+        })
+    }
+}
+
+/// A stored object without its status, its generation and the owners of its fields.
+#[must_use]
+pub fn remembered_form(stored: &[u8]) -> Bytes {
+    json_scan::without_members(stored, &[MANAGED_FIELDS.path(), GENERATION.path(), pod::STATUS.path()]).into()
+}
+
+/// The uid of the namespace that has this name now.
+#[must_use]
+pub fn namespace_uid<'a>(state: &'a State, name: &str) -> Option<&'a str> {
+    uid(stored_namespace(state, name)?)
+}
+
+fn stored_namespace<'a>(state: &'a State, name: &str) -> Option<&'a Bytes> {
+    state.find(NAMESPACES, ("", name)).map(|(.., entry)| &entry.value)
+}
+
+fn uid(object: &[u8]) -> Option<&str> {
+    json_scan::plain_text(object, UID.path().iter().copied())
+}
+
+fn is_terminating(object: &[u8]) -> bool {
+    json_scan::plain_text(object, DELETION_TIMESTAMP.path().iter().copied()).is_some()
+}
+
+/// Finalizers are the bookkeeping of controllers.
+fn differs(before: Option<&[u8]>, after: Option<&[u8]>) -> bool {
+    let content = |object| json_scan::without_members(object, &[FINALIZERS.path()]);
+    before.is_some() != after.is_some() || before.map(content) != after.map(content)
+}

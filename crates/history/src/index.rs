@@ -1,0 +1,148 @@
+//! Finds records without reading them. This is all of the history that a master keeps in memory.
+//!
+//! An entry has hashes in place of names, so its size is fixed. Their key is random, so no tenant can choose a
+//! name that passes for another one.
+
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, RandomState};
+
+use crate::query::{HistoryQuery, Moment, RecordSelection};
+use crate::record::{HistoryRecord, RecordScope};
+
+/// A smaller record counts as this large, which bounds the number of entries.
+const MIN_CHARGED_BYTES: u32 = 1 << 10;
+/// A page ends with the revision that reaches this size.
+const PAGE_BYTES: u64 = 1 << 20;
+
+/// What the index knows of a record. `L` says where it is.
+#[derive(Clone, Copy, Debug)]
+pub struct IndexEntry<L> {
+    /// The revision of the record.
+    pub revision: u64,
+    pub(crate) scope: RecordScope,
+    pub(crate) time_ms: i64,
+    pub(crate) resource: u64,
+    pub(crate) namespace: u64,
+    pub(crate) name: u64,
+    /// The stored size.
+    pub bytes: u32,
+    /// Where it is stored.
+    pub location: L,
+}
+
+impl<L> IndexEntry<L> {
+    pub(crate) fn id(&self) -> (u64, RecordScope) {
+        (self.revision, self.scope)
+    }
+
+    pub(crate) fn charged_bytes(&self) -> u64 {
+        self.bytes.max(MIN_CHARGED_BYTES).into()
+    }
+
+    fn is_after(&self, moment: Moment) -> bool {
+        match moment {
+            Moment::Time(time) => self.time_ms > time.as_millisecond(),
+            Moment::Revision(revision) => self.revision > revision,
+        }
+    }
+}
+
+/// The entries of all records, by revision.
+#[derive(Default)]
+pub struct HistoryIndex<L> {
+    pub(crate) entries: Vec<IndexEntry<L>>,
+    hasher: RandomState,
+    charged_bytes: u64,
+}
+
+impl<L> HistoryIndex<L> {
+    /// Makes an entry for [`Self::extend`].
+    pub fn entry(&self, record: &HistoryRecord, bytes: u32, location: L) -> IndexEntry<L> {
+        let [resource, namespace, name] =
+            [&record.resource, &record.namespace, &record.name].map(|text| self.hash(text));
+        let (revision, scope, time_ms) = (record.revision, record.scope(), record.author.time_ms);
+        IndexEntry { revision, scope, time_ms, resource, namespace, name, bytes, location }
+    }
+
+    /// Adds entries in any order.
+    pub fn extend(&mut self, entries: Vec<IndexEntry<L>>) {
+        let last_known = self.entries.len().saturating_sub(1);
+        self.charged_bytes += entries.iter().map(IndexEntry::charged_bytes).sum::<u64>();
+        self.entries.extend(entries);
+        if !self.entries[last_known..].is_sorted_by(|one, next| one.id() < next.id()) {
+            self.entries.sort_by_key(IndexEntry::id);
+            let mut previous = None;
+            self.retain(|entry| previous.replace(entry.id()) != Some(entry.id()));
+        }
+    }
+
+    /// Removes the entries that `keep` refuses.
+    pub fn retain(&mut self, keep: impl FnMut(&IndexEntry<L>) -> bool) {
+        self.entries.retain(keep);
+        self.charged_bytes = self.entries.iter().map(IndexEntry::charged_bytes).sum();
+    }
+
+    /// Whether a record is known.
+    #[must_use]
+    pub fn contains(&self, record: &HistoryRecord) -> bool {
+        let id = (record.revision, record.scope());
+        self.entries.last().is_some_and(|last| id <= last.id())
+            && self.entries.binary_search_by_key(&id, IndexEntry::id).is_ok()
+    }
+
+    /// The size that counts against the limit.
+    #[must_use]
+    pub fn charged_bytes(&self) -> u64 {
+        self.charged_bytes
+    }
+
+    /// All entries, for a caller that moves records.
+    pub fn entries_mut(&mut self) -> impl Iterator<Item = &mut IndexEntry<L>> {
+        self.entries.iter_mut()
+    }
+
+    /// The entries of one page, and the query for the next.
+    #[must_use]
+    pub fn select(&self, query: &HistoryQuery) -> (Vec<&IndexEntry<L>>, Option<HistoryQuery>) {
+        let (start, end) = (query.revisions.start, query.revisions.end);
+        let position = |revision| self.entries.partition_point(|entry| entry.revision < revision);
+        let mut matches =
+            self.entries[position(start.min(end))..position(end)].iter().filter(self.matcher(query));
+        let is_forward = query.selection == RecordSelection::Copy;
+        let (mut page, mut bytes) = (Vec::<&IndexEntry<L>>::new(), 0);
+        while let Some(entry) = if is_forward { matches.next() } else { matches.next_back() } {
+            if let Some(last) =
+                page.last().filter(|last| bytes >= PAGE_BYTES && last.revision != entry.revision)
+            {
+                let revisions = if is_forward { last.revision + 1..end } else { start..last.revision };
+                return (page, Some(HistoryQuery { revisions, ..query.clone() }));
+            }
+            bytes += entry.charged_bytes();
+            page.push(entry);
+        }
+        (page, None)
+    }
+
+    fn matcher(&self, query: &HistoryQuery) -> impl Fn(&&IndexEntry<L>) -> bool {
+        let [namespace, name] = [&query.namespace, &query.name].map(|text| Some(self.hash(text.as_ref()?)));
+        let resources: Option<BTreeSet<u64>> =
+            query.resources.as_ref().map(|names| names.iter().map(|name| self.hash(name)).collect());
+        move |entry| {
+            let has_type = match query.selection {
+                RecordSelection::Changes => entry.scope == RecordScope::Change,
+                RecordSelection::Gaps => entry.scope != RecordScope::Change,
+                RecordSelection::Copy => true,
+            };
+            has_type
+                && query.after.is_none_or(|moment| entry.is_after(moment))
+                && (entry.scope == RecordScope::Cluster || namespace.is_none_or(|it| it == entry.namespace))
+                && (entry.scope >= RecordScope::Namespace
+                    || name.is_none_or(|it| it == entry.name)
+                        && resources.as_ref().is_none_or(|it| it.contains(&entry.resource)))
+        }
+    }
+
+    fn hash(&self, text: &str) -> u64 {
+        self.hasher.hash_one(text)
+    }
+}

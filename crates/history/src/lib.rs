@@ -1,0 +1,31 @@
+//! The history of changes: what it keeps, what it forgets first, and how a change is taken back.
+//!
+//! ```text
+//! Transaction with an author ─► AppliedChange ─► HistoryRecord ─► a master's disk, found by a HistoryIndex
+//!                                                     │
+//!                     answers::Change ◄── diff ◄──────┴──────► undo ─► answers::UndoStep
+//! ```
+//!
+//! A record has its object before and after the change, so it needs no other record. Whatever is forgotten or
+//! lost leaves a *gap*, which is a record too. So a reader knows when it cannot tell what was.
+
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
+pub mod answers;
+mod capture;
+mod diff;
+mod index;
+mod query;
+mod record;
+mod recreate;
+mod retention;
+mod secret_values;
+mod server_fields;
+pub mod undo;
+
+pub use capture::{AppliedChange, namespace_uid, remembered_form};
+pub use index::{HistoryIndex, IndexEntry};
+pub use query::{HistoryPage, HistoryQuery, Moment, RecordSelection};
+pub use record::{HistoryRecord, NAMESPACES, RecordScope, SECRETS};
+pub use retention::{EvictionPlan, PlannedGap};
+pub use server_fields::without_server_fields;

@@ -1,0 +1,88 @@
+//! A record of the history, as disks, backups and other masters get it. Field numbers never change.
+
+use bytes::Bytes;
+use jiff::Timestamp;
+use xebec_state::{ChangeAuthor, Key};
+
+/// The storage name of Namespaces.
+pub const NAMESPACES: &str = "namespaces";
+/// The storage name of Secrets.
+pub const SECRETS: &str = "secrets";
+
+/// What a record is about. All but the first are gaps: changes up to the record's revision are missing there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
+pub enum RecordScope {
+    /// One change.
+    Change = 0,
+    /// A gap of one object.
+    Object = 1,
+    /// A gap of a namespace, or of the objects that have none.
+    Namespace = 2,
+    /// A gap of everything.
+    Cluster = 3,
+}
+
+/// A change or a gap. Its revision and its scope identify it.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct HistoryRecord {
+    /// The revision that the change gave the store.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// A [`RecordScope`].
+    #[prost(enumeration = "RecordScope", tag = "2")]
+    pub scope: i32,
+    /// A gap has only the time.
+    #[prost(message, required, tag = "3")]
+    pub author: ChangeAuthor,
+    /// The storage name of the kind.
+    #[prost(string, tag = "4")]
+    pub resource: String,
+    /// A Namespace is inside itself.
+    #[prost(string, tag = "5")]
+    pub namespace: String,
+    /// Tells namespaces of the same name apart.
+    #[prost(string, tag = "6")]
+    pub namespace_uid: String,
+    /// The object's name.
+    #[prost(string, tag = "7")]
+    pub name: String,
+    /// The [remembered form](crate::remembered_form) of the object, unless the change created it.
+    #[prost(bytes = "bytes", optional, tag = "8")]
+    pub before: Option<Bytes>,
+    /// The same afterwards, unless the change deleted it.
+    #[prost(bytes = "bytes", optional, tag = "9")]
+    pub after: Option<Bytes>,
+}
+
+impl HistoryRecord {
+    /// A gap that ends with this record.
+    #[must_use]
+    pub fn into_gap(self, scope: RecordScope, time_ms: i64) -> Self {
+        let author = ChangeAuthor { time_ms, ..ChangeAuthor::default() };
+        let gap = Self { scope: scope.into(), author, before: None, after: None, ..self };
+        match scope {
+            RecordScope::Change | RecordScope::Object => gap,
+            RecordScope::Namespace => Self { resource: String::new(), name: String::new(), ..gap },
+            RecordScope::Cluster => Self::cluster_gap(gap.revision, time_ms),
+        }
+    }
+
+    /// Says that any change up to this revision and time may be missing.
+    #[must_use]
+    pub fn cluster_gap(revision: u64, time_ms: i64) -> Self {
+        let author = ChangeAuthor { time_ms, ..ChangeAuthor::default() };
+        Self { revision, scope: RecordScope::Cluster.into(), author, ..Self::default() }
+    }
+
+    /// The object's key in the store.
+    #[must_use]
+    pub fn key(&self) -> Key {
+        Key::new(&self.resource, if self.resource == NAMESPACES { "" } else { &self.namespace }, &self.name)
+    }
+
+    /// By the clock of the master that took the request.
+    #[must_use]
+    pub fn time(&self) -> Timestamp {
+        Timestamp::from_millisecond(self.author.time_ms).unwrap_or_default()
+    }
+}

@@ -1,0 +1,118 @@
+//! Decides what the history forgets: what has expired, and then the oldest changes of whoever has the most.
+//!
+//! The namespaces share the room, and within each its objects. Nobody below an equal share loses anything, and
+//! what those leave unused goes to the others. Only when the shares would be too small to hold a few versions do
+//! the oldest changes go, whoever made them.
+
+use crate::index::{HistoryIndex, IndexEntry};
+use crate::record::RecordScope;
+
+const MIN_SHARE_BYTES: u64 = 64 << 10;
+
+/// A gap to record before anything is forgotten.
+pub struct PlannedGap<L> {
+    /// The newest of the records that it stands for.
+    pub last: IndexEntry<L>,
+    /// Its scope.
+    pub scope: RecordScope,
+    /// The latest time of those records.
+    pub time_ms: i64,
+}
+
+/// The records to forget, and the gaps that they leave.
+pub struct EvictionPlan<L> {
+    /// Empty if everything stays.
+    pub gaps: Vec<PlannedGap<L>>,
+    forgotten: Vec<(u64, RecordScope)>,
+}
+
+impl<L: Copy> EvictionPlan<L> {
+    /// Keeps about `bytes`, and nothing from before `oldest_ms`.
+    #[must_use]
+    pub fn new(index: &HistoryIndex<L>, bytes: u64, oldest_ms: i64) -> Self {
+        let mut plan = Self { gaps: Vec::new(), forgotten: Vec::new() };
+        let (expired, current): (Vec<&IndexEntry<L>>, _) =
+            index.entries.iter().partition(|it| it.time_ms < oldest_ms);
+        if expired.iter().any(|entry| entry.scope != RecordScope::Cluster) {
+            plan.forget(&expired, RecordScope::Cluster);
+        }
+        plan.fit(current, bytes, RecordScope::Cluster);
+        plan.forgotten.sort_unstable();
+        plan
+    }
+
+    /// Whether this record goes.
+    #[must_use]
+    pub fn forgets(&self, entry: &IndexEntry<L>) -> bool {
+        self.forgotten.binary_search(&entry.id()).is_ok()
+    }
+
+    /// Returns what stays of the entries of one object, one namespace or the cluster.
+    fn fit<'a>(
+        &mut self,
+        mut entries: Vec<&'a IndexEntry<L>>,
+        bytes: u64,
+        scope: RecordScope,
+    ) -> Vec<&'a IndexEntry<L>> {
+        if total_bytes(&entries) > bytes && scope > RecordScope::Object {
+            entries = self.share_out(entries, bytes, scope);
+        }
+        let mut kept_bytes = 0;
+        let newest_excess = entries.iter().rposition(|entry| {
+            kept_bytes += entry.charged_bytes();
+            kept_bytes > bytes
+        });
+        let kept = entries.split_off(newest_excess.map_or(0, |position| position + 1));
+        self.forget(&entries, scope);
+        kept
+    }
+
+    /// Cuts each namespace of the cluster, or each object of a namespace, to its share.
+    fn share_out<'a>(
+        &mut self,
+        entries: Vec<&'a IndexEntry<L>>,
+        bytes: u64,
+        scope: RecordScope,
+    ) -> Vec<&'a IndexEntry<L>> {
+        let is_cluster = scope == RecordScope::Cluster;
+        let narrower = if is_cluster { RecordScope::Namespace } else { RecordScope::Object };
+        let owner = |it: &&IndexEntry<L>| if is_cluster { (it.namespace, 0) } else { (it.resource, it.name) };
+        let (mut kept, mut owned): (Vec<_>, Vec<_>) = entries.into_iter().partition(|it| it.scope == scope);
+        owned.sort_unstable_by_key(|entry| (owner(entry), entry.id()));
+        let groups = || owned.chunk_by(|one, next| owner(one) == owner(next));
+        let share = fair_share(groups().map(total_bytes).collect(), bytes.saturating_sub(total_bytes(&kept)));
+        for group in groups() {
+            kept.extend(self.fit(group.to_vec(), share.max(MIN_SHARE_BYTES), narrower));
+        }
+        kept.sort_unstable_by_key(|entry| entry.id());
+        kept
+    }
+
+    fn forget(&mut self, entries: &[&IndexEntry<L>], scope: RecordScope) {
+        // A gap that is there already keeps its time, so the new one ends at another record.
+        let Some(last) = entries.iter().rfind(|entry| entry.scope < scope) else { return };
+        let covered = entries.iter().filter(|entry| entry.id() <= last.id());
+        let time_ms = covered.clone().fold(last.time_ms, |latest, entry| latest.max(entry.time_ms));
+        self.gaps.push(PlannedGap { last: **last, scope, time_ms });
+        self.forgotten.extend(covered.map(|entry| entry.id()));
+    }
+}
+
+fn total_bytes<L>(entries: &[&IndexEntry<L>]) -> u64 {
+    entries.iter().map(|entry| entry.charged_bytes()).sum()
+}
+
+/// The largest limit for each size at which all fit into `room`.
+fn fair_share(mut sizes: Vec<u64>, mut room: u64) -> u64 {
+    sizes.sort_unstable();
+    for (waiting, size) in (1..=sizes.len() as u64).rev().zip(sizes) {
+        if size > room / waiting {
+            return room / waiting;
+        }
+        room -= size;
+    }
+    u64::MAX
+}
+
+#[cfg(test)]
+mod tests;

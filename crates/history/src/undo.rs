@@ -1,0 +1,188 @@
+//! Finds the write that takes the changes of one object back.
+//!
+//! Each change is reverted in the present object, and only in the fields that it touched. So what controllers
+//! have written since stays, such as an autoscaler's replicas or a pod's node.
+
+#![allow(clippy::disallowed_methods, reason = "reverts JSON of any shape")]
+
+use bytes::Bytes;
+use serde_json::{Map, Value};
+use xebec_api::object::Object;
+use xebec_model::object::metadata::{
+    CREATION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, OWNER_REFERENCES, RESOURCE_VERSION, UID,
+};
+use xebec_model::{persistent_volume, pod, service, stateful_set};
+use xebec_state::{Key, State};
+
+use crate::answers::{Action, ObjectDiff, ObjectName, UndoStep, embed};
+use crate::diff::compare;
+use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
+use crate::recreate::{self, CLAIMS, DEFINITIONS, VOLUMES};
+
+/// Deleting one of these destroys what no history has.
+const NEVER_DELETED: [&str; 5] = [NAMESPACES, CLAIMS, VOLUMES, DEFINITIONS, "nodes"];
+/// An update cannot give one of these the spec of its predecessor.
+const IMMUTABLE: [&str; 4] = ["pods", "batch/jobs", CLAIMS, VOLUMES];
+/// What others need, or must not run without, comes back first.
+const FIRST_RESOURCES: [&str; 10] = [
+    NAMESPACES,
+    "networking.k8s.io/networkpolicies",
+    "resourcequotas",
+    "limitranges",
+    "serviceaccounts",
+    "rbac.authorization.k8s.io/roles",
+    "rbac.authorization.k8s.io/rolebindings",
+    "configmaps",
+    CLAIMS,
+    "services",
+];
+
+/// What to do for one object.
+#[derive(Debug)]
+pub enum UndoDecision {
+    /// It is as it was.
+    Unchanged,
+    /// This write brings it back.
+    Write(Box<UndoStep>),
+    /// No write does. The text follows the object's name.
+    Refused(&'static str),
+}
+
+/// An object in its remembered form, without one change. `None` is an object that does not exist.
+#[must_use]
+pub fn revert(object: Option<&Bytes>, change: &HistoryRecord) -> Option<Bytes> {
+    if object == change.after.as_ref() {
+        return change.before.clone();
+    }
+    match [object, change.after.as_ref(), change.before.as_ref()].map(|json| Object::from_json(json?).ok()) {
+        [Some(mut object), Some(after), Some(before)]
+            if object.uid() == after.uid()
+                && [&after, &before].map(Object::api_version) == [object.api_version(); 2] =>
+        {
+            revert_fields(object.as_map_mut(), after.as_map(), before.as_map());
+            Some(object.to_json().into())
+        }
+        _ => change.before.clone(),
+    }
+}
+
+fn revert_fields(present: &mut Map<String, Value>, after: &Map<String, Value>, before: &Map<String, Value>) {
+    for key in before.keys().chain(after.keys().filter(|key| !before.contains_key(*key))) {
+        match (present.get_mut(key), after.get(key), before.get(key)) {
+            (_, new, old) if new == old => {}
+            (Some(Value::Object(fields)), Some(Value::Object(new)), Some(Value::Object(old))) => {
+                revert_fields(fields, new, old)
+            }
+            // Somebody else has added to a map that the change has made.
+            (Some(Value::Object(fields)), Some(Value::Object(new)), None) if fields.len() > new.len() => {
+                revert_fields(fields, new, &Map::new());
+            }
+            (.., Some(old)) => drop(present.insert(key.clone(), old.clone())),
+            (.., None) => drop(present.remove(key)),
+        }
+    }
+}
+
+/// Decides how to get from the `present` object to the `wanted` one. Both have the same API version.
+#[must_use]
+pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<Object>) -> UndoDecision {
+    let write = |action, object: Object, diff, warnings| {
+        let target = ObjectName::new(key, object.kind());
+        UndoDecision::Write(Box::new(UndoStep { action, target, object: embed(&object), diff, warnings }))
+    };
+    let is_terminating = present.as_ref().is_some_and(Object::is_terminating);
+    match (present.filter(|_| !is_terminating), wanted) {
+        (None, None) => UndoDecision::Unchanged,
+        _ if *key.resource == *SECRETS => {
+            UndoDecision::Refused("is not taken back: the history keeps no values of Secrets")
+        }
+        (None, Some(object)) | (Some(object), None) if object.controller_uid().is_some() => {
+            UndoDecision::Refused("belongs to a controller: take the change of its owner back")
+        }
+        _ if is_terminating => UndoDecision::Refused("is still being deleted: try again when it is gone"),
+        (None, Some(_)) if *key.resource == *"nodes" => {
+            UndoDecision::Refused("comes back when its host joins again")
+        }
+        (None, Some(wanted)) => {
+            let (object, warnings) = recreate::prepare(state, &key.resource, &wanted);
+            write(Action::Create, object, ObjectDiff::default(), warnings)
+        }
+        (Some(_), None) if NEVER_DELETED.contains(&&*key.resource) => {
+            UndoDecision::Refused("is newer, but stays: its content could not be brought back")
+        }
+        (Some(present), None) => write(
+            Action::Delete,
+            present,
+            ObjectDiff::default(),
+            vec!["what it owns is deleted with it".to_owned()],
+        ),
+        (Some(present), Some(wanted))
+            if present.uid() != wanted.uid() && IMMUTABLE.contains(&&*key.resource) =>
+        {
+            UndoDecision::Refused("was made anew, and cannot become the earlier one")
+        }
+        (Some(mut present), Some(mut wanted)) => {
+            // Without this field, an update keeps the owners.
+            MANAGED_FIELDS.remove(&mut present);
+            keep_identity(&key.resource, &present, &mut wanted);
+            if wanted == present {
+                return UndoDecision::Unchanged;
+            }
+            let warnings =
+                Vec::from_iter(danger_to_data(&key.resource, &present, &wanted).map(str::to_owned));
+            write(Action::Update, wanted.clone(), compare(present, wanted), warnings)
+        }
+    }
+}
+
+fn danger_to_data(resource: &str, present: &Object, wanted: &Object) -> Option<&'static str> {
+    match resource {
+        VOLUMES => {
+            let deletes =
+                |volume| persistent_volume::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(volume) == "Delete";
+            (deletes(wanted) && !deletes(present)).then_some("its data is deleted once it has no claim")
+        }
+        "apps/statefulsets" => {
+            let deletes = stateful_set::spec::persistent_volume_claim_retention_policy::WHEN_SCALED
+                .text(wanted)
+                == "Delete";
+            let shrinks =
+                stateful_set::spec::REPLICAS.get(wanted) < stateful_set::spec::REPLICAS.get(present);
+            (deletes && shrinks).then_some("the claims of the pods that go are deleted, with their data")
+        }
+        _ => None,
+    }
+}
+
+/// Copies what belongs to the present object, which may be another one of the same name.
+fn keep_identity(resource: &str, present: &Object, wanted: &mut Object) {
+    let mut paths = vec![
+        UID.path(),
+        RESOURCE_VERSION.path(),
+        CREATION_TIMESTAMP.path(),
+        GENERATION.path(),
+        FINALIZERS.path(),
+        pod::STATUS.path(),
+    ];
+    if present.uid() != wanted.uid() {
+        paths.push(OWNER_REFERENCES.path());
+        if resource == "services" {
+            paths.extend([service::spec::CLUSTER_IP.path(), service::spec::CLUSTER_IPS.path()]);
+        }
+    }
+    for path in paths {
+        match present.get(path) {
+            Some(value) => wanted.set(path, value.clone()),
+            None => drop(wanted.remove(path)),
+        }
+    }
+}
+
+/// Sorts the steps of a plan. Deletions come first, since they free quota and ports.
+pub fn sort_steps(steps: &mut [UndoStep]) {
+    steps.sort_by_cached_key(|UndoStep { action, target, .. }| {
+        let resource = format!("{}/{}", target.group, target.resource);
+        let rank = FIRST_RESOURCES.iter().position(|first| *first == resource.trim_start_matches('/'));
+        (*action != Action::Delete, rank.unwrap_or(usize::MAX))
+    });
+}

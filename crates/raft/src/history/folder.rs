@@ -1,0 +1,132 @@
+//! The open history: its files, their index, and the revisions that they cover. Every method may block.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::path::Path;
+
+use rangemap::RangeSet;
+use xebec_history::{
+    EvictionPlan, HistoryIndex, HistoryPage, HistoryQuery, HistoryRecord, IndexEntry, PlannedGap,
+};
+
+use super::segments::{FrameLocation, SegmentFiles};
+use crate::disk::record_cipher::RecordCipher;
+
+/// Frames are written once they have this size together.
+const BATCH_BYTES: usize = if cfg!(test) { 8 << 10 } else { 256 << 10 };
+
+pub(crate) struct HistoryFolder {
+    files: SegmentFiles,
+    index: HistoryIndex<FrameLocation>,
+    /// Each of these revisions has its record, is in a gap, or needs neither.
+    pub(super) seen: RangeSet<u64>,
+}
+
+impl HistoryFolder {
+    pub(super) fn open(path: &Path, cipher: &RecordCipher) -> io::Result<Self> {
+        let (mut index, mut entries) = (HistoryIndex::default(), Vec::new());
+        let (files, mut seen) = SegmentFiles::open(path, cipher, |record, bytes, location| {
+            entries.push(index.entry(record, bytes, location))
+        })?;
+        index.extend(entries);
+        // No change has revision 0.
+        seen.insert(0..1);
+        Ok(Self { files, index, seen })
+    }
+
+    /// Adds the records that are new.
+    pub(super) fn add(&mut self, records: impl IntoIterator<Item = HistoryRecord>) -> io::Result<()> {
+        let (mut records, mut frames) = (records.into_iter().peekable(), Vec::new());
+        while records.peek().is_some() {
+            let (mut location, mut entries) = (self.files.end(), Vec::new());
+            while frames.len() < BATCH_BYTES
+                && let Some(record) = records.find(|it| !self.index.contains(it))
+            {
+                let bytes = self.files.encode(&record, &mut frames);
+                entries.push(self.index.entry(&record, bytes, location));
+                location.offset += bytes;
+            }
+            self.files.append(&frames, entries.iter().map(|entry| entry.revision).max().unwrap_or(0))?;
+            self.index.extend(entries);
+            frames.clear();
+        }
+        Ok(())
+    }
+
+    pub(super) fn read(&self, query: &HistoryQuery) -> io::Result<HistoryPage> {
+        let (entries, next) = self.index.select(query);
+        let records = entries.into_iter().map(|entry| self.read_record(entry)).collect::<io::Result<_>>()?;
+        Ok(HistoryPage { records, next, is_incomplete: self.seen.gaps(&query.revisions).next().is_some() })
+    }
+
+    /// The gap for missing revisions. Their changes are older than the next record.
+    pub(super) fn gap_for(&self, missing: &Range<u64>) -> HistoryRecord {
+        let (later, _) = self.index.select(&HistoryQuery::copy(missing.end..u64::MAX));
+        let time = later
+            .first()
+            .and_then(|next| self.read_record(next).ok())
+            .map_or_else(jiff::Timestamp::now, |next| next.time());
+        HistoryRecord::cluster_gap(missing.end - 1, time.as_millisecond())
+    }
+
+    fn read_record(&self, entry: &IndexEntry<FrameLocation>) -> io::Result<HistoryRecord> {
+        self.files.read_record(entry.location, entry.bytes)
+    }
+
+    pub(super) fn sync(&mut self) -> io::Result<()> {
+        self.files.commit(&self.seen)
+    }
+
+    pub(super) fn charged_bytes(&self) -> u64 {
+        self.index.charged_bytes()
+    }
+
+    /// Keeps about `bytes`, and nothing from before `oldest_ms`. [`Self::compact_segment`] then frees the space.
+    pub(super) fn forget(&mut self, bytes: u64, oldest_ms: i64) -> io::Result<()> {
+        let plan = EvictionPlan::new(&self.index, bytes, oldest_ms);
+        let gap = |it: &PlannedGap<_>| Ok(self.read_record(&it.last)?.into_gap(it.scope, it.time_ms));
+        self.add(plan.gaps.iter().map(gap).collect::<io::Result<Vec<_>>>()?)?;
+        self.index.retain(|entry| !plan.forgets(entry));
+        Ok(())
+    }
+
+    /// Deletes the segments that hold only forgotten records, and one that holds some, after moving its others.
+    /// Returns whether there was such a one.
+    pub(super) fn compact_segment(&mut self) -> io::Result<bool> {
+        let mut used = BTreeMap::<u32, u32>::new();
+        self.index
+            .entries_mut()
+            .for_each(|entry| *used.entry(entry.location.segment).or_default() += entry.bytes);
+        let end = self.files.end();
+        if used.get(&end.segment).copied().unwrap_or(0) < end.offset {
+            self.files.start_segment();
+        }
+        self.files.lengths.retain(|segment, _| used.contains_key(segment));
+        let sparse = self
+            .files
+            .lengths
+            .iter()
+            .map(|(&it, &length)| (it, length))
+            .find(|(it, length)| used[it] < *length);
+        let moved = sparse.map(|(segment, length)| self.move_frames(segment, length)).transpose();
+        self.sync()?;
+        Ok(moved?.is_some())
+    }
+
+    fn move_frames(&mut self, segment: u32, length: u32) -> io::Result<()> {
+        let content = self.files.read(FrameLocation { segment, offset: 0 }, length)?;
+        let entries: Vec<_> =
+            self.index.entries_mut().filter(|entry| entry.location.segment == segment).collect();
+        let frames: Vec<_> =
+            entries.iter().map(|it| &content[it.location.offset as usize..][..it.bytes as usize]).collect();
+        let mut location = self.files.end();
+        self.files.append(&frames.concat(), entries.iter().map(|entry| entry.revision).max().unwrap_or(0))?;
+        for entry in entries {
+            entry.location = location;
+            location.offset += entry.bytes;
+        }
+        self.files.lengths.remove(&segment);
+        Ok(())
+    }
+}

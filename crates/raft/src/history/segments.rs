@@ -1,0 +1,216 @@
+//! The files of the history: numbered segments of frames, `[length u32, sealed and encrypted record]`, and a manifest.
+//!
+//! The manifest says how much of each segment counts, and is replaced only after that much is on disk. So a bad
+//! frame is damage, and never an interrupted write. The order of frames means nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use prost::Message;
+use rangemap::RangeSet;
+use xebec_files::{AtomicFile, PRIVATE_MODE, create_private_folder, if_found};
+use xebec_history::HistoryRecord;
+
+use crate::disk::database::{seal, unseal};
+use crate::disk::record_cipher::RecordCipher;
+use crate::disk::space;
+
+const MANIFEST: &str = "manifest";
+/// A segment of this size takes no more frames.
+const SEGMENT_BYTES: u32 = if cfg!(test) { 64 << 10 } else { 4 << 20 };
+/// The last of a disk's space belongs to the log and the state.
+const MIN_FREE_BYTES: u64 = 24 << 20;
+const CIPHER_CONTEXT: &[u8] = b"history";
+const LENGTH_BYTES: usize = size_of::<u32>();
+
+/// Where a frame begins.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct FrameLocation {
+    pub(super) segment: u32,
+    pub(super) offset: u32,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Manifest {
+    #[prost(btree_map = "uint32, uint32", tag = "1")]
+    lengths: BTreeMap<u32, u32>,
+    /// The start and the end of each range of seen revisions.
+    #[prost(btree_map = "uint64, uint64", tag = "2")]
+    seen: BTreeMap<u64, u64>,
+    /// The highest revision in each segment.
+    #[prost(btree_map = "uint32, uint64", tag = "3")]
+    newest: BTreeMap<u32, u64>,
+}
+
+pub(super) struct SegmentFiles {
+    path: PathBuf,
+    cipher: RecordCipher,
+    pub(super) lengths: BTreeMap<u32, u32>,
+    /// The segment that takes new frames. It may not exist yet.
+    active: u32,
+    newest: BTreeMap<u32, u64>,
+    on_disk: Manifest,
+}
+
+impl SegmentFiles {
+    /// Passes each intact record to `visit`, with its frame's size. Returns the revisions that were seen, without
+    /// those that a damaged segment may have held. Writes nothing.
+    pub(super) fn open(
+        path: &Path,
+        cipher: &RecordCipher,
+        mut visit: impl FnMut(&HistoryRecord, u32, FrameLocation),
+    ) -> io::Result<(Self, RangeSet<u64>)> {
+        let on_disk = read_manifest(path)?;
+        let active = on_disk.lengths.keys().last().copied().unwrap_or(0);
+        let mut files = Self {
+            path: path.to_owned(),
+            cipher: cipher.clone(),
+            lengths: BTreeMap::new(),
+            active,
+            newest: BTreeMap::new(),
+            on_disk,
+        };
+        let mut seen: RangeSet<u64> = files.on_disk.seen.iter().map(|(&start, &end)| start..end).collect();
+        for (&segment, &length) in &files.on_disk.lengths {
+            let mut content = if_found(fs::read(files.segment_path(segment)))?.unwrap_or_default();
+            content.truncate(length as usize);
+            let (mut offset, mut newest) = (0, 0);
+            while let Some((record, bytes)) = files.decode(&content[offset as usize..]) {
+                visit(&record, bytes, FrameLocation { segment, offset });
+                offset += bytes;
+                newest = record.revision.max(newest);
+            }
+            files.lengths.extend((offset > 0).then_some((segment, offset)));
+            files.newest.insert(segment, newest);
+            if offset < length {
+                seen.remove(0..files.on_disk.newest.get(&segment).map_or(u64::MAX, |newest| newest + 1));
+            }
+        }
+        if files.lengths != files.on_disk.lengths {
+            tracing::warn!(path = %path.display(), "the history is damaged: asking the other masters for it");
+            files.start_segment();
+        }
+        Ok((files, seen))
+    }
+
+    /// Adds a record's frame to `frames`, and returns its size.
+    pub(super) fn encode(&self, record: &HistoryRecord, frames: &mut Vec<u8>) -> u32 {
+        let sealed = seal(&self.cipher.encrypt(CIPHER_CONTEXT, &record.encode_to_vec()));
+        let bytes = u32::try_from(LENGTH_BYTES + sealed.len()).expect("a record has two objects");
+        frames.extend(bytes.to_be_bytes());
+        frames.extend_from_slice(&sealed);
+        bytes
+    }
+
+    /// The record of the first frame, and that frame's size.
+    fn decode(&self, frames: &[u8]) -> Option<(HistoryRecord, u32)> {
+        let bytes = u32::from_be_bytes(*frames.first_chunk()?);
+        let body = unseal(frames.get(LENGTH_BYTES..bytes as usize)?, &String::new).ok()?;
+        Some((HistoryRecord::decode(&*self.cipher.decrypt(CIPHER_CONTEXT, body)?).ok()?, bytes))
+    }
+
+    /// Where the next frames go.
+    pub(super) fn end(&self) -> FrameLocation {
+        FrameLocation { segment: self.active, offset: self.lengths.get(&self.active).copied().unwrap_or(0) }
+    }
+
+    pub(super) fn append(&mut self, frames: &[u8], newest_revision: u64) -> io::Result<()> {
+        if frames.is_empty() {
+            return Ok(());
+        }
+        let FrameLocation { segment, offset } = self.end();
+        self.create_folder()?;
+        check_room(&self.path)?;
+        let mut options = OpenOptions::new();
+        options.write(true).create(true).truncate(offset == 0).mode(PRIVATE_MODE);
+        let file = options.open(self.segment_path(segment))?;
+        // A part of the frames may have taken the last of the disk.
+        file.write_all_at(frames, offset.into()).inspect_err(|_| drop(file.set_len(offset.into())))?;
+        let newest = self.newest.entry(segment).or_default();
+        *newest = newest_revision.max(*newest);
+        let length = offset + u32::try_from(frames.len()).expect("frames come in small batches");
+        self.lengths.insert(segment, length);
+        if length >= SEGMENT_BYTES {
+            self.start_segment();
+        }
+        Ok(())
+    }
+
+    pub(super) fn start_segment(&mut self) {
+        self.active += 1;
+    }
+
+    pub(super) fn read_record(&self, location: FrameLocation, bytes: u32) -> io::Result<HistoryRecord> {
+        let decoded = self.decode(&self.read(location, bytes)?);
+        Ok(decoded.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a record is damaged"))?.0)
+    }
+
+    pub(super) fn read(&self, location: FrameLocation, bytes: u32) -> io::Result<Vec<u8>> {
+        let mut frames = vec![0; bytes as usize];
+        File::open(self.segment_path(location.segment))?
+            .read_exact_at(&mut frames, location.offset.into())?;
+        Ok(frames)
+    }
+
+    /// Makes all frames durable, and then deletes the segments that are no longer in [`Self::lengths`].
+    pub(super) fn commit(&mut self, seen: &RangeSet<u64>) -> io::Result<()> {
+        self.newest.retain(|segment, _| self.lengths.contains_key(segment));
+        let manifest = Manifest {
+            newest: self.newest.clone(),
+            lengths: self.lengths.clone(),
+            seen: seen.iter().map(|it| (it.start, it.end)).collect(),
+        };
+        if manifest == self.on_disk {
+            return Ok(());
+        }
+        for (segment, length) in &self.lengths {
+            if self.on_disk.lengths.get(segment) != Some(length) {
+                File::open(self.segment_path(*segment))?.sync_data()?;
+            }
+        }
+        self.create_folder()?;
+        let mut file =
+            AtomicFile::create_at(&self.path.join(MANIFEST), self.path.join("manifest.part"), PRIVATE_MODE)?;
+        io::Write::write_all(&mut file, &seal(&manifest.encode_to_vec()))?;
+        file.commit()?;
+        self.on_disk = manifest;
+        let mut unused = list_segments(&self.path)?.into_iter().filter(|it| !self.lengths.contains_key(it));
+        unused.try_for_each(|segment| fs::remove_file(self.segment_path(segment)))
+    }
+
+    /// A data folder that was removed or unmounted must not appear again.
+    fn create_folder(&self) -> io::Result<()> {
+        if !self.path.exists() && self.path.parent().is_some_and(Path::exists) {
+            create_private_folder(&self.path)?;
+        }
+        Ok(())
+    }
+
+    fn segment_path(&self, segment: u32) -> PathBuf {
+        self.path.join(format!("{segment:010}"))
+    }
+}
+
+pub(super) fn check_room(path: &Path) -> io::Result<()> {
+    if space::free_bytes(path)? < MIN_FREE_BYTES { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+}
+
+/// Without an intact manifest, all that the segments hold counts.
+fn read_manifest(path: &Path) -> io::Result<Manifest> {
+    let sealed = if_found(fs::read(path.join(MANIFEST)))?.unwrap_or_default();
+    if let Some(manifest) = unseal(&sealed, &String::new).ok().and_then(|body| Manifest::decode(body).ok()) {
+        return Ok(manifest);
+    }
+    Ok(Manifest {
+        lengths: list_segments(path)?.into_iter().map(|it| (it, u32::MAX)).collect(),
+        ..Manifest::default()
+    })
+}
+
+fn list_segments(path: &Path) -> io::Result<BTreeSet<u32>> {
+    let entries = if_found(fs::read_dir(path))?.into_iter().flatten().flatten();
+    Ok(entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect())
+}

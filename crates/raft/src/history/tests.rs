@@ -1,0 +1,88 @@
+//! The history's folder on a real disk: restarts, crashes, damage, encryption and its size.
+
+use std::fs;
+
+use xebec_history::{AppliedChange, RecordScope};
+use xebec_state::{Key, Operation, State, Transaction};
+use xebec_tests::folder_content::{contains, read_files};
+
+use super::folder::HistoryFolder;
+use super::store::HistoryStore;
+use crate::RecordCipher;
+
+fn change(store: &HistoryStore, state: &mut State, name: &str, bytes: usize) {
+    let value = format!(r#"{{"data":"{name}-{}-{}"}}"#, state.revision() + 1, "x".repeat(bytes));
+    let operations = vec![Operation::Put(Key::new("configmaps", "shop", name), value.into())];
+    let transaction = Transaction { operations, author: Some(Box::default()), ..Transaction::default() };
+    let change = AppliedChange::new(state, &transaction);
+    state.apply(&transaction, 1).expect("applies");
+    store.enqueue(Vec::from_iter(change), state.revision()..state.revision() + 1);
+}
+
+fn export(store: &HistoryStore, state: &State) -> Vec<(u64, RecordScope)> {
+    store.export(state.revision()).map(|record| (record.revision, record.scope())).collect()
+}
+
+#[test]
+fn a_replay_after_a_crash_adds_each_change_once_and_nothing_is_plain() {
+    let (dir, cipher) = (tempfile::tempdir().expect("a folder"), RecordCipher::new(b"key"));
+    for _ in 0..3 {
+        let (store, mut state) = (HistoryStore::new(dir.path(), &cipher), State::default());
+        change(&store, &mut state, "synced", 10);
+        store.sync();
+        change(&store, &mut state, "written", 10);
+        assert_eq!(export(&store, &state), [(1, RecordScope::Change), (2, RecordScope::Change)]);
+    }
+    assert!(!contains(dir.path(), "synced") && !contains(dir.path(), "shop"));
+}
+
+#[test]
+fn damage_anywhere_becomes_a_gap() {
+    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let open = || HistoryStore::new(dir.path(), &RecordCipher::default());
+    let running = open();
+    (0..2).for_each(|_| change(&running, &mut state, "web", 1));
+    running.sync();
+    assert_eq!(export(&open(), &state).last(), Some(&(2, RecordScope::Change)));
+    for path in ["history/manifest", "history/0000000000"].map(|name| dir.path().join(name)) {
+        let intact = fs::read(&path).expect("a file");
+        for index in 0..intact.len() {
+            let mut damaged = intact.clone();
+            damaged[index] ^= 4;
+            fs::write(&path, damaged).expect("written");
+            assert_eq!(export(&open(), &state).last(), Some(&(2, RecordScope::Cluster)), "{path:?} {index}");
+        }
+        if path.ends_with("manifest") {
+            fs::write(&path, intact).expect("written");
+        }
+    }
+    assert_eq!(export(&running, &state), [(1, RecordScope::Change), (2, RecordScope::Cluster)]);
+}
+
+#[test]
+fn forgotten_changes_leave_the_disk() {
+    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    for round in 0..5 {
+        change(&store, &mut state, &format!("quiet{round}"), 10);
+        (0..200).for_each(|_| change(&store, &mut state, "busy", 1000));
+        store.with_folder(|folder| folder.forget(200_000, 0)).expect("forgotten");
+        while store.with_folder(HistoryFolder::compact_segment).expect("compacted") {}
+        let bytes: usize = read_files(dir.path()).values().map(Vec::len).sum();
+        assert!((190_000..201_000).contains(&bytes), "{bytes}");
+    }
+    assert!(contains(dir.path(), "quiet0-1-") && !contains(dir.path(), "busy-2-"));
+    assert_eq!(
+        export(&HistoryStore::new(dir.path(), &RecordCipher::default()), &state),
+        export(&store, &state)
+    );
+}
+
+#[test]
+fn a_flood_beyond_the_disk_costs_only_its_own_changes() {
+    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    (0..70).for_each(|number| change(&store, &mut state, &number.to_string(), 1 << 20));
+    change(&store, &mut state, "quiet", 10);
+    assert_eq!(export(&store, &state)[69..], [(70, RecordScope::Object), (71, RecordScope::Change)]);
+}

@@ -1,0 +1,205 @@
+//! Keeps the history within its limits, and completes it from the other masters.
+
+use std::io;
+use std::ops::Range;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use prost::Message as _;
+use rangemap::RangeSet;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::{Code, Status};
+use xebec_history::{HistoryPage, HistoryQuery, HistoryRecord};
+use xebec_rpc::raft::v1::{ReadHistoryRequest, ReadHistoryResponse};
+
+use super::folder::HistoryFolder;
+use crate::node::raft_handle::{RaftHandle, to_status};
+use crate::transport::channels::TrafficClass;
+use crate::worker::run_blocking;
+use crate::{Member, RaftNode};
+
+const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long missing revisions wait for a master that does not answer.
+const PEER_PATIENCE: Duration = Duration::from_secs(600);
+/// With less free space, the history stops growing, long before the store refuses writes.
+const LOW_FREE_BYTES: u64 = 512 << 20;
+/// What it may take even then.
+const MIN_ROOM_BYTES: u64 = 4 << 20;
+
+/// How much history a master keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HistoryLimits {
+    /// The age at which a change is forgotten.
+    pub age: jiff::SignedDuration,
+    /// The size of all records.
+    pub bytes: u64,
+}
+
+impl RaftNode {
+    /// Sets the limits, once. `None` switches the history off and deletes it.
+    pub async fn set_history_limits(&self, limits: Option<HistoryLimits>) {
+        let history = self.handle.history.clone();
+        if let Some(limits) = limits {
+            history.limits.get_or_init(|| limits);
+        } else if let Ok(Err(error)) = run_blocking(move || history.remove()).await {
+            tracing::warn!(%error, "failed to delete the history");
+        }
+    }
+
+    /// One page of this master's history. `None` if it is switched off.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub async fn read_history(&self, query: HistoryQuery) -> io::Result<Option<HistoryPage>> {
+        let history = self.handle.history.clone();
+        run_blocking(move || history.is_on().then(|| history.read(&query)).transpose()).await?
+    }
+
+    /// Like [`RaftNode::read_history`], for a backup: what cannot be read is a gap.
+    ///
+    /// # Errors
+    /// If this master stops.
+    pub async fn export_history(&self, query: HistoryQuery) -> io::Result<HistoryPage> {
+        let history = self.handle.history.clone();
+        Ok(run_blocking(move || history.export_page(&query)).await?)
+    }
+}
+
+impl RaftHandle {
+    /// Writes the queue, and forgets what is beyond the limits.
+    pub(crate) async fn bound_history(self) {
+        let (mut next_expiry, mut ceiling) = (Instant::now(), None);
+        while self.history.is_on() {
+            let _ = timeout(ROUND_INTERVAL, self.history.has_work.notified()).await;
+            if let Err(error) = self.bound_history_once(&mut next_expiry, &mut ceiling).await
+                && self.history.is_on()
+            {
+                tracing::warn!(%error, "failed to keep the history within its limits");
+                next_expiry = Instant::now();
+                sleep(RETRY_INTERVAL).await;
+            }
+        }
+    }
+
+    /// `ceiling` is the size that the history had when the disk ran low.
+    async fn bound_history_once(
+        &self,
+        next_expiry: &mut Instant,
+        ceiling: &mut Option<u64>,
+    ) -> io::Result<()> {
+        let history = self.history.clone();
+        let (used, free) =
+            self.with_history(move |folder| Ok((folder.charged_bytes(), history.free_bytes()?))).await?;
+        let Some(limits) = self.history.limits.get() else { return Ok(()) };
+        *ceiling = (free < LOW_FREE_BYTES).then(|| ceiling.unwrap_or(used + MIN_ROOM_BYTES));
+        let room = limits.bytes.min(ceiling.unwrap_or(u64::MAX));
+        if used <= room && Instant::now() < *next_expiry {
+            return Ok(());
+        }
+        *next_expiry = Instant::now() + EXPIRY_INTERVAL;
+        // Making room for many changes at once keeps the copying rare.
+        let bytes = if used > room { room / 4 * 3 } else { u64::MAX };
+        let oldest_ms = Timestamp::now().checked_sub(limits.age).map_or(i64::MIN, Timestamp::as_millisecond);
+        self.with_history(move |folder| folder.forget(bytes, oldest_ms)).await?;
+        while self.with_history(HistoryFolder::compact_segment).await? {}
+        Ok(())
+    }
+
+    /// Copies missing revisions from the other masters. Those that nobody has become a gap.
+    pub(crate) async fn complete_history(self) {
+        let mut last_complete = Instant::now();
+        while self.history.is_on() {
+            sleep(ROUND_INTERVAL).await;
+            let (applied, history) = (0..*self.published.revision.borrow() + 1, self.history.clone());
+            let missing = self
+                .with_history(move |folder| history.check_room().map(|()| folder.seen.gaps(&applied).next()));
+            if let Ok(Some(missing)) = missing.await
+                && self.history.limits.get().is_some()
+            {
+                self.fill(missing, last_complete.elapsed() < PEER_PATIENCE).await;
+            } else {
+                last_complete = Instant::now();
+            }
+        }
+    }
+
+    async fn fill(&self, missing: Range<u64>, waits_for_all: bool) {
+        let (membership, mut have_all_answered) = (self.membership(), true);
+        for (id, member) in membership.nodes().filter(|(id, _)| **id != self.peers.own_id) {
+            match self.copy_history(*id, member, &missing).await {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(status) => have_all_answered &= status.code() == Code::Unimplemented,
+            }
+        }
+        if have_all_answered || !waits_for_all {
+            // After a failure they are still missing in the next round.
+            let _ = self
+                .with_history(|folder| {
+                    folder.add([folder.gap_for(&missing)]).map(|()| folder.seen.insert(missing))
+                })
+                .await;
+        }
+    }
+
+    /// Returns whether that master had any of the revisions. It copies later records too, since a gap among them
+    /// may stand for these.
+    async fn copy_history(&self, id: u64, member: &Member, missing: &Range<u64>) -> Result<bool, Status> {
+        let mut page = self.ask_for_history(id, member, missing.start).await?;
+        let ranges = page.seen.iter().map(|(&start, &end)| start.max(missing.start)..end);
+        let seen: RangeSet<u64> = ranges.filter(|range| !range.is_empty()).collect();
+        if !seen.overlaps(missing) {
+            return Ok(false);
+        }
+        loop {
+            let records: Result<Vec<_>, _> = page.records.into_iter().map(HistoryRecord::decode).collect();
+            let records = records.map_err(io::Error::from)?;
+            self.with_history(|folder| folder.add(records)).await?;
+            let Some(next) = page.next_revision else { break };
+            page = self.ask_for_history(id, member, next).await?;
+        }
+        let record_as_seen = |folder: &mut HistoryFolder| {
+            folder.seen.extend(seen);
+            folder.sync()
+        };
+        Ok(self.with_history(record_as_seen).await.map(|()| true)?)
+    }
+
+    async fn ask_for_history(
+        &self,
+        id: u64,
+        member: &Member,
+        first_revision: u64,
+    ) -> Result<ReadHistoryResponse, Status> {
+        let mut client = self.peer_client(id, member, TrafficClass::Data).map_err(to_status)?;
+        let call =
+            client.read_history(ReadHistoryRequest { envelope: self.peers.envelope(id), first_revision });
+        Ok(timeout(PAGE_TIMEOUT, call).await.map_err(io::Error::from)??.into_inner())
+    }
+
+    pub(crate) async fn answer_history(&self, first_revision: u64) -> io::Result<ReadHistoryResponse> {
+        if !self.history.is_on() {
+            return Ok(ReadHistoryResponse::default());
+        }
+        let answer = move |folder: &mut HistoryFolder| {
+            let page = folder.read(&HistoryQuery::copy(first_revision..u64::MAX))?;
+            Ok(ReadHistoryResponse {
+                records: page.records.iter().map(|record| record.encode_to_vec().into()).collect(),
+                next_revision: page.next.map(|next| next.revisions.start),
+                seen: folder.seen.iter().map(|range| (range.start, range.end)).collect(),
+            })
+        };
+        self.with_history(answer).await
+    }
+
+    async fn with_history<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut HistoryFolder) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let history = self.history.clone();
+        run_blocking(move || history.with_folder(work)).await?
+    }
+}

@@ -1,0 +1,161 @@
+//! Finds the last change that concerns an object in trouble, and how to take it back.
+//!
+//! The history cannot prove that the change is the cause, so the sentence does not say so.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_history::answers::{Action, Change, FieldChange, ObjectName};
+use xebec_kinds::resource_table;
+use xebec_model::object::metadata::OWNER_REFERENCES;
+use xebec_model::workload::spec::template;
+use xebec_model::{owner_reference, pod, pod_spec, service};
+
+use super::service_dependency::{configured_values, hosts};
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::evidence::pod_references::spec_references;
+use crate::kinds::ingress::backend_services;
+use crate::wording::list;
+
+const MAX_NAMED_FIELDS: usize = 3;
+
+/// Kinds and names.
+type RelatedObjects = BTreeSet<(String, String)>;
+
+pub(crate) fn describe_last(facts: &ClusterFacts, object: &Object) -> Option<String> {
+    let mut related = RelatedObjects::from([(object.kind().to_owned(), object.name().to_owned())]);
+    add_related(facts, object, &mut related);
+    let change = facts.changes.iter().find(|change| {
+        let target = &change.target;
+        let matters = match change.action {
+            Action::Create => false,
+            Action::Update => change.diff.fields.iter().any(|field| has_effect(change, field)),
+            Action::Delete => is_last_of_its_object(facts, change) && target.kind != "Pod",
+        };
+        matters
+            && target.namespace == object.namespace()
+            && related.contains(&(target.kind.clone(), target.name.clone()))
+    })?;
+    Some(format!("The last change that concerns it was {}", describe(facts, change)))
+}
+
+pub(crate) fn describe_deletion(facts: &ClusterFacts, kind: &str, name: &str) -> Option<String> {
+    let last =
+        facts.changes.iter().find(|change| change.target.kind == kind && change.target.name == name)?;
+    (last.action == Action::Delete).then(|| format!("It went {}", describe(facts, last)))
+}
+
+/// A restart only brings an earlier change to light.
+fn has_effect(change: &Change, field: &FieldChange) -> bool {
+    let reads_metadata = matches!(change.target.kind.as_str(), "Ingress" | "Service" | "Pod" | "Node");
+    (reads_metadata || !field.path.starts_with("metadata.")) && !field.path.ends_with("/restartedAt")
+}
+
+fn reverts_previous(facts: &ClusterFacts, change: &Change) -> bool {
+    let inverse = |it: &FieldChange| FieldChange {
+        path: it.path.clone(),
+        before: it.after.clone(),
+        after: it.before.clone(),
+    };
+    let previous =
+        facts.changes.iter().find(|other| other.revision < change.revision && other.target == change.target);
+    change.action == Action::Update
+        && previous
+            .is_some_and(|it| it.diff.fields.iter().map(inverse).collect::<Vec<_>>() == change.diff.fields)
+}
+
+fn is_last_of_its_object(facts: &ClusterFacts, change: &Change) -> bool {
+    !facts.changes.iter().any(|other| other.revision > change.revision && other.target == change.target)
+}
+
+/// Adds what an object depends on, and what those depend on.
+fn add_related(facts: &ClusterFacts, object: &Object, related: &mut RelatedObjects) {
+    let mut unvisited = vec![object];
+    while let Some(object) = unvisited.pop() {
+        for (kind, name) in dependencies(facts, object) {
+            if related.insert((kind.to_owned(), name.clone())) {
+                unvisited.extend(facts.find(kind, object.namespace(), &name));
+            }
+        }
+    }
+}
+
+fn dependencies<'a>(facts: &'a ClusterFacts, object: &'a Object) -> Vec<(&'a str, String)> {
+    let owners = OWNER_REFERENCES.get(object);
+    let mut found: Vec<_> =
+        owners.map(|it| (owner_reference::KIND.get(it), owner_reference::NAME.get(it).to_owned())).collect();
+    let spec = if object.kind() == "Pod" { pod::SPEC.get(object) } else { template::SPEC.get(object) };
+    found.extend(spec_references(spec).into_iter().map(|it| (it.kind, it.name.to_owned())));
+    for container in pod_spec::INIT_CONTAINERS.get(spec).chain(pod_spec::CONTAINERS.get(spec)) {
+        for (_, text) in configured_values(facts, object.namespace(), container) {
+            found
+                .extend(hosts(text).filter_map(|host| Some(("Service", host.split('.').next()?.to_owned()))));
+        }
+    }
+    if object.kind() == "Ingress" {
+        found.extend(backend_services(object).map(|name| ("Service", name.to_owned())));
+    }
+    if object.kind() == "Service" && !service::spec::SELECTOR.get(object).is_empty() {
+        let selector = LabelSelector::from_pairs(service::spec::SELECTOR.get(object));
+        let workloads = ["Deployment", "StatefulSet", "DaemonSet"]
+            .into_iter()
+            .flat_map(|kind| facts.in_namespace(kind, object.namespace()));
+        let selected =
+            workloads.filter(|workload| selector.matches_labels(template::metadata::LABELS.get(workload)));
+        found.extend(selected.map(|workload| (workload.kind(), workload.name().to_owned())));
+    }
+    found
+}
+
+/// `at 14:02, when the account ci changed DATABASE_URL in ConfigMap shop; … takes that back.`
+fn describe(facts: &ClusterFacts, change: &Change) -> String {
+    let zone = facts.time_zone.clone().unwrap_or(jiff::tz::TimeZone::UTC);
+    let [time, now] =
+        [change.time, Timestamp::from_second(facts.now).unwrap_or_default()].map(|it| zone.to_datetime(it));
+    let time = time.strftime(if time.date() == now.date() { "at %H:%M" } else { "on %F at %H:%M" });
+    let (kind, name, namespace) = (&change.target.kind, &change.target.name, &change.target.namespace);
+    let author = match change.user.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':')) {
+        Some((home, account)) if home == namespace => format!("the account {account}"),
+        Some((home, account)) => format!("the account {home}/{account}"),
+        None => change.user.clone(),
+    };
+    let deed = match change.action {
+        Action::Update => format!("changed {} in", name_fields(change)),
+        other => other.verbs()[1].to_owned(),
+    };
+    let remedy = match kind.as_str() {
+        "Secret" => "; the history keeps no values of Secrets".to_owned(),
+        _ if reverts_previous(facts, change) => " back to what it was before".to_owned(),
+        "Pod" | "Node" if change.action == Action::Delete => String::new(),
+        _ => {
+            let to = if is_last_of_its_object(facts, change) {
+                String::new()
+            } else {
+                format!(" --to {}", change.revision - 1)
+            };
+            let ObjectName { group, resource, .. } = &change.target;
+            let word = resource_table::find(group, resource)
+                .map_or_else(|| format!("{resource}.{group}"), |row| row.singular().to_owned());
+            format!("; {} takes that back", facts.command(namespace, format!("undo {word}/{name}{to}")))
+        }
+    };
+    format!("{time}, when {author} {deed} {kind} {name}{remedy}.")
+}
+
+fn name_fields(change: &Change) -> String {
+    let short = |path: &str| {
+        let rest = ["data.", "spec.template.spec.", "spec."]
+            .into_iter()
+            .find_map(|prefix| path.strip_prefix(prefix));
+        rest.unwrap_or(path).replace('\n', " ")
+    };
+    let mut names: Vec<String> =
+        change.diff.fields.iter().filter(|it| has_effect(change, it)).map(|it| short(&it.path)).collect();
+    if names.len() > MAX_NAMED_FIELDS {
+        names.truncate(MAX_NAMED_FIELDS - 1);
+        names.push("more".to_owned());
+    }
+    list(&names)
+}

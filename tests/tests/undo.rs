@@ -1,0 +1,160 @@
+//! The history of changes on three real masters: every master has it, and it outlives each of them.
+
+use std::fs;
+use std::process::{Command, ExitCode};
+
+use anyhow::ensure;
+use serde_json::{Value, json};
+use xebec_tests::folder_content::contains;
+use xebec_tests::masters::Masters;
+use xebec_tests::permissions::write_private;
+use xebec_tests::terminal::Terminal;
+use xebec_tests::{programs, suite, test_cases};
+
+const KEYS: &str = "
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources: [{resources: [secrets], providers: [aesgcm: {keys: [{name: a, secret: AAAAAAAAAAAAAAAAAAAAAA==}]}]}]";
+
+fn main() -> ExitCode {
+    suite::run(
+        || Some(Masters::three_with_settings("[cluster]\nhistory_size = \"16Mi\"\n")),
+        test_cases![
+            rest_names_the_user_and_the_client,
+            deleted_namespace_comes_back_after_a_question,
+            history_outlives_kills_damage_and_encryption,
+            busy_object_leaves_the_others_their_history,
+            history_can_be_switched_off
+        ],
+    )
+}
+
+fn xctl(masters: &Masters, words: &str) -> String {
+    masters.xctl().run(&words.split(' ').collect::<Vec<_>>()).expect(words)
+}
+
+fn rest_names_the_user_and_the_client(masters: &Masters) {
+    let kubectl = |words: &str| masters.kubectl().run(&words.split(' ').collect::<Vec<_>>()).expect(words);
+    xctl(masters, "create configmap paint --from-literal color=red");
+    kubectl(r#"patch configmap paint --as ann --as-group system:masters -p {"data":{"color":"blue"}}"#);
+    let ask = |question: &str, more: &str| {
+        let path =
+            format!("/apis/history.xebec.io/v1/namespaces/default/{question}?resource=configmaps&name=paint");
+        serde_json::from_str::<Value>(&kubectl(&format!("get --raw {path}{more}"))).expect("JSON")
+    };
+    let newest = ask("changes", "&limit=1");
+    let (change, creation) =
+        (&newest["items"][0], &ask("changes", &format!("&continue={}", newest["continue"]))["items"][0]);
+    let author = |it: &Value| {
+        json!([it["user"], it["impersonator"], it["client"].as_str().and_then(|it| it.split('/').next())])
+    };
+    assert_eq!(
+        [change, creation].map(author),
+        [json!(["ann", "xebec-admin", "kubectl"]), json!(["xebec-admin", null, "xctl"])]
+    );
+    assert_eq!(change["diff"]["fields"], json!([{"path": "data.color", "before": "red", "after": "blue"}]));
+    assert_eq!(ask("objects", &format!("&at={}", creation["revision"]))["items"][0]["data"]["color"], "red");
+    let body = ask("undo", "")["steps"][0]["object"].to_string();
+    masters
+        .kubectl()
+        .run_with_input(&["replace", "--validate=false", "-f", "-"], &body)
+        .expect("an ordinary write");
+    assert_eq!(xctl(masters, "get configmap paint -o jsonpath={.data.color}"), "red");
+}
+
+fn deleted_namespace_comes_back_after_a_question(masters: &Masters) {
+    xctl(masters, "create namespace shop");
+    for object in ["deployment web --image web:1", "service nodeport web --tcp 80", "secret generic db"] {
+        xctl(masters, &format!("create -n shop {object}"));
+    }
+    let specs = || xctl(masters, "get deploy,svc -n shop -o jsonpath={.items[*].spec}");
+    let (before, revision) =
+        (specs(), xctl(masters, "get secret/db -n shop -o jsonpath={.metadata.resourceVersion}"));
+    xctl(masters, "delete namespace shop");
+    let mut undo = Command::new(programs::xebec());
+    undo.args(["ctl", "undo", "-n", "shop", "--to", &revision, "--kubeconfig"]).arg(masters.kubeconfig());
+    for answer in ["\n", "y\n"] {
+        let mut terminal = Terminal::run(&undo, 40, 200);
+        terminal.wait_for_text("[y/N]");
+        let plan = terminal.screen();
+        assert!(
+            plan.contains("create namespace/shop") && plan.contains("secrets/db is not taken back"),
+            "{plan}"
+        );
+        terminal.type_text(answer);
+        assert_eq!(terminal.wait_for_exit().success(), answer == "y\n", "{}", terminal.screen());
+    }
+    assert_eq!(specs(), before);
+}
+
+fn await_everywhere(masters: &Masters, object: &str, expected: &Value) {
+    for name in masters.names() {
+        masters.eventually("the same history", || {
+            let found = masters.xctl_for(&name).json(&["history", object])?;
+            ensure!(found == *expected, "{name}: {found}");
+            Ok(())
+        });
+    }
+}
+
+fn restart_with(masters: &mut Masters, name: &str, config: &str) {
+    masters.terminate(name);
+    fs::write(masters.master_dir(name).join("master.toml"), config).expect("the file is written");
+    masters.start(name);
+}
+
+fn history_outlives_kills_damage_and_encryption(masters: &mut Masters) {
+    xctl(masters, "create configmap sail --from-literal cloth=lateen");
+    xctl(masters, "delete configmap sail");
+    let expected = masters.xctl().json(&["history", "cm/sail"]).expect("a history");
+    assert_eq!((&expected["items"][1]["action"], &expected["notes"]), (&json!("create"), &json!([])));
+    masters.names().iter().for_each(|name| masters.kill(name));
+    masters.names().iter().for_each(|name| masters.start(name));
+    await_everywhere(masters, "cm/sail", &expected);
+
+    masters.terminate("m2");
+    fs::remove_dir_all(masters.data_dir("m2").join("state/history")).expect("the folder is removed");
+    masters.start("m2");
+    await_everywhere(masters, "cm/sail", &expected);
+    assert!(contains(&masters.data_dir("m2").join("state/history"), "lateen"));
+
+    let keys = masters.dir().join("keys.yaml");
+    write_private(&keys, KEYS);
+    restart_with(
+        masters,
+        "m2",
+        &format!("encryption_provider_config = {keys:?}\n{}", masters.read_config("m2")),
+    );
+    await_everywhere(masters, "cm/sail", &expected);
+    masters.terminate("m2");
+    assert!(!contains(&masters.data_dir("m2"), "lateen"));
+    masters.start("m2");
+    await_everywhere(masters, "cm/sail", &expected);
+}
+
+fn busy_object_leaves_the_others_their_history(masters: &mut Masters) {
+    xctl(masters, "create configmap quiet");
+    let expected = masters.xctl().json(&["history", "cm/quiet"]).expect("a history");
+    let value = masters.dir().join("value");
+    fs::write(&value, "x".repeat(500_000)).expect("the file is written");
+    xctl(masters, &format!("create configmap busy --from-file={}", value.display()));
+    (0..20).for_each(|number| drop(xctl(masters, &format!("label configmap busy n={number} --overwrite"))));
+    masters.eventually("the oldest changes to go", || {
+        let notes =
+            masters.xctl_for("m1").json(&["history", "cm/busy", "--limit", "99"])?["notes"].to_string();
+        let files = fs::read_dir(masters.data_dir("m1").join("state/history"))?;
+        let bytes = files.map(|file| Ok(file?.metadata()?.len())).sum::<anyhow::Result<u64>>()?;
+        ensure!(bytes <= 16 << 20 && notes.contains("lacks changes of configmaps/busy"), "{bytes} {notes}");
+        Ok(())
+    });
+    await_everywhere(masters, "cm/quiet", &expected);
+}
+
+fn history_can_be_switched_off(masters: &mut Masters) {
+    restart_with(masters, "m3", &format!("{}[cluster]\nhistory_days = 0\n", masters.read_config("m3")));
+    masters.eventually("a write", || {
+        masters.xctl_for("m3").run(&["annotate", "namespace", "default", "a=b", "--overwrite"])
+    });
+    assert!(masters.xctl_for("m3").expect_failure(&["history"]).contains("switched off"));
+    assert!(!masters.data_dir("m3").join("state/history").exists());
+}
