@@ -30,6 +30,7 @@ mod scale;
 mod service_account;
 mod startup;
 mod stats;
+mod ui;
 mod wait;
 mod writes;
 mod wrk;
@@ -88,6 +89,8 @@ enum Subject {
     Api,
     /// The writes of `api`, with and without the history of changes.
     History,
+    /// The views of `xctl ui` with 5,000 pods.
+    Ui,
     /// Creates on one core and on all, and the share of a write that only one core can do.
     Cores,
     /// Startup time of a master and of `xebec up`.
@@ -189,6 +192,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
         match subject {
             Subject::Writes => writes::measure(options, &mut report).await?,
             Subject::History => api::history_cost::measure(options, &mut report).await?,
+            Subject::Ui => ui::measure(options, &mut report).await?,
             Subject::Api => api::measure(options, &mut report).await?,
             Subject::Cores => cores::measure(options, &mut report).await?,
             Subject::Bursts => bursts::measure(options, &mut report).await?,

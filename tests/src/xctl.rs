@@ -78,7 +78,16 @@ impl Xctl {
     /// If it cannot be started.
     #[must_use]
     pub fn watch(&self, args: &[&str]) -> XctlWatch {
-        let mut command = self.command(&[args, &["-w"]].concat());
+        self.spawn(&[args, &["-w"]].concat())
+    }
+
+    /// Starts a command in the background.
+    ///
+    /// # Panics
+    /// If it cannot be started.
+    #[must_use]
+    pub fn spawn(&self, args: &[&str]) -> XctlWatch {
+        let mut command = self.command(args);
         let mut child = command.stdout(Stdio::piped()).spawn().expect("xctl starts");
         let lines: Arc<Mutex<Vec<String>>> = Arc::default();
         let (stdout, shared_lines) = (child.stdout.take().expect("the stream is piped"), Arc::clone(&lines));

@@ -57,6 +57,8 @@ pub(crate) enum Command {
     History(history::HistoryArgs),
     /// Take changes back, also deletions
     Undo(undo::UndoArgs),
+    /// Show the cluster in the browser
+    Ui(ui::UiArgs),
     /// Find out why a pod does not reach something
     #[command(subcommand)]
     Net(net::NetCommand),

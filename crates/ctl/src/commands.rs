@@ -42,6 +42,7 @@ pub(crate) mod set;
 pub(crate) mod taint;
 pub(crate) mod token;
 pub(crate) mod top;
+pub(crate) mod ui;
 pub(crate) mod undo;
 pub(crate) mod version;
 pub(crate) mod wait;
@@ -96,6 +97,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Exec(args) => return Box::pin(exec::run(session, &args, out)).await,
         Command::Why(args) => Box::pin(why::run(session, &args, out)).await?,
         Command::History(args) => Box::pin(history::run(session, &args, out)).await?,
+        Command::Ui(args) => Box::pin(ui::run(session, &args, out)).await?,
         Command::Undo(args) => Box::pin(undo::run(session, &args, out)).await?,
         Command::Auth(command) => return Box::pin(auth::run(session, &command, out)).await,
         Command::Drain(args) => Box::pin(drain::run(session, &args, out)).await?,

@@ -110,12 +110,11 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
         (Some(_), None) if NEVER_DELETED.contains(&&*key.resource) => {
             UndoDecision::Refused("is newer, but stays: its content could not be brought back")
         }
-        (Some(present), None) => write(
-            Action::Delete,
-            present,
-            ObjectDiff::default(),
-            vec!["what it owns is deleted with it".to_owned()],
-        ),
+        (Some(present), None) => {
+            let may_own = key.resource.contains('/');
+            let warning = may_own.then(|| "what it owns is deleted with it".to_owned());
+            write(Action::Delete, present, ObjectDiff::default(), Vec::from_iter(warning))
+        }
         (Some(present), Some(wanted))
             if present.uid() != wanted.uid() && IMMUTABLE.contains(&&*key.resource) =>
         {

@@ -26,9 +26,11 @@ use xebec_model::service::spec;
 pub use causes::unresolved_name::outside_names;
 use causes::{preemption, recent_change, terminating};
 pub use evidence::cluster_facts::{ClusterFacts, LogKey};
+pub use evidence::pod_references::{ObjectReference, spec_references};
 pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
 use kinds::generic::built_in_kind;
+pub use kinds::ingress::backend_services;
 use kinds::{
     api_service, autoscaler, config_map, cron_job, definition, disruption_budget, gateway, generic, ingress,
     job, load_balancer, namespace, node, persistent_volume, pod, service, volume_claim, workload,

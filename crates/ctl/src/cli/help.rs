@@ -11,7 +11,7 @@ use crate::output::{terminal, wrap};
 const COMMAND_GROUPS: &[(&str, &[&str])] = &[
     (
         "Inspect objects",
-        &["get", "describe", "why", "history", "net", "events", "top", "logs", "diff", "wait"],
+        &["get", "describe", "why", "history", "ui", "net", "events", "top", "logs", "diff", "wait"],
     ),
     (
         "Create and change objects",

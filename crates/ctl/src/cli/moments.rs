@@ -19,7 +19,10 @@ pub(crate) fn parse(text: &str, now: &Zoned) -> Result<Moment> {
 }
 
 fn parse_relative(text: &str, now: &Zoned) -> Option<Timestamp> {
-    if let Ok(age) = durations::parse(text) {
+    // 14:02:03 would be a duration too.
+    if !text.contains(':')
+        && let Ok(age) = durations::parse(text)
+    {
         return now.timestamp().checked_sub(age).ok();
     }
     let local = text.parse::<civil::DateTime>().ok().or_else(|| {

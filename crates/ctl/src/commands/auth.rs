@@ -65,7 +65,12 @@ pub(crate) async fn run(session: &Session, command: &AuthCommand, out: &mut Outp
 }
 
 /// Creates a review object. The server answers it and does not store it.
-async fn create_review(session: &Session, group: &str, plural: &str, spec: Value) -> Result<Object> {
+pub(crate) async fn create_review(
+    session: &Session,
+    group: &str,
+    plural: &str,
+    spec: Value,
+) -> Result<Object> {
     let row = find_review(group, plural).ok_or_else(|| anyhow!("the resource table lacks {plural}"))?;
     let mut request = Object::default();
     object::API_VERSION.set(&mut request, row.api_version());

@@ -2,7 +2,7 @@
 //! permanently, so that it can join again.
 
 pub(crate) mod backup;
-pub(super) mod diagnosis;
+pub(crate) mod diagnosis;
 mod passphrase;
 pub(super) mod restore;
 mod upgrade;

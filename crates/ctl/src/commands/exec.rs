@@ -65,7 +65,7 @@ pub(crate) async fn start_command(
 }
 
 /// The message that passes input to the command.
-pub(super) fn to_request(input: ProcessInput) -> ExecRequest {
+pub(crate) fn to_request(input: ProcessInput) -> ExecRequest {
     let message = match input {
         ProcessInput::Stdin(bytes) => exec_request::Message::Stdin(bytes),
         ProcessInput::Closed => exec_request::Message::StdinClosed(true),

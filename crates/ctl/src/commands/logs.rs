@@ -181,7 +181,7 @@ async fn open_stream(
 }
 
 /// Opens the log stream of a container.
-pub(super) async fn request_logs(
+pub(crate) async fn request_logs(
     session: &Session,
     request: &LogsRequest,
 ) -> Result<Streaming<LogsResponse>, ApiError> {

@@ -23,7 +23,7 @@ use crate::session::{Session, reference};
 use progress::RolloutProgress;
 
 /// The annotation that `kubectl rollout restart` sets.
-const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+pub(crate) const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 #[derive(Subcommand)]
 pub(crate) enum RolloutCommand {

@@ -51,7 +51,9 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
     if args.dry_run.is_client() {
         return Ok(());
     }
-    let may_destroy = |step: &UndoStep| step.action != Action::Create && !step.warnings.is_empty();
+    let may_destroy = |step: &UndoStep| {
+        step.action == Action::Delete || step.action == Action::Update && !step.warnings.is_empty()
+    };
     let is_risky = !is_named || plan.steps.iter().any(may_destroy);
     if is_risky && !args.yes && !args.dry_run.is_enabled() {
         confirm(out).await?;

@@ -1,12 +1,13 @@
 //! `why`: explains in one paragraph why an object is not in the desired state. This module gathers
 //! the facts and prints the result. [`xebec_why`] finds the explanation.
 
-mod facts_query;
+pub(crate) mod facts_query;
 mod kind_suggestion;
 
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
+use xebec_api::object::Object;
 use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_why::{ClusterFacts, Explanation};
@@ -74,7 +75,11 @@ pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> 
     print_value(&value, Some(format.into()), out)
 }
 
-async fn explain_object(session: &Session, resource: &'static Resource, name: &str) -> Result<Explanation> {
+pub(crate) async fn explain_object(
+    session: &Session,
+    resource: &'static Resource,
+    name: &str,
+) -> Result<Explanation> {
     let namespace = session.namespace_for(resource);
     let object = match session.client.get(resource, namespace, name).await {
         Ok(object) => object,
@@ -85,8 +90,17 @@ async fn explain_object(session: &Session, resource: &'static Resource, name: &s
     };
     let mut facts = new_facts(session);
     facts_query::add_related(session, resource, &object, &mut facts).await?;
-    facts_query::add_changes(session, resource, name, &mut facts).await;
-    let mut explanation = xebec_why::explain(&facts, &object);
+    facts_query::add_changes(session, Some(resource), name, &mut facts).await;
+    Ok(explain_with_logs(session, facts, &object).await)
+}
+
+/// Reads the logs that the explanation asks for.
+pub(crate) async fn explain_with_logs(
+    session: &Session,
+    mut facts: ClusterFacts,
+    object: &Object,
+) -> Explanation {
+    let mut explanation = xebec_why::explain(&facts, object);
     for _ in 0..MAX_LOGS {
         let Some(log_key) = explanation.missing_log.clone() else { break };
         // If the node cannot be reached, the explanation is complete without the log.
@@ -95,9 +109,9 @@ async fn explain_object(session: &Session, resource: &'static Resource, name: &s
             facts_query::resolve_names(&log_key, &mut facts).await;
         }
         facts.add_log(log_key, lines);
-        explanation = xebec_why::explain(&facts, &object);
+        explanation = xebec_why::explain(&facts, object);
     }
-    Ok(explanation)
+    explanation
 }
 
 /// Facts without objects: the current time, and the default namespace. With `-n`, the default
@@ -116,7 +130,7 @@ async fn explain_missing(
     let mut facts = new_facts(session);
     let namespace = session.namespace_for(resource);
     facts_query::add_similar(session, resource, namespace, &mut facts).await?;
-    facts_query::add_changes(session, resource, name, &mut facts).await;
+    facts_query::add_changes(session, Some(resource), name, &mut facts).await;
     let hints = xebec_why::explain_missing(&facts, resource.kind(), namespace, name);
     if hints.is_empty() {
         return Err(error.into());

@@ -65,15 +65,18 @@ pub(crate) fn select_container(pod: &Object, requested: &str, out: &mut Output) 
             anyhow!("pod {} has no container {requested:?}: it has {}", pod.name(), regular.join(", "))
         });
     }
-    if let Some(annotated) = pod.annotation(DEFAULT_CONTAINER).filter(|annotated| exists(annotated)) {
-        return Ok(annotated.to_owned());
-    }
-    let first = regular.first().copied().unwrap_or_default();
-    if regular.len() > 1 {
+    let chosen = default_container(pod);
+    if regular.len() > 1 && pod.annotation(DEFAULT_CONTAINER) != Some(chosen) {
         // A closed stderr is no reason to stop.
-        let _ = out.note(format!("Defaulted container {first:?} out of: {}", regular.join(", ")));
+        let _ = out.note(format!("Defaulted container {chosen:?} out of: {}", regular.join(", ")));
     }
-    Ok(first.to_owned())
+    Ok(chosen.to_owned())
+}
+
+/// The container that the pod's annotation names, or else the first.
+pub(crate) fn default_container(pod: &Object) -> &str {
+    let annotated = pod.annotation(DEFAULT_CONTAINER).and_then(|name| pod::find_container(pod, name));
+    annotated.or_else(|| pod::spec::CONTAINERS.get(pod).next()).map_or("", |it| container::NAME.get(it))
 }
 
 /// Lists the pods with these labels, at least one.

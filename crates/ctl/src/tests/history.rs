@@ -114,9 +114,9 @@ async fn three_mistakes_are_found_and_taken_back() {
         1006       2026-11-24 09:30:00   system:serviceaccount:default:ci            changed deployment.apps/web
             spec.replicas: 2 → 0
         $ xctl why deployment/web
-        Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader. The last change that concerns it was at 09:30, when the account ci changed DATABASE_URL in ConfigMap shop; `xctl undo configmap/shop --to 1006` takes that back.
+        Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader. A recent change concerns it: at 09:30, the account ci changed replicas in Deployment web; `xctl undo deployment/web` takes that back.
         $ xctl why service/web
-        error: services "web" not found. It went at 09:30, when the account ci deleted Service web; `xctl undo service/web` takes that back.
+        error: services "web" not found. It existed, but at 09:30, the account ci deleted Service web; `xctl undo service/web` takes that back.
         [failed]
         $ xctl get cm,svc,deploy --at 9:15 -o name
         The history has no status, and not what controllers have changed or replaced.
@@ -133,7 +133,6 @@ async fn three_mistakes_are_found_and_taken_back() {
         [failed]
         $ xctl undo --to 9:15
         delete configmap/new
-            ! what it owns is deleted with it
         change configmap/shop
             data.DATABASE_URL: postgres://bd^[[2J⏎! → postgres://db
             metadata.labels.team: a → (none)
@@ -150,7 +149,6 @@ async fn three_mistakes_are_found_and_taken_back() {
         [failed]
         $ xctl undo --to 9:15 --yes
         delete configmap/new
-            ! what it owns is deleted with it
         change configmap/shop
             data.DATABASE_URL: postgres://bd^[[2J⏎! → postgres://db
             metadata.labels.team: a → (none)
@@ -163,6 +161,21 @@ async fn three_mistakes_are_found_and_taken_back() {
         Everything is as it was then. To take a change back, name a time or a revision before it.
     "#]].assert_eq(&transcript(&admin, lines).await);
     assert_eq!(admin.xctl("get deploy,svc,cm -o jsonpath={.items[*].spec}{.items[*].data}").await, before);
+}
+
+#[tokio::test]
+async fn why_looks_past_restarts_labels_and_strangers() {
+    let (fixture, admin) = start().await;
+    let changes = r#"
+        patch configmap shop -p {"data":{"DATABASE_URL":"postgres://bd"}}
+        label configmap shop team=a
+        rollout restart deployment/web
+        delete service web"#;
+    prepare(&user(&fixture, "system:serviceaccount:default:ci", "system:masters").await, changes).await;
+    let why = admin.xctl("why deployment/web").await;
+    expect![[r"
+        at 09:30, the account ci changed DATABASE_URL in ConfigMap shop; `xctl undo configmap/shop --to 1005` takes that back.
+    "]].assert_eq(why.split_once("concerns it: ").expect(&why).1);
 }
 
 #[tokio::test]
@@ -374,7 +387,7 @@ async fn a_new_status_does_not_outdate_a_plan_and_why_knows_the_undo() {
     undo::renew_preconditions(&mut plan, session.plan_undo(&request).await.expect("a plan"));
     undo::execute(&session, &plan.steps[0]).await.expect("written");
     expect![[r#"
-        Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader. The last change that concerns it was at 09:30, when ann changed replicas in Deployment web back to what it was before.
+        Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader. A recent change concerns it: at 09:30, ann changed replicas in Deployment web back to what it was before.
     "#]].assert_eq(&admin.xctl("why deploy/web").await);
 }
 

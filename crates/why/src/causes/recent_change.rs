@@ -1,4 +1,5 @@
-//! Finds the last change that concerns an object in trouble, and how to take it back.
+//! Finds a change that concerns an object in trouble, and how to take it back: the last one that has taken something
+//! away, or else the last one.
 //!
 //! The history cannot prove that the change is the cause, so the sentence does not say so.
 
@@ -25,9 +26,12 @@ const MAX_NAMED_FIELDS: usize = 3;
 type RelatedObjects = BTreeSet<(String, String)>;
 
 pub(crate) fn describe_last(facts: &ClusterFacts, object: &Object) -> Option<String> {
+    if facts.changes.is_empty() || object.is_terminating() {
+        return None;
+    }
     let mut related = RelatedObjects::from([(object.kind().to_owned(), object.name().to_owned())]);
     add_related(facts, object, &mut related);
-    let change = facts.changes.iter().find(|change| {
+    let mut changes = facts.changes.iter().filter(|change| {
         let target = &change.target;
         let matters = match change.action {
             Action::Create => false,
@@ -37,14 +41,21 @@ pub(crate) fn describe_last(facts: &ClusterFacts, object: &Object) -> Option<Str
         matters
             && target.namespace == object.namespace()
             && related.contains(&(target.kind.clone(), target.name.clone()))
-    })?;
-    Some(format!("The last change that concerns it was {}", describe(facts, change)))
+    });
+    let is_loss = |change: &&Change| {
+        let stops_all =
+            |field: &FieldChange| field.path == "spec.replicas" && field.after.as_deref() == Some("0");
+        is_last_of_its_object(facts, change)
+            && (change.action == Action::Delete || change.diff.fields.iter().any(stops_all))
+    };
+    let change = changes.clone().find(is_loss).or_else(|| changes.next())?;
+    Some(format!("A recent change concerns it: {}", describe(facts, change)))
 }
 
 pub(crate) fn describe_deletion(facts: &ClusterFacts, kind: &str, name: &str) -> Option<String> {
     let last =
         facts.changes.iter().find(|change| change.target.kind == kind && change.target.name == name)?;
-    (last.action == Action::Delete).then(|| format!("It went {}", describe(facts, last)))
+    (last.action == Action::Delete).then(|| format!("It existed, but {}", describe(facts, last)))
 }
 
 /// A restart only brings an earlier change to light.
@@ -76,7 +87,11 @@ fn add_related(facts: &ClusterFacts, object: &Object, related: &mut RelatedObjec
     while let Some(object) = unvisited.pop() {
         for (kind, name) in dependencies(facts, object) {
             if related.insert((kind.to_owned(), name.clone())) {
-                unvisited.extend(facts.find(kind, object.namespace(), &name));
+                // What is behind a Service that works is not the trouble.
+                let found = facts.find(kind, object.namespace(), &name);
+                unvisited.extend(
+                    found.filter(|it| kind != "Service" || !crate::kinds::service::is_ready(facts, it)),
+                );
             }
         }
     }
@@ -109,7 +124,7 @@ fn dependencies<'a>(facts: &'a ClusterFacts, object: &'a Object) -> Vec<(&'a str
     found
 }
 
-/// `at 14:02, when the account ci changed DATABASE_URL in ConfigMap shop; … takes that back.`
+/// `at 14:02, the account ci changed DATABASE_URL in ConfigMap shop; … takes that back.`
 fn describe(facts: &ClusterFacts, change: &Change) -> String {
     let zone = facts.time_zone.clone().unwrap_or(jiff::tz::TimeZone::UTC);
     let [time, now] =
@@ -128,6 +143,9 @@ fn describe(facts: &ClusterFacts, change: &Change) -> String {
     let remedy = match kind.as_str() {
         "Secret" => "; the history keeps no values of Secrets".to_owned(),
         _ if reverts_previous(facts, change) => " back to what it was before".to_owned(),
+        "Namespace" if change.action == Action::Delete => {
+            format!("; `xctl undo -n {name} --to {}` takes that back", change.revision - 1)
+        }
         "Pod" | "Node" if change.action == Action::Delete => String::new(),
         _ => {
             let to = if is_last_of_its_object(facts, change) {
@@ -141,7 +159,7 @@ fn describe(facts: &ClusterFacts, change: &Change) -> String {
             format!("; {} takes that back", facts.command(namespace, format!("undo {word}/{name}{to}")))
         }
     };
-    format!("{time}, when {author} {deed} {kind} {name}{remedy}.")
+    format!("{time}, {author} {deed} {kind} {name}{remedy}.")
 }
 
 fn name_fields(change: &Change) -> String {

@@ -38,7 +38,7 @@ pub struct ClusterFacts {
     pub(crate) now: i64,
     /// The namespace that commands use without `-n`, if it is known.
     default_namespace: Option<String>,
-    objects: Arc<BTreeMap<&'static str, Vec<Object>>>,
+    objects: Arc<BTreeMap<&'static str, Vec<Arc<Object>>>>,
     /// By the name of their definition, since custom kinds of different groups may share a name.
     custom_objects: Arc<BTreeMap<String, Vec<Object>>>,
     logs: Arc<BTreeMap<LogKey, Vec<String>>>,
@@ -62,6 +62,11 @@ impl ClusterFacts {
 
     /// Sets all objects of a kind, and replaces previous ones.
     pub fn set_objects(&mut self, kind: &'static str, objects: Vec<Object>) {
+        self.share_objects(kind, objects.into_iter().map(Arc::new).collect());
+    }
+
+    /// Like [`Self::set_objects`], for objects that a cache holds too.
+    pub fn share_objects(&mut self, kind: &'static str, objects: Vec<Arc<Object>>) {
         Arc::make_mut(&mut self.objects).insert(kind, objects);
     }
 
@@ -107,7 +112,7 @@ impl ClusterFacts {
 
     /// All objects of a kind.
     pub fn objects(&self, kind: &str) -> impl Iterator<Item = &Object> {
-        self.objects.get(kind).into_iter().flatten()
+        self.objects.get(kind).into_iter().flatten().map(AsRef::as_ref)
     }
 
     /// Whether a kind is known. Only then does a missing object not exist.

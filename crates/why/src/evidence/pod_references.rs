@@ -13,14 +13,15 @@ use xebec_model::{
 };
 
 /// A reference to an object.
-pub(crate) struct ObjectReference<'a> {
+pub struct ObjectReference<'a> {
     /// `ConfigMap`, `Secret` or `PersistentVolumeClaim`.
-    pub(crate) kind: &'static str,
-    pub(crate) name: &'a str,
+    pub kind: &'static str,
+    /// Its name.
+    pub name: &'a str,
     /// The referenced key, if it is a single one.
     pub(crate) key: Option<&'a str>,
     /// Whether the object may be missing.
-    pub(crate) optional: bool,
+    pub optional: bool,
     /// The container with the reference. `None` for references of the whole pod.
     pub(crate) container: Option<&'a str>,
     /// The referring field: `its environment variable GREETING`, `its volume config`.
@@ -33,7 +34,7 @@ pub(crate) fn references(pod: &Object) -> Vec<ObjectReference<'_>> {
 }
 
 /// All references of a pod spec.
-pub(crate) fn spec_references(spec: &PodSpec) -> Vec<ObjectReference<'_>> {
+pub fn spec_references(spec: &PodSpec) -> Vec<ObjectReference<'_>> {
     let mut references: Vec<ObjectReference<'_>> = Vec::new();
     for container in pod_spec::INIT_CONTAINERS.get(spec).chain(pod_spec::CONTAINERS.get(spec)) {
         variable_references(container, &mut references);

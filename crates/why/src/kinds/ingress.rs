@@ -231,7 +231,7 @@ struct RuleBackend<'a> {
 }
 
 /// The names of the Services that an Ingress routes to.
-pub(crate) fn backend_services(ingress: &Object) -> impl Iterator<Item = &str> {
+pub fn backend_services(ingress: &Object) -> impl Iterator<Item = &str> {
     backends(ingress).into_iter().map(|backend| backend.service)
 }
 

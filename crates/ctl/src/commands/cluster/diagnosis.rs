@@ -25,7 +25,7 @@ impl ClusterCondition {
 }
 
 /// What is wrong with a master. A master of an earlier release says only whether it is reachable.
-pub(super) fn problem(master: &MasterStatus) -> Option<&str> {
+pub(crate) fn problem(master: &MasterStatus) -> Option<&str> {
     let unreachable = (!master.reachable).then_some("does not answer");
     Some(master.problem.as_str()).filter(|problem| !problem.is_empty()).or(unreachable)
 }

@@ -37,7 +37,7 @@ const CRON_JOB_KINDS: &[&str] = &["jobs.batch"];
 /// A pod may depend on a Service, which depends on other pods.
 const SERVICE_KINDS: &[&str] = &["services", "endpointslices.discovery.k8s.io"];
 /// What decides whether a claim gets a volume, and where its pods can run.
-const STORAGE_KINDS: &[&str] =
+pub(crate) const STORAGE_KINDS: &[&str] =
     &["persistentvolumes", "storageclasses", "csinodes", "csidrivers", "csistoragecapacities"];
 const INGRESS_KINDS: &[&str] = &["ingressclasses.networking.k8s.io", "ingresses.networking.k8s.io"];
 const CONFIG_USER_KINDS: &[&str] =
@@ -185,13 +185,14 @@ async fn add_kind(
 }
 
 /// Reads the recent changes of the namespace, or of an object that has none. An explanation can do without them.
-pub(super) async fn add_changes(
+pub(crate) async fn add_changes(
     session: &Session,
-    resource: &Resource,
+    resource: Option<&Resource>,
     name: &str,
     facts: &mut ClusterFacts,
 ) {
-    let (resource, name) = if resource.namespaced { (None, "") } else { (Some(resource), name) };
+    let (resource, name) =
+        if resource.is_none_or(|it| it.namespaced) { (None, "") } else { (resource, name) };
     if let Ok(request) = session.history_request(resource, name, Some(MAX_CHANGE_AGE))
         && let Ok(list) = session.list_changes(&HistoryRequest { limit: MAX_CHANGES, ..request }).await
     {

@@ -1,0 +1,24 @@
+//! The web page of `xctl ui`. This process renders it, and the browser only shows it.
+//!
+//! ```text
+//! masters ─► cluster_data (watches, polls) ─► views (HTML) ─► live_page ══ WebSocket ══ assets/page.js
+//!    ▲                                                            │
+//!    └──────────────── actions, pod_streams ◄──── forms, keys ────┘
+//! ```
+//!
+//! Invariants:
+//!
+//! - A view never waits. It shows what has arrived, so a dead node delays no other part of the page.
+//! - All HTML comes from templates that escape their values, and the browser never has the user's credentials.
+//! - The cluster decides every request. Hiding a button is a courtesy.
+
+mod access;
+mod actions;
+mod cluster_data;
+mod frame;
+mod live_page;
+mod pod_streams;
+mod problems;
+mod route;
+pub(crate) mod server;
+mod views;

@@ -1,0 +1,214 @@
+//! What the forms of the page do. Every write first shows what it will change, and waits for consent.
+
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_api::time::rfc3339;
+use xebec_client::{Patch, Reason};
+use xebec_history::answers::UndoPlan;
+use xebec_model::object::metadata::RESOURCE_VERSION;
+use xebec_model::pod;
+use xebec_rpc::v1::HistoryRequest;
+
+use super::cluster_data::ClusterData;
+use super::frame::{Frame, Kind};
+use super::live_page::{Notice, PageState};
+use super::pod_streams::{PodStream, TerminalInput};
+use super::route::Route;
+use crate::cli::dry_run::{DryRunArgs, DryRunMode};
+use crate::commands::history::object_reference;
+use crate::commands::rollout::RESTARTED_AT;
+use crate::commands::undo;
+use crate::manifest;
+use crate::output::error_hints::format_error;
+use crate::output::printable::printable_yaml;
+use crate::session::{Session, without_managed_fields};
+
+#[derive(Deserialize)]
+#[serde(tag = "action", rename_all = "lowercase")]
+enum PageAction {
+    Scale {
+        replicas: String,
+    },
+    Restart,
+    Edit {
+        text: String,
+    },
+    /// Without a kind, the whole namespace.
+    Undo {
+        kind: String,
+        ns: String,
+        name: String,
+        to: String,
+    },
+    Confirm,
+    Dismiss,
+    Shell {
+        command: String,
+    },
+    Terminal {
+        input: TerminalInput,
+    },
+}
+
+pub(super) enum PendingWrite {
+    Scale(u32),
+    Restart,
+    /// `result` is what a dry run has made of `object`.
+    Edit {
+        object: Object,
+        result: Object,
+    },
+    Undo(Box<HistoryRequest>, UndoPlan),
+}
+
+/// The object of the view.
+struct Subject {
+    session: Session,
+    kind: Kind,
+    object: Arc<Object>,
+}
+
+pub(super) async fn run(
+    data: &Arc<ClusterData>,
+    route: &Route,
+    form: &str,
+    state: &mut PageState,
+) -> Result<()> {
+    let subject = || {
+        let (kind, object) = Frame::new(data, route).subject().ok().context("the object is gone")?;
+        anyhow::Ok(Subject { session: data.session.in_namespace_of(&object), kind, object })
+    };
+    let (action, pending) = match serde_json::from_str(form)? {
+        PageAction::Terminal { input } => return state.stream.send(input).await,
+        action => (action, state.pending.take()),
+    };
+    state.notice = None;
+    match action {
+        PageAction::Scale { replicas } => {
+            state.pending =
+                Some(PendingWrite::Scale(replicas.parse().context("replicas must be a whole number")?));
+        }
+        PageAction::Restart => state.pending = Some(PendingWrite::Restart),
+        PageAction::Edit { text } => {
+            state.pending = Some(subject()?.try_edit(&text, state.edited.as_deref()).await?)
+        }
+        PageAction::Undo { kind, ns, name, to } => {
+            let kind = (!kind.is_empty())
+                .then(|| Frame::new(data, route).kind(&kind).ok().context("the kind is gone"))
+                .transpose()?;
+            let request = data.session.in_namespace(&ns).history_request(kind, &name, Some(&to))?;
+            let plan = data.session.plan_undo(&request).await?;
+            state.pending = Some(PendingWrite::Undo(request.into(), plan));
+        }
+        PageAction::Confirm => {
+            let outcome = match pending {
+                None => return Ok(()),
+                Some(PendingWrite::Scale(replicas)) => subject()?.scale(replicas).await,
+                Some(PendingWrite::Restart) => subject()?.restart().await,
+                Some(PendingWrite::Undo(request, plan)) => carry_out(&data.session, &request, plan).await,
+                Some(PendingWrite::Edit { object, .. }) => {
+                    state.edited = Some(subject()?.update(object, state.edited.as_deref()).await?.into());
+                    Ok("Saved.".to_owned())
+                }
+            };
+            data.refresh();
+            state.notice = Some(Notice::Done(outcome?));
+        }
+        PageAction::Shell { command } => {
+            let Subject { session, object, .. } = subject()?;
+            state.stream =
+                PodStream::open_terminal(&session, &object, route.get("container"), &command).await?;
+        }
+        PageAction::Dismiss | PageAction::Terminal { .. } => {}
+    }
+    Ok(())
+}
+
+impl Subject {
+    async fn scale(&self, replicas: u32) -> Result<String> {
+        let (patch, name) = (Patch::Merge(json!({"spec": {"replicas": replicas}})), self.object.name());
+        self.session
+            .client
+            .patch_subresource(self.kind, &self.session.namespace, name, "scale", &patch)
+            .await?;
+        Ok(format!("Scaled {name} to {replicas}."))
+    }
+
+    async fn restart(&self) -> Result<String> {
+        let (now, name) = (rfc3339(self.session.local_time().timestamp()), self.object.name());
+        let patch =
+            Patch::Merge(json!({"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: now}}}}}));
+        self.session.client.patch(self.kind, &self.session.namespace, name, &patch).await?;
+        Ok(format!("Restarting {name}."))
+    }
+
+    async fn try_edit(self, text: &str, base: Option<&Object>) -> Result<PendingWrite> {
+        let parsed = manifest::parse_value(text, Some(self.kind)).map_err(|why| anyhow!(why))?;
+        ensure!(parsed.duplicates.is_empty(), "{} appears twice: keep one", parsed.duplicates.join(", "));
+        let Value::Object(fields) = parsed.value else { return Err(anyhow!("expected an object in YAML")) };
+        let object = Object::from_map(fields);
+        let is_same = (object.namespace(), object.name()) == (self.object.namespace(), self.object.name());
+        ensure!(is_same, "metadata.name and metadata.namespace cannot change");
+        let session = DryRunArgs { dry_run: DryRunMode::Server }.writing_session(&self.session);
+        let result = Self { session, ..self }.update(object.clone(), base).await?;
+        Ok(PendingWrite::Edit { object, result })
+    }
+
+    /// A new status since `base` is no conflict.
+    async fn update(&self, mut object: Object, base: Option<&Object>) -> Result<Object> {
+        let present = self.session.client.get(self.kind, &self.session.namespace, object.name()).await?;
+        // A pasted manifest has no version, and would overwrite whatever is there.
+        if let Some(base) = base.filter(|_| object.resource_version().is_empty()) {
+            RESOURCE_VERSION.copy(base, &mut object);
+        }
+        let is_unchanged = |base: &Object| {
+            base.resource_version() == object.resource_version() && content(base) == content(&present)
+        };
+        if base.is_some_and(is_unchanged) {
+            RESOURCE_VERSION.copy(&present, &mut object);
+        }
+        pod::STATUS.copy(&present, &mut object);
+        match self.session.client.update(self.kind, &object).await {
+            Err(error) if error.reason == Reason::Conflict => {
+                Err(anyhow!("somebody has changed it meanwhile: copy your text, and reload"))
+            }
+            outcome => Ok(outcome?),
+        }
+    }
+}
+
+async fn carry_out(session: &Session, request: &HistoryRequest, mut plan: UndoPlan) -> Result<String> {
+    undo::renew_preconditions(&mut plan, session.plan_undo(request).await?);
+    let mut errors = Vec::new();
+    for step in &plan.steps {
+        if let Err(error) = undo::execute(session, step).await {
+            errors.push(format!("{}: {}", object_reference(&step.target), format_error(&error)));
+        }
+    }
+    ensure!(
+        errors.is_empty(),
+        "{} of {} writes failed. {}",
+        errors.len(),
+        plan.steps.len(),
+        errors.join("; ")
+    );
+    Ok("Taken back.".to_owned())
+}
+
+/// The YAML that the editor shows.
+pub(super) fn editable_text(object: &Object) -> String {
+    let mut object = without_managed_fields(object.clone());
+    pod::STATUS.remove(&mut object);
+    printable_yaml(&object.into_value())
+}
+
+/// The same without the version, for comparisons.
+pub(super) fn content(object: &Object) -> String {
+    let mut object = object.clone();
+    RESOURCE_VERSION.remove(&mut object);
+    editable_text(&object)
+}

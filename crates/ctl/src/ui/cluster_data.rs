@@ -1,0 +1,173 @@
+//! What the views know of the cluster. Asking for something starts its watch or its poll, and returns what is there.
+//!
+//! All tabs share these, and each ends some time after the last view has asked for it.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
+use xebec_api::object::Object;
+use xebec_client::{Cache, CacheSelection, ListState};
+use xebec_kinds::resource::Resource;
+
+use crate::output::error_hints::{format_api_error, format_error};
+use crate::session::{Session, without_managed_fields};
+
+const IDLE_TIME: Duration = Duration::from_secs(120);
+const OUTDATED_AFTER: Duration = Duration::from_secs(5);
+/// A slow poll rests this many times as long as it took, up to [`MAX_REST`].
+const REST_FACTOR: u32 = 3;
+const MAX_REST: Duration = Duration::from_secs(10);
+
+pub(super) type Loaded<T> = Result<T, Unavailable>;
+pub(super) type Objects = Vec<Arc<Object>>;
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Unavailable {
+    Loading,
+    /// It does not exist, or not for this user.
+    Absent(String),
+    Failed(String),
+}
+
+struct WatchedKind {
+    cache: Arc<Cache>,
+    used_at: Instant,
+    _signal: AbortOnDropHandle<()>,
+}
+
+struct PolledValue {
+    value: Loaded<Arc<dyn Any + Send + Sync>>,
+    used_at: Instant,
+    /// `None` while it is being fetched.
+    due_at: Option<Instant>,
+    /// Nobody has kept it current, so it must not be shown.
+    is_outdated: bool,
+}
+
+pub(super) struct ClusterData {
+    pub(super) session: Session,
+    /// Signals that a view may look different now.
+    pub(super) changed: watch::Sender<()>,
+    watches: Mutex<BTreeMap<(String, String), WatchedKind>>,
+    polls: Mutex<BTreeMap<String, PolledValue>>,
+}
+
+impl ClusterData {
+    pub(super) fn start(session: Session) -> Arc<Self> {
+        let data = Arc::new(Self {
+            session,
+            changed: watch::Sender::new(()),
+            watches: Mutex::default(),
+            polls: Mutex::default(),
+        });
+        let weak = Arc::downgrade(&data);
+        tokio::spawn(async move {
+            while weak.upgrade().inspect(|data| data.drop_idle()).is_some() {
+                sleep(IDLE_TIME / 4).await;
+            }
+        });
+        data
+    }
+
+    fn drop_idle(&self) {
+        lock(&self.watches).retain(|_, watch| watch.used_at.elapsed() < IDLE_TIME);
+        lock(&self.polls).retain(|_, poll| poll.used_at.elapsed() < IDLE_TIME);
+    }
+
+    /// The objects of a kind in a namespace, or in all for `""`.
+    pub(super) fn objects(&self, kind: &Resource, namespace: &str) -> Loaded<Objects> {
+        let (mut watches, key) =
+            (lock(&self.watches), |namespace: &str| (kind.qualified_name(), namespace.to_owned()));
+        let is_covered = watches.get(&key("")).is_some_and(|all| all.cache.is_synced());
+        let watched = if is_covered { "" } else { namespace };
+        let watch = watches.entry(key(watched)).or_insert_with(|| self.watch(kind, watched));
+        watch.used_at = Instant::now();
+        if watch.cache.is_synced() {
+            return Ok(watch
+                .cache
+                .list()
+                .into_iter()
+                .filter(|it| watched == namespace || it.namespace() == namespace)
+                .collect());
+        }
+        match &*watch.cache.list_state().borrow() {
+            ListState::Failed(error) => Err(Unavailable::Failed(format_api_error(error))),
+            _ => Err(Unavailable::Loading),
+        }
+    }
+
+    fn watch(&self, kind: &Resource, namespace: &str) -> WatchedKind {
+        let selection = CacheSelection { namespace: namespace.to_owned(), ..CacheSelection::all(kind) };
+        let (cache, mut changes) =
+            Cache::start_with(self.session.client.clone(), selection, without_managed_fields);
+        let (changed, mut list_state) = (self.changed.clone(), cache.list_state());
+        let signal = tokio::spawn(async move {
+            loop {
+                tokio::select! {
+                    _ = changes.recv() => {}
+                    listed = list_state.changed() => if listed.is_err() { return },
+                }
+                changed.send_replace(());
+            }
+        });
+        WatchedKind { cache, used_at: Instant::now(), _signal: AbortOnDropHandle::new(signal) }
+    }
+
+    /// The last result of `fetch`, which runs again once that is older than `interval`. It gets the result before.
+    pub(super) fn poll<T: Any + Send + Sync, F>(
+        self: &Arc<Self>,
+        key: &str,
+        interval: Duration,
+        fetch: impl FnOnce(Session, Option<Arc<T>>) -> F,
+    ) -> Loaded<Arc<T>>
+    where
+        F: Future<Output = anyhow::Result<T>> + Send + 'static,
+    {
+        let (mut polls, key, now) =
+            (lock(&self.polls), format!("{} {key}", std::any::type_name::<T>()), Instant::now());
+        let poll = polls.entry(key.clone()).or_insert(PolledValue {
+            value: Err(Unavailable::Loading),
+            used_at: now,
+            due_at: Some(now),
+            is_outdated: false,
+        });
+        poll.is_outdated |= now - poll.used_at > interval + OUTDATED_AFTER;
+        poll.used_at = now;
+        let value = poll.value.clone().map(|value| value.downcast().expect("the key names the type"));
+        if poll.due_at.take_if(|due_at| *due_at <= now).is_some() {
+            let (data, fetched) =
+                (self.clone(), tokio::spawn(fetch(self.session.clone(), value.clone().ok())));
+            tokio::spawn(async move {
+                let outcome = fetched.await.unwrap_or_else(|panic| Err(panic.into()));
+                if let Some(poll) = lock(&data.polls).get_mut(&key) {
+                    let interval = if outcome.is_ok() { interval } else { interval.min(MAX_REST) };
+                    poll.due_at =
+                        Some(Instant::now() + interval.max(MAX_REST.min(now.elapsed() * REST_FACTOR)));
+                    poll.is_outdated = false;
+                    poll.value = outcome
+                        .map(|it| Arc::new(it) as _)
+                        .map_err(|error| Unavailable::Failed(format_error(&error)));
+                }
+                data.changed.send_replace(());
+            });
+        }
+        if poll.is_outdated { Err(Unavailable::Loading) } else { value }
+    }
+
+    /// Makes every poll due, so that the user sees a write of their own.
+    pub(super) fn refresh(&self) {
+        lock(&self.polls)
+            .values_mut()
+            .flat_map(|poll| &mut poll.due_at)
+            .for_each(|due_at| *due_at = Instant::now());
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,174 @@
+//! The log or the terminal that a view shows. The terminal is emulated here, so a container's bytes reach the browser
+//! only as text in cells.
+
+use std::collections::VecDeque;
+use std::num::NonZeroU16;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream};
+use futures::{Stream, StreamExt as _, TryStreamExt as _};
+use serde::Deserialize;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tonic::{Status, Streaming};
+use xebec_api::object::Object;
+use xebec_client::{ApiError, call_error};
+use xebec_model::pod;
+use xebec_rpc::v1::{ExecRequest, LogsRequest, LogsResponse, TerminalSize, exec_response};
+
+use super::route::Route;
+use crate::commands::exec::{start_command, to_request};
+use crate::commands::logs::request_logs;
+use crate::selection::pod_lookup::default_container;
+use crate::session::Session;
+use crate::session::container_process::{ProcessInput, StreamOptions};
+
+const KEPT_LINES: u32 = 1000;
+const KEPT_LOG_BYTES: usize = 256 << 10;
+const REOPEN_PAUSE: Duration = Duration::from_secs(3);
+const INPUT_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum TerminalInput {
+    Keys(String),
+    Size(u16, u16),
+    /// Lines towards the past.
+    Scroll(isize),
+}
+
+enum PodOutput {
+    /// A log begins, or begins anew.
+    Opened,
+    Bytes(Bytes),
+    Ended(String),
+}
+
+#[derive(Default)]
+pub(super) struct PodStream {
+    output: Option<BoxStream<'static, PodOutput>>,
+    input: Option<mpsc::Sender<ExecRequest>>,
+    pub(super) terminal: Option<Box<vt100::Parser>>,
+    /// The end of the log.
+    pub(super) log: VecDeque<u8>,
+    is_log_outdated: bool,
+    /// Why nothing more comes.
+    pub(super) end: Option<String>,
+}
+
+impl PodStream {
+    /// Reads the log again whenever it ends, since the container may start later, or once more.
+    pub(super) fn follow_log(session: &Session, route: &Route) -> Self {
+        let (session, route) = (session.clone(), route.clone());
+        let pauses = stream::iter([Duration::ZERO]).chain(stream::repeat(REOPEN_PAUSE));
+        let attempts = pauses.then(move |pause| {
+            let (session, route) = (session.clone(), route.clone());
+            async move {
+                sleep(pause).await;
+                match open_log(&session, &route).await {
+                    Ok(chunks) => stream::iter([PodOutput::Opened])
+                        .chain(until_end(chunks.map_ok(|it| it.data)))
+                        .boxed(),
+                    Err(error) => stream::iter([PodOutput::Ended(error.message)]).boxed(),
+                }
+            }
+        });
+        Self { output: Some(attempts.flatten().boxed()), ..Self::default() }
+    }
+
+    pub(super) async fn open_terminal(
+        session: &Session,
+        pod: &Object,
+        container: &str,
+        command: &str,
+    ) -> Result<Self> {
+        let words: Vec<String> = command.split_whitespace().map(str::to_owned).collect();
+        ensure!(!words.is_empty(), "name a command, such as sh");
+        let options = StreamOptions { stdin: true, tty: true };
+        let (input, responses) =
+            start_command(session, pod, chosen_container(pod, container), words, options).await?;
+        let output = responses.map_ok(|response| match response.message {
+            Some(exec_response::Message::Stdout(bytes) | exec_response::Message::Stderr(bytes)) => bytes,
+            Some(exec_response::Message::ExitCode(code)) => format!("\r\n[exit code {code}]").into(),
+            None => Bytes::new(),
+        });
+        let terminal = Some(Box::new(vt100::Parser::new(cells(24), cells(80), KEPT_LINES as usize)));
+        Ok(Self { output: Some(until_end(output).boxed()), input: Some(input), terminal, ..Self::default() })
+    }
+
+    /// Takes in the next output. Waits forever without a stream, and is cancel-safe.
+    pub(super) async fn advance(&mut self) {
+        let Some(output) = &mut self.output else { return std::future::pending().await };
+        match (output.next().await, &mut self.terminal) {
+            (Some(PodOutput::Opened), _) => self.is_log_outdated = true,
+            (Some(PodOutput::Bytes(bytes)), Some(terminal)) => terminal.process(&bytes),
+            (Some(PodOutput::Bytes(bytes)), None) => {
+                if std::mem::take(&mut self.is_log_outdated) {
+                    (self.log, self.end) = (VecDeque::new(), None);
+                }
+                self.log.extend(bytes);
+                self.log.drain(..self.log.len().saturating_sub(KEPT_LOG_BYTES));
+            }
+            (Some(PodOutput::Ended(why)), _) => (self.end, self.input) = (Some(why), None),
+            (None, _) => self.output = None,
+        }
+    }
+
+    pub(super) async fn send(&mut self, input: TerminalInput) -> Result<()> {
+        let (Some(terminal), Some(sender)) = (&mut self.terminal, &self.input) else { return Ok(()) };
+        let screen = terminal.screen_mut();
+        let message = match input {
+            TerminalInput::Keys(keys) => {
+                screen.set_scrollback(0);
+                ProcessInput::Stdin(keys.into())
+            }
+            TerminalInput::Size(rows, columns) => {
+                let (rows, columns) = (cells(rows), cells(columns));
+                screen.set_size(rows, columns);
+                ProcessInput::Resize(TerminalSize { rows: rows.get().into(), columns: columns.get().into() })
+            }
+            TerminalInput::Scroll(lines) => {
+                screen.set_scrollback(screen.scrollback().saturating_add_signed(lines));
+                return Ok(());
+            }
+        };
+        let sent = sender.send_timeout(to_request(message), INPUT_TIMEOUT).await;
+        sent.ok().context("the process reads no input")
+    }
+}
+
+async fn open_log(session: &Session, route: &Route) -> Result<Streaming<LogsResponse>, ApiError> {
+    let pod = session.client.get(pod::KIND, route.get("ns"), route.get("name")).await?;
+    let previous = !route.get("previous").is_empty();
+    let request = LogsRequest {
+        namespace: pod.namespace().to_owned(),
+        pod: pod.name().to_owned(),
+        container: chosen_container(&pod, route.get("container")).to_owned(),
+        follow: !previous,
+        previous,
+        tail_lines: Some(KEPT_LINES),
+        ..LogsRequest::default()
+    };
+    request_logs(session, &request).await
+}
+
+fn until_end(chunks: impl Stream<Item = Result<Bytes, Status>> + Unpin) -> impl Stream<Item = PodOutput> {
+    stream::unfold(Some(chunks), |mut chunks| async move {
+        Some(match chunks.as_mut()?.next().await {
+            Some(Ok(bytes)) => (PodOutput::Bytes(bytes), chunks),
+            Some(Err(status)) => (PodOutput::Ended(call_error(&status).message), None),
+            None => (PodOutput::Ended("The process has ended.".to_owned()), None),
+        })
+    })
+}
+
+/// A height or a width that a screen can have.
+fn cells(wanted: u16) -> NonZeroU16 {
+    NonZeroU16::new(wanted.clamp(5, 400)).expect("at least 5")
+}
+
+pub(super) fn chosen_container<'a>(pod: &'a Object, wanted: &'a str) -> &'a str {
+    if wanted.is_empty() { default_container(pod) } else { wanted }
+}

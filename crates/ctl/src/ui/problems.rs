@@ -1,0 +1,179 @@
+//! Asks `why` about every object that people look after, on the watched objects.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use futures::future::join_all;
+use tokio::runtime::Handle;
+use tokio::time::{Instant, timeout};
+use xebec_api::object::Object;
+use xebec_model::pod;
+use xebec_why::{ClusterFacts, Explanation, HOST_OWNERS};
+
+use super::cluster_data::{Loaded, Objects, Unavailable};
+use super::frame::{Frame, Kind, LIVE, RECENT};
+use crate::commands::why::facts_query::{STORAGE_KINDS, add_changes};
+use crate::commands::why::{explain_object, explain_with_logs};
+use crate::session::Session;
+
+/// Causes come before what they affect.
+const SUBJECT_KINDS: [&str; 12] = [
+    "nodes",
+    "persistentvolumeclaims",
+    "deployments",
+    "statefulsets",
+    "daemonsets",
+    "replicasets",
+    "cronjobs",
+    "jobs",
+    "pods",
+    "services",
+    "ingresses",
+    "horizontalpodautoscalers",
+];
+const GATEWAY_KINDS: [&str; 2] =
+    ["gateways.gateway.networking.k8s.io", "httproutes.gateway.networking.k8s.io"];
+const EVIDENCE_KINDS: [&str; 5] = ["configmaps", "secrets", "endpointslices", "ingressclasses", "events"];
+pub(super) const MAX_PROBLEMS: usize = 40;
+/// The log may be on a node that is gone.
+const DETAIL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long an explanation with its logs and changes is used.
+const DETAIL_LIFETIME: Duration = Duration::from_secs(5);
+
+#[derive(Clone)]
+pub(super) struct Problem {
+    pub(super) kind: Kind,
+    pub(super) object: Arc<Object>,
+    pub(super) explanation: Explanation,
+    found_at: Instant,
+}
+
+/// The lists that the user may see.
+struct WatchedObjects {
+    subjects: Vec<(Kind, Objects)>,
+    evidence: Vec<(Kind, Objects)>,
+}
+
+/// The unhealthy objects among those that the user may list.
+pub(super) fn find(frame: &Frame<'_>, namespace: &str) -> Loaded<Arc<Vec<Problem>>> {
+    let watched = WatchedObjects::load(frame, namespace)?;
+    frame.poll(namespace, LIVE, |session, before| {
+        beside_rendering(survey(session.in_namespace(namespace), watched, before.unwrap_or_default()))
+    })
+}
+
+/// What `xctl why` says of one object. That command lists a namespace anew each time, so the watches stand in.
+pub(super) fn explain(frame: &Frame<'_>, kind: Kind, object: &Object) -> Loaded<Arc<Explanation>> {
+    let is_watched =
+        kind.custom.is_none() && SUBJECT_KINDS.iter().chain(&EVIDENCE_KINDS).any(|it| *it == kind.plural());
+    let watched = match is_watched.then(|| WatchedObjects::load(frame, object.namespace())) {
+        None | Some(Err(Unavailable::Absent(_))) => None,
+        Some(watched) => Some(watched?),
+    };
+    frame.poll(object.uid(), RECENT, |session, _| {
+        let (session, object) =
+            (Session { namespace_is_forced: true, ..session.in_namespace_of(object) }, object.clone());
+        beside_rendering(async move {
+            let Some(watched) = watched else { return explain_object(&session, kind, object.name()).await };
+            let mut facts = watched.facts(&session);
+            add_changes(&session, Some(kind), object.name(), &mut facts).await;
+            Ok(explain_with_logs(&session, facts, &object).await)
+        })
+    })
+}
+
+/// Runs work that computes for long on a thread of its own.
+async fn beside_rendering<T: Send + 'static>(
+    work: impl Future<Output = Result<T>> + Send + 'static,
+) -> Result<T> {
+    tokio::task::spawn_blocking(|| Handle::current().block_on(work)).await?
+}
+
+async fn survey(
+    session: Session,
+    watched: WatchedObjects,
+    before: Arc<Vec<Problem>>,
+) -> Result<Vec<Problem>> {
+    let mut facts = watched.facts(&session);
+    let (mut problems, mut undetailed) = (watched.problems(&facts), Vec::new());
+    for problem in &mut problems {
+        match before
+            .iter()
+            .find(|it| it.object.uid() == problem.object.uid() && it.found_at.elapsed() < DETAIL_LIFETIME)
+        {
+            Some(known) => problem.clone_from(known),
+            None => undetailed.push(problem),
+        }
+    }
+    if !undetailed.is_empty() {
+        let _ = timeout(DETAIL_TIMEOUT, add_changes(&session, None, "", &mut facts)).await;
+    }
+    let details: Vec<_> =
+        undetailed.into_iter().map(|problem| add_details(&session, &facts, problem)).collect();
+    join_all(details).await;
+    Ok(problems)
+}
+
+async fn add_details(session: &Session, facts: &ClusterFacts, problem: &mut Problem) {
+    if let Ok(better) =
+        timeout(DETAIL_TIMEOUT, explain_with_logs(session, facts.clone(), &problem.object)).await
+    {
+        problem.explanation = better;
+    }
+}
+
+impl WatchedObjects {
+    fn load(frame: &Frame<'_>, namespace: &str) -> Loaded<Self> {
+        let list = |word: &str| frame.kind(word).and_then(|kind| Ok((kind, frame.objects(kind, namespace)?)));
+        // All watches start before any is missed.
+        let [subjects, evidence] = [[&SUBJECT_KINDS[..], &GATEWAY_KINDS], [&EVIDENCE_KINDS, STORAGE_KINDS]]
+            .map(|words| {
+                let lists: Vec<_> = words.concat().into_iter().map(list).collect();
+                lists
+                    .into_iter()
+                    .filter(|list| !matches!(list, Err(Unavailable::Absent(_))))
+                    .collect::<Loaded<_>>()
+            });
+        // Without pods, nothing may be called well.
+        list("pods")?;
+        Ok(Self { subjects: subjects?, evidence: evidence? })
+    }
+
+    fn facts(&self, session: &Session) -> ClusterFacts {
+        let mut facts = ClusterFacts::new((session.now)(), None);
+        for (kind, objects) in self.subjects.iter().chain(&self.evidence) {
+            facts.share_objects(kind.kind(), objects.clone());
+        }
+        let owners = facts
+            .objects("ConfigMap")
+            .find(|it| (it.namespace(), it.name()) == ("kube-system", HOST_OWNERS))
+            .cloned();
+        facts.host_owners = owners.unwrap_or_default().into();
+        // The room on a node depends on the pods of all namespaces.
+        if !session.namespace.is_empty() && facts.objects("Pod").any(|pod| pod::node_name(pod).is_none()) {
+            facts.remove_kind("Node");
+        }
+        facts
+    }
+
+    fn problems(&self, facts: &ClusterFacts) -> Vec<Problem> {
+        let all = || {
+            self.subjects.iter().flat_map(|(kind, objects)| objects.iter().map(move |object| (*kind, object)))
+        };
+        let uids: BTreeSet<&str> = all().map(|(_, object)| object.uid()).collect();
+        // Its owner speaks for it, and a ready pod needs no explanation.
+        let is_covered = |object: &Object| {
+            object.controller_uid().is_some_and(|owner| uids.contains(owner))
+                || object.kind() == "Pod" && pod::is_ready(object) && pod::restart_count(object) == 0
+        };
+        let explained = all().filter(|(_, object)| !is_covered(object)).map(|(kind, object)| Problem {
+            kind,
+            object: object.clone(),
+            explanation: xebec_why::explain(facts, object),
+            found_at: Instant::now(),
+        });
+        explained.filter(|problem| !problem.explanation.healthy).take(MAX_PROBLEMS).collect()
+    }
+}

@@ -1,0 +1,115 @@
+//! The views, one file each, and what stands around all of them.
+
+mod dialog;
+mod lanes;
+mod list;
+mod map;
+mod object;
+mod overview;
+mod pod_tabs;
+mod search;
+mod summary;
+mod timeline;
+mod usage;
+mod widgets;
+
+use maud::{Markup, html};
+use xebec_model::namespace;
+
+use self::widgets::{current, or_reason, post_button};
+use super::cluster_data::Unavailable;
+use super::frame::{Frame, built_in};
+use super::live_page::{Notice, PageState};
+use super::route::Route;
+
+/// Each with its key.
+const MAIN_VIEWS: [(&str, &str, &str); 3] =
+    [("", "Overview", "o"), ("map", "Map", "m"), ("timeline", "Timeline", "t")];
+const MENU: [(&str, &[&str]); 4] = [
+    ("Workloads", &["Pods", "Deployments", "StatefulSets", "DaemonSets", "Jobs", "CronJobs"]),
+    ("Network", &["Services", "Ingresses"]),
+    ("Data", &["ConfigMaps", "Secrets", "PersistentVolumeClaims"]),
+    ("Cluster", &["Nodes", "Namespaces", "Events"]),
+];
+
+pub(super) fn page(frame: &Frame<'_>, state: &PageState) -> Markup {
+    let route = frame.route;
+    let content = match route.view.as_str() {
+        "" => overview::view(frame),
+        "map" => map::view(frame),
+        "timeline" => timeline::view(frame),
+        "list" => list::view(frame),
+        "kinds" => list::kinds(frame),
+        "search" => search::view(frame),
+        "object" => object::view(frame, state),
+        _ => Err(Unavailable::Failed("There is no such page.".to_owned())),
+    };
+    html! {
+        (header(frame))
+        (menu(frame))
+        main tabindex="-1" aria-busy=(frame.is_loading.get()) data-key=(route.with("q", "").with("page", "")) {
+            div { @if let Err(Unavailable::Failed(why)) = frame.user() {
+                p.banner.bad role="alert" { strong { "This picture is out of date: " } (why) }
+            } }
+            (or_reason(content))
+        }
+        div.notices role="status" { @match &state.notice {
+            Some(Notice::Done(text)) => div.good { span { (text) } (post_button("dismiss", "Close", "")) },
+            Some(Notice::Failed(text)) => div.bad { span { (text) } (post_button("dismiss", "Close", "")) },
+            None => {}
+        } }
+        @if let Some(write) = &state.pending { (dialog::view(frame, write, state)) }
+    }
+}
+
+fn header(frame: &Frame<'_>) -> Markup {
+    let (route, is_map) = (frame.route, frame.route.view == "map");
+    let chosen = if is_map { map::namespace(frame) } else { frame.namespace().unwrap_or_default() };
+    let target = Route::parse(if route.view == "object" { "list" } else { &route.view })
+        .with("kind", route.get("kind"));
+    html! {
+        header {
+            a.brand href="/" { img src="/icon.svg" alt=""; span { "Xebec" } }
+            form data-url=(target) data-key={"namespace " (chosen)} {
+                @if let Ok(namespaces) = frame.objects(built_in(namespace::KIND), "") {
+                    select name="ns" aria-label="Namespace" data-shortcut="n" {
+                        @if !is_map { option value="" { "All namespaces" } }
+                        @if !chosen.is_empty() && namespaces.iter().all(|it| it.name() != chosen) { option selected { (chosen) } }
+                        @for it in &namespaces { option selected[it.name() == chosen] data-key=(it.name()) { (it.name()) } }
+                    }
+                } @else {
+                    input name="ns" value=(chosen) aria-label="Namespace" placeholder="Namespace" data-shortcut="n";
+                }
+            }
+            form.find role="search" data-url=(Route::new("search", route.get("ns"))) {
+                input type="search" name="q" placeholder="Search  /" aria-label="Search everything" data-shortcut="/"
+                    autocomplete="off" value=[(route.view == "search").then(|| route.get("q"))];
+            }
+            span.user { (frame.user().unwrap_or_default()) }
+            button.theme type="button" aria-label="Switch between light and dark" { "◐" }
+        }
+    }
+}
+
+fn menu(frame: &Frame<'_>) -> Markup {
+    let (route, chosen) = (frame.route, frame.route.get("ns"));
+    let listable = |word: &'static str| {
+        let (kind, namespace) = (frame.kind(word).ok()?, frame.namespace().ok()?);
+        frame.may("list", kind, [namespace, "", ""]).then_some((word, kind))
+    };
+    html! {
+        nav aria-label="Views" {
+            @for (view, label, key) in MAIN_VIEWS {
+                a href=(Route::new(view, chosen)) aria-current=[current(route.view == view)] data-shortcut=(key) { (label) kbd { (key) } }
+            }
+            a href=(Route::new("kinds", chosen)) aria-current=[current(route.view == "kinds")] data-shortcut="a" { "All kinds" kbd { "a" } }
+            @for (group, words) in MENU {
+                @let kinds: Vec<_> = words.iter().copied().filter_map(listable).collect();
+                @if !kinds.is_empty() { p { (group) } }
+                @for (word, kind) in kinds {
+                    a href=(Route::list(kind, chosen)) aria-current=[current(route.get("kind") == kind.qualified_name())] { (word) }
+                }
+            }
+        }
+    }
+}

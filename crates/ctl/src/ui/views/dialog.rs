@@ -1,0 +1,70 @@
+//! Shows what a write will do, and asks.
+
+use maud::{Markup, html};
+use similar::{ChangeTag, TextDiff};
+use xebec_history::answers::UndoPlan;
+
+use super::timeline::tone;
+use super::widgets::{field_diff, post_button};
+use crate::ui::actions::{PendingWrite, content};
+use crate::ui::frame::Frame;
+use crate::ui::live_page::PageState;
+
+const CONTEXT_LINES: usize = 3;
+/// After this the diff gets coarser.
+const DIFF_TIME: std::time::Duration = std::time::Duration::from_millis(200);
+
+pub(super) fn view(frame: &Frame<'_>, write: &PendingWrite, state: &PageState) -> Markup {
+    let name = frame.route.get("name");
+    let (title, details, verb) = match write {
+        PendingWrite::Scale(replicas) => (
+            format!("Scale {name} to {replicas}?"),
+            html! { @if *replicas == 0 { p { "All its pods end." } } },
+            Some("Scale"),
+        ),
+        PendingWrite::Restart => {
+            (format!("Restart {name}?"), html! { p { "A rollout replaces all its pods." } }, Some("Restart"))
+        }
+        PendingWrite::Edit { result, .. } => {
+            match (state.edited.as_deref().map(content).unwrap_or_default(), content(result)) {
+                (before, after) if before == after => ("This changes nothing".to_owned(), html! {}, None),
+                (before, after) => (format!("Save {name}?"), line_diff(&before, &after), Some("Save")),
+            }
+        }
+        PendingWrite::Undo(_, plan) if plan.steps.is_empty() => {
+            ("There is nothing to take back".to_owned(), steps(plan), None)
+        }
+        PendingWrite::Undo(_, plan) => {
+            ("Go back to before this change?".to_owned(), steps(plan), Some("Take back"))
+        }
+    };
+    html! {
+        dialog aria-label=(title) {
+            h2 { (title) }
+            div { (details) }
+            div.row { (post_button("dismiss", "Cancel", "")) @if let Some(verb) = verb { (post_button("confirm", verb, "primary")) } }
+        }
+    }
+}
+
+fn steps(plan: &UndoPlan) -> Markup {
+    html! {
+        @for step in &plan.steps { div.step {
+            p.row { span.badge.(tone(step.action)) { (step.action.verbs()[0]) } b { (step.target.kind) " " (step.target.name) } small { (step.target.namespace) } }
+            (field_diff(&step.diff))
+            @for warning in &step.warnings { p.banner.waiting { (warning) } }
+        } }
+        @for note in &plan.notes { p.banner.waiting { (note) } }
+    }
+}
+
+fn line_diff(before: &str, after: &str) -> Markup {
+    let diff = TextDiff::configure().timeout(DIFF_TIME).diff_lines(before, after);
+    html! { @for group in diff.grouped_ops(CONTEXT_LINES) { pre.diff {
+        @for line in group.iter().flat_map(|operation| diff.iter_changes(operation)) { @match line.tag() {
+            ChangeTag::Equal => span { "  " (line.value()) },
+            ChangeTag::Delete => del { "- " (line.value()) },
+            ChangeTag::Insert => ins { "+ " (line.value()) },
+        } }
+    } } }
+}

@@ -1,0 +1,183 @@
+//! Arranges a namespace for the map: one lane for each workload, with the Services and entries that lead to it.
+
+#![allow(clippy::disallowed_methods, reason = "the routes of the Gateway API are custom objects")]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_model::{PodSpec, http_ingress_path, ingress, ingress_rule, pod, pod_template_spec, service};
+
+use crate::ui::cluster_data::{Loaded, Objects};
+use crate::ui::frame::{Frame, Kind, built_in};
+
+const OWNER_KINDS: [&str; 6] =
+    ["deployments", "statefulsets", "daemonsets", "cronjobs", "jobs", "replicasets"];
+const ENTRY_KINDS: [&str; 3] =
+    ["ingresses", "httproutes.gateway.networking.k8s.io", "grpcroutes.gateway.networking.k8s.io"];
+/// A pod, its ReplicaSet or Job, and the owner of that.
+const MAX_OWNER_DEPTH: usize = 3;
+
+pub(super) type KindObject<'a> = (Kind, &'a Object);
+
+#[derive(Default)]
+pub(super) struct Lane<'a> {
+    pub(super) entries: Vec<KindObject<'a>>,
+    /// An entry may name one that does not exist.
+    pub(super) services: Vec<&'a str>,
+    pub(super) workload: Option<KindObject<'a>>,
+    pub(super) pods: Vec<&'a Object>,
+}
+
+/// What the user may list of a namespace.
+pub(super) struct NamespaceObjects {
+    pods: Objects,
+    owners: Vec<(Kind, Objects)>,
+    entries: Vec<(Kind, Objects)>,
+    pub(super) services: Option<Objects>,
+}
+
+impl NamespaceObjects {
+    pub(super) fn load(frame: &Frame<'_>, namespace: &str) -> Loaded<Self> {
+        let load =
+            |word: &&str| frame.kind(word).and_then(|kind| Ok((kind, frame.objects(kind, namespace)?))).ok();
+        Ok(Self {
+            owners: OWNER_KINDS.iter().filter_map(load).collect(),
+            entries: ENTRY_KINDS.iter().filter_map(load).collect(),
+            services: frame.objects(built_in(service::KIND), namespace).ok(),
+            pods: frame.objects(built_in(pod::KIND), namespace)?,
+        })
+    }
+
+    /// The pods that a Service selects, or that belong to another object.
+    pub(super) fn pods_of(&self, object: &Object) -> Vec<&Object> {
+        let (owners, selector) =
+            (self.owners_by_uid(), selector(object).filter(|_| object.kind() == "Service"));
+        let belongs = |pod: &&Object| match &selector {
+            Some(selector) => selector.matches(pod),
+            None => lineage(&owners, (built_in(pod::KIND), pod))
+                .any(|(_, it)| it.controller_uid() == Some(object.uid())),
+        };
+        self.pods.iter().map(AsRef::as_ref).filter(belongs).collect()
+    }
+
+    pub(super) fn lanes(&self) -> Vec<Lane<'_>> {
+        let mut lanes = self.workload_lanes();
+        let services = || self.services.iter().flatten();
+        let selectors: Vec<_> = services().filter_map(|it| Some((it.name(), selector(it)?))).collect();
+        let routes: Vec<_> = flatten(&self.entries).map(|entry| (entry, backends(entry.1))).collect();
+        for lane in &mut lanes {
+            let template =
+                lane.workload.and_then(|(kind, it)| Some(pod::template_field(kind.kind())?.get(it)));
+            let selects = |selector: &LabelSelector| {
+                template
+                    .is_some_and(|it| selector.matches_labels(pod_template_spec::metadata::LABELS.get(it)))
+                    || lane.pods.first().is_some_and(|pod| selector.matches(pod))
+            };
+            lane.services =
+                selectors.iter().filter(|(_, selector)| selects(selector)).map(|(name, _)| *name).collect();
+        }
+        let placed: BTreeSet<&str> = lanes.iter().flat_map(|lane| lane.services.iter().copied()).collect();
+        let named: BTreeSet<&str> = services()
+            .map(|it| it.name())
+            .chain(routes.iter().flat_map(|(_, names)| names.iter().copied()))
+            .collect();
+        lanes.extend(named.difference(&placed).map(|name| Lane { services: vec![name], ..Lane::default() }));
+        for lane in &mut lanes {
+            let leading_here =
+                routes.iter().filter(|(_, names)| lane.services.iter().any(|name| names.contains(name)));
+            lane.entries = leading_here.map(|(entry, _)| *entry).collect();
+        }
+        lanes.sort_by_key(|lane| {
+            (lane.entries.is_empty(), lane.entries.is_empty() && lane.workload.is_none(), lane.name())
+        });
+        lanes
+    }
+
+    fn workload_lanes(&self) -> Vec<Lane<'_>> {
+        let (owners, mut lanes) = (self.owners_by_uid(), BTreeMap::<&str, Lane<'_>>::new());
+        for (kind, object) in
+            flatten(&self.owners).chain(self.pods.iter().map(|pod| (built_in(pod::KIND), &**pod)))
+        {
+            let root = lineage(&owners, (kind, object)).last().unwrap_or((kind, object));
+            let lane =
+                lanes.entry(root.1.uid()).or_insert_with(|| Lane { workload: Some(root), ..Lane::default() });
+            lane.pods.extend((kind.kind() == "Pod").then_some(object));
+        }
+        lanes.into_values().collect()
+    }
+
+    fn owners_by_uid(&self) -> BTreeMap<&str, KindObject<'_>> {
+        flatten(&self.owners).map(|owner| (owner.1.uid(), owner)).collect()
+    }
+}
+
+impl<'a> Lane<'a> {
+    pub(super) fn name(&self) -> &'a str {
+        self.workload
+            .map(|(_, workload)| workload.name())
+            .or(self.services.first().copied())
+            .unwrap_or_default()
+    }
+}
+
+/// The spec of a pod, or of the pods of a workload.
+pub(super) fn pod_spec<'a>((kind, object): KindObject<'a>) -> Option<&'a PodSpec> {
+    match kind.built_in_kind()? {
+        "Pod" => Some(pod::SPEC.get(object)),
+        other => Some(pod_template_spec::SPEC.get(pod::template_field(other)?.get(object))),
+    }
+}
+
+/// The rules of an Ingress that lead to these Services, or the Gateways and hosts of a route.
+pub(super) fn entry_details(entry: &Object, services: &[&str]) -> Vec<String> {
+    let gateways = spec_items(entry, "parentRefs")
+        .filter_map(|parent| Some(format!("Gateway {}", parent["name"].as_str()?)));
+    let rules = ingress::spec::RULES.get(entry).flat_map(|rule| {
+        let paths = ingress_rule::http::PATHS
+            .get(rule)
+            .filter(|path| services.contains(&http_ingress_path::backend::service::NAME.get(path)));
+        paths.map(|path| [ingress_rule::HOST.get(rule), http_ingress_path::PATH.get(path)].concat())
+    });
+    gateways
+        .chain(spec_items(entry, "hostnames").filter_map(Value::as_str).map(str::to_owned))
+        .chain(rules)
+        .collect()
+}
+
+fn backends(entry: &Object) -> BTreeSet<&str> {
+    let references = spec_items(entry, "rules").filter_map(|rule| rule["backendRefs"].as_array()).flatten();
+    let is_local_service = |it: &&Value| {
+        it["kind"].as_str().is_none_or(|kind| kind == "Service")
+            && it["namespace"].as_str().is_none_or(|name| name == entry.namespace())
+    };
+    references
+        .filter(is_local_service)
+        .filter_map(|it| it["name"].as_str())
+        .chain(xebec_why::backend_services(entry))
+        .collect()
+}
+
+fn spec_items<'a>(object: &'a Object, field: &str) -> std::slice::Iter<'a, Value> {
+    object.get(&["spec", field]).and_then(Value::as_array).map(|items| items.iter()).unwrap_or_default()
+}
+
+fn selector(service: &Object) -> Option<LabelSelector> {
+    Some(service::spec::SELECTOR.get(service))
+        .filter(|pairs| !pairs.is_empty())
+        .map(LabelSelector::from_pairs)
+}
+
+fn flatten(lists: &[(Kind, Objects)]) -> impl Iterator<Item = KindObject<'_>> {
+    lists.iter().flat_map(|(kind, objects)| objects.iter().map(|object| (*kind, &**object)))
+}
+
+/// An object, and its known owners from the nearest on.
+fn lineage<'a>(
+    owners: &BTreeMap<&'a str, KindObject<'a>>,
+    first: KindObject<'a>,
+) -> impl Iterator<Item = KindObject<'a>> {
+    std::iter::successors(Some(first), |(_, object)| owners.get(object.controller_uid()?).copied())
+        .take(MAX_OWNER_DEPTH)
+}

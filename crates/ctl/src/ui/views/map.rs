@@ -1,0 +1,132 @@
+//! The map of a namespace: entry → Service → workload → pods on their nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maud::{Markup, html};
+use xebec_api::object::Object;
+use xebec_model::{node, pod, service, service_port};
+
+use super::lanes::{KindObject, Lane, NamespaceObjects, entry_details, pod_spec};
+use super::list::{page_of, pager};
+use super::overview::is_ready;
+use super::widgets::{Tone, count, filter_box, link_to, passes_filter, pod_squares};
+use crate::ui::cluster_data::{Loaded, Objects};
+use crate::ui::frame::{Frame, built_in};
+use crate::ui::problems::{self, Problem};
+use crate::ui::route::Route;
+
+const LANES_PER_PAGE: usize = 40;
+/// In a cluster up to this size, each node has its column in every lane.
+const MAX_NODE_COLUMNS: usize = 4;
+const MAX_NODES_OF_LANE: usize = 8;
+const MAX_PODS_OF_NODE: usize = 12;
+
+struct NamespaceMap<'a> {
+    frame: &'a Frame<'a>,
+    objects: &'a NamespaceObjects,
+    nodes: Objects,
+    problems: &'a [Problem],
+    /// Whatever is not among the problems is healthy.
+    knows_all_problems: bool,
+}
+
+pub(super) fn namespace<'a>(frame: &Frame<'a>) -> &'a str {
+    Some(frame.route.get("ns")).filter(|name| !name.is_empty()).unwrap_or(frame.home_namespace())
+}
+
+pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+    let problems = problems::find(frame, namespace(frame));
+    let knows_all_problems = problems.as_ref().is_ok_and(|all| all.len() < problems::MAX_PROBLEMS);
+    let problems = problems.unwrap_or_default();
+    let objects = NamespaceObjects::load(frame, namespace(frame))?;
+    let nodes = frame.objects(built_in(node::KIND), "").unwrap_or_default();
+    let (map, mut lanes) = (
+        NamespaceMap { frame, objects: &objects, nodes, problems: &problems, knows_all_problems },
+        objects.lanes(),
+    );
+    lanes.retain(|lane| passes_filter(frame, || format!("{} {}", lane.name(), lane.services.join(" "))));
+    Ok(html! {
+        div.heading { h1 { "Map of " (namespace(frame)) } (filter_box(frame, "Filter by name")) }
+        div.map {
+            div.lane.legend { @for title in ["Ingress or Gateway", "Service", "Workload", "Pods on their nodes"] { small { (title) } } }
+            @for lane in page_of(frame, &lanes, LANES_PER_PAGE) { (map.lane(lane)) }
+            @if lanes.is_empty() { p.empty { "No workloads and no Services." } }
+        }
+        (pager(frame, lanes.len(), LANES_PER_PAGE))
+    })
+}
+
+impl NamespaceMap<'_> {
+    fn lane(&self, lane: &Lane<'_>) -> Markup {
+        let ready = lane.pods.iter().filter(|pod| Tone::of_pod(pod) == Tone::Good).count();
+        let active = lane.pods.iter().filter(|pod| pod::is_active(pod)).count();
+        html! {
+            div.lane data-key=(lane.workload.map_or(lane.name(), |(_, it)| it.uid())) data-name=(lane.name()) {
+                div.stage { @for entry in &lane.entries { (self.station(*entry, &entry_details(entry.1, &lane.services).join(" · "), true)) } }
+                div.stage { @for name in &lane.services { (self.service(name)) } }
+                div.stage { @if let Some(workload) = lane.workload {
+                    (self.station(workload, &if active == 0 { "no pods".to_owned() } else { format!("{ready} of {active} ready") }, active > 0 && ready == active))
+                    (configuration(self.frame, workload))
+                } }
+                div.stage.hosts { @if lane.workload.is_some() { (self.hosts(&lane.pods)) } }
+            }
+        }
+    }
+
+    fn station(&self, (kind, object): KindObject<'_>, detail: &str, looks_well: bool) -> Markup {
+        let problem = self.problems.iter().find(|problem| problem.object.uid() == object.uid());
+        let tone = if problem.is_some() || looks_well && self.knows_all_problems {
+            Tone::good_if(problem.is_none())
+        } else {
+            Tone::Idle
+        };
+        html! {
+            a.station.(tone) href=(link_to(kind, object)) title=[problem.map(|it| &it.explanation.reasons[0])] {
+                strong { i.dot {} (object.name()) }
+                small { (kind.kind()) @if !detail.is_empty() { " · " (detail) } }
+            }
+        }
+    }
+
+    fn service(&self, name: &str) -> Markup {
+        let (kind, known) = (built_in(service::KIND), self.objects.services.as_ref());
+        let Some(found) = known.into_iter().flatten().find(|it| it.name() == name) else {
+            return html! { a.station.missing.bad[known.is_some()] href=(Route::object(kind, namespace(self.frame), name)) {
+                strong { i.dot {} (name) } small { "Service" @if known.is_some() { " · does not exist" } }
+            } };
+        };
+        let ports: Vec<_> =
+            service::spec::PORTS.get(found).map(|port| service_port::PORT.get(port).to_string()).collect();
+        self.station((kind, found), &ports.join(", "), true)
+    }
+
+    fn hosts(&self, pods: &[&Object]) -> Markup {
+        let columns = self.nodes.iter().filter(|_| self.nodes.len() <= MAX_NODE_COLUMNS);
+        let mut by_node: BTreeMap<_, Vec<&Object>> =
+            columns.map(|node| (Some(node.name()), Vec::new())).collect();
+        pods.iter().for_each(|pod| by_node.entry(pod::node_name(pod)).or_default().push(pod));
+        if by_node.len() > MAX_NODES_OF_LANE {
+            return html! { div.host { small { (count(by_node.len(), "node")) } (pod_squares(pods, 3 * MAX_PODS_OF_NODE)) } };
+        }
+        html! { @for (name, pods) in by_node {
+            @let is_down = self.nodes.iter().any(|node| Some(node.name()) == name && !is_ready(node));
+            div.host.bad[is_down].vacant[pods.is_empty()] data-key=(name.unwrap_or_default()) {
+                small { (name.unwrap_or("no node yet")) @if is_down { " · down" } }
+                (pod_squares(&pods, MAX_PODS_OF_NODE))
+            }
+        } }
+    }
+}
+
+/// The claims, ConfigMaps and Secrets of a pod or a workload.
+pub(super) fn configuration(frame: &Frame<'_>, workload: KindObject<'_>) -> Markup {
+    let references = pod_spec(workload).map(xebec_why::spec_references).unwrap_or_default();
+    let (namespace, references) =
+        (workload.1.namespace(), references.iter().map(|it| (it.kind, it.name, it.optional)));
+    html! { div.chips { @for (word, name, is_optional) in references.collect::<BTreeSet<_>>() { @if let Ok(kind) = frame.kind(word) {
+        @let is_missing = !is_optional && frame.lacks(kind, namespace, name);
+        a.bad[is_missing] href=(Route::object(kind, namespace, name)) {
+            small { (word.trim_start_matches("PersistentVolume")) } " " (name) @if is_missing { " is missing" }
+        }
+    } } } }
+}

@@ -1,0 +1,108 @@
+//! One object: its tabs, and what the user may do with it.
+
+use maud::{Markup, html};
+use xebec_api::object::Object;
+use xebec_model::event::{self, involved_object};
+use xebec_model::{deployment, workload};
+
+use super::timeline::{self, CHANGES_PER_PAGE};
+use super::widgets::{current, link_to, or_reason, post_button, sentence};
+use super::{list, pod_tabs, summary};
+use crate::output::printable::printable_yaml;
+use crate::ui::actions::editable_text;
+use crate::ui::cluster_data::{Loaded, Unavailable};
+use crate::ui::frame::{Frame, Kind, built_in};
+use crate::ui::live_page::PageState;
+use crate::ui::route::Route;
+
+pub(super) fn view(frame: &Frame<'_>, state: &PageState) -> Loaded<Markup> {
+    let (route, kind) = (frame.route, frame.kind(frame.route.get("kind"))?);
+    let [namespace, name, tab] = ["ns", "name", "tab"].map(|it| route.get(it));
+    let subject = frame.subject();
+    let history = || timeline::changes(frame, Some(kind), namespace, CHANGES_PER_PAGE);
+    // The user's text outlasts the object and the masters.
+    let object = subject.as_ref().ok().map(|(_, object)| object).or(state.edited.as_ref());
+    let content = match (tab, object) {
+        (_, None) if matches!(subject, Err(Unavailable::Loading)) => Err(Unavailable::Loading),
+        ("history", _) | (_, None) => history(),
+        ("yaml" | "edit", _) if kind.built_in_kind() == Some("Secret") && route.get("reveal").is_empty() => {
+            Ok(
+                html! { p.empty { "This shows the values of a Secret. " a href=(route.with("reveal", 1)) { "Show them" } } },
+            )
+        }
+        ("yaml", Some(object)) => Ok(yaml(object)),
+        ("edit", Some(object)) => Ok(editor(state.edited.as_ref().unwrap_or(object))),
+        ("events", Some(object)) => events(frame, object),
+        ("logs", Some(pod)) => Ok(pod_tabs::log(frame, pod, &state.stream)),
+        ("terminal", Some(pod)) => Ok(pod_tabs::terminal(frame, pod, &state.stream)),
+        (_, Some(object)) => Ok(summary::view(frame, kind, object)),
+    };
+    Ok(html! {
+        p.row { a href=(Route::list(kind, namespace)) { (kind.kind()) } @if kind.namespaced { small { "in " (namespace) } } }
+        div.heading { h1 { (name) } @if let Some(object) = object { (buttons(frame, kind, object)) } }
+        div { @if let Err(Unavailable::Failed(why)) = &subject { p.banner.bad { (sentence(why)) } } }
+        @if let Some(object) = object { (tabs(frame, kind, object)) }
+        div data-key="content" { (or_reason(content)) }
+    })
+}
+
+fn tabs(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
+    let may = |verb, part| frame.may(verb, kind, [object.namespace(), object.name(), part]);
+    let is_pod = kind.built_in_kind() == Some("Pod");
+    let tabs = [
+        ("", "Summary", true),
+        ("logs", "Logs", is_pod && may("get", "log")),
+        ("terminal", "Terminal", is_pod && may("create", "exec")),
+        ("events", "Events", frame.may("list", built_in(event::KIND), [object.namespace(), "", ""])),
+        ("history", "History", true),
+        ("yaml", "YAML", true),
+        ("edit", "Edit", may("update", "")),
+    ];
+    html! { div.tabs { @for (key, (tab, label, _)) in (1..).zip(tabs.into_iter().filter(|(.., is_offered)| *is_offered)) {
+        a href=(link_to(kind, object).with("tab", tab)) aria-current=[current(frame.route.get("tab") == tab)] data-shortcut=(key) { (label) }
+    } } }
+}
+
+fn buttons(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
+    let may_patch = |part| frame.may("patch", kind, [object.namespace(), object.name(), part]);
+    let rolls_out = matches!(kind.built_in_kind(), Some("Deployment" | "StatefulSet" | "DaemonSet"))
+        && !deployment::spec::PAUSED.get(object);
+    let replicas = workload::spec::REPLICAS.find(object);
+    html! { div.row {
+        @if kind.has_subresource("scale") && may_patch("scale") {
+            form.row data-action="scale" {
+                input type="number" name="replicas" min="0" required value=[replicas] data-key=[replicas] aria-label="Replicas";
+                button { "Scale" }
+            }
+        }
+        @if rolls_out && may_patch("") { (post_button("restart", "Restart", "")) }
+    } }
+}
+
+fn yaml(object: &Object) -> Markup {
+    let text = printable_yaml(&object.clone().into_value());
+    html! { pre.card.yaml tabindex="0" { @for line in text.split_inclusive('\n') {
+        @let key_end = line.find(": ").or_else(|| line.find(":\n")).unwrap_or(0);
+        b { (line[..key_end]) } (line[key_end..])
+    } } }
+}
+
+fn editor(object: &Object) -> Markup {
+    html! { form.editor data-action="edit" {
+        textarea name="text" spellcheck="false" aria-label="The object in YAML" { (editable_text(object)) }
+        button.primary { "Review changes" }
+    } }
+}
+
+fn events(frame: &Frame<'_>, object: &Object) -> Loaded<Markup> {
+    let all = frame.objects(built_in(event::KIND), object.namespace())?;
+    let is_about = |it: &&Object| {
+        (involved_object::KIND.get(it), involved_object::NAME.get(it)) == (object.kind(), object.name())
+    };
+    Ok(list::table(
+        frame,
+        built_in(event::KIND),
+        all.iter().map(AsRef::as_ref).filter(is_about).collect(),
+        false,
+    ))
+}

@@ -1,0 +1,71 @@
+//! The first tab of an object: how it is and why, what it uses, and its pods.
+
+use maud::{Markup, html};
+use xebec_api::excerpt::shorten;
+use xebec_api::object::Object;
+use xebec_kinds::table_view;
+use xebec_model::object::metadata::OWNER_REFERENCES;
+use xebec_model::{config_map, owner_reference, pod};
+
+use super::lanes::{NamespaceObjects, pod_spec};
+use super::widgets::{Tone, or_reason, sentence};
+use super::{list, map, usage};
+use crate::ui::cluster_data::Loaded;
+use crate::ui::frame::{Frame, Kind, built_in};
+use crate::ui::problems;
+use crate::ui::route::Route;
+
+const MAX_VALUE_BYTES: usize = 8 << 10;
+
+pub(super) fn view(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
+    let why = problems::explain(frame, kind, object);
+    let columns = table_view::headers(kind, true, false).into_iter().zip(table_view::cells(
+        kind,
+        object,
+        true,
+        false,
+        frame.seconds(),
+    ));
+    html! {
+        (or_reason(why.map(|why| html! { p.banner.(Tone::good_if(why.healthy)) { (sentence(&why.paragraph())) } })))
+        div.card.facts {
+            dl { @for (header, cell) in columns.filter(|(header, cell)| *header != "NAME" && !["", "<none>"].contains(&cell.as_str())) {
+                div { dt { (header) } dd { (cell) } }
+            } }
+            div.chips {
+                @for owner in OWNER_REFERENCES.get(object) {
+                    @let [word, name] = [owner_reference::KIND, owner_reference::NAME].map(|field| field.get(owner));
+                    @let link = |it: Kind| Route::object(it, if it.namespaced { object.namespace() } else { "" }, name);
+                    a href=[frame.kind(word).ok().map(link)] { small { "Owner " } (word) " " (name) }
+                }
+                @for (key, value) in object.labels() {
+                    a href=(Route::new("search", object.namespace()).with("q", format!("{key}={value}"))) { small { (key) "=" } (value) }
+                }
+            }
+            (map::configuration(frame, (kind, object)))
+        }
+        (or_reason(details(frame, kind, object)))
+    }
+}
+
+fn details(frame: &Frame<'_>, kind: Kind, object: &Object) -> Loaded<Markup> {
+    let plots = |pods: &[&Object]| html! { div { @if let Ok(series) = usage::of_pods(frame, object, pods) { (series.plots("")) } } };
+    let table = |pods: Vec<&Object>| html! { h2 { "Pods" } (list::table(frame, built_in(pod::KIND), pods, !kind.namespaced)) };
+    Ok(match kind.built_in_kind().unwrap_or_default() {
+        "Pod" => plots(&[object]),
+        "Node" => {
+            let pods = frame.objects(built_in(pod::KIND), frame.namespace()?)?;
+            let own = pods.iter().map(AsRef::as_ref).filter(|pod| pod::node_name(pod) == Some(object.name()));
+            html! { (or_reason(usage::of_nodes(frame).map(|series| series.plots(object.name())))) (table(own.collect())) }
+        }
+        "ConfigMap" => html! { @for (key, value) in config_map::DATA.get(object) {
+            h2 { (key) } pre.card { (shorten(value.to_owned(), MAX_VALUE_BYTES)) }
+        } },
+        other if other == "Service" || pod_spec((kind, object)).is_some() => {
+            let objects = NamespaceObjects::load(frame, object.namespace())?;
+            let pods = objects.pods_of(object);
+            html! { @if !pods.is_empty() { (plots(&pods)) } (table(pods)) }
+        }
+        _ => html! {},
+    })
+}

@@ -1,0 +1,93 @@
+//! Changes with their diffs, the newest first, and the buttons that take them back.
+
+use maud::{Markup, html};
+use xebec_history::answers::{Action, Change, ObjectName};
+use xebec_rpc::v1::HistoryRequest;
+
+use super::widgets::{Tone, field_diff, or_reason};
+use crate::ui::cluster_data::Loaded;
+use crate::ui::frame::{Frame, Kind, LIVE};
+use crate::ui::route::Route;
+
+pub(super) const CHANGES_PER_PAGE: u64 = 50;
+
+pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+    let namespace = frame.namespace()?;
+    Ok(html! {
+        div.heading { h1 { "Timeline of " @if namespace.is_empty() { "the cluster" } @else { (namespace) } } }
+        (or_reason(changes(frame, None, namespace, CHANGES_PER_PAGE)))
+    })
+}
+
+/// With a kind, the changes of the view's object.
+pub(super) fn changes(frame: &Frame<'_>, kind: Option<Kind>, namespace: &str, limit: u64) -> Loaded<Markup> {
+    let (name, before) =
+        (kind.map_or("", |_| frame.route.get("name")), frame.route.get("before").parse().unwrap_or(0));
+    let key = format!("{:?}", (kind.map(|it| it.qualified_name()), namespace, name, limit, before));
+    let list = frame.poll(&key, LIVE, |session, _| {
+        let request = session.in_namespace(namespace).history_request(kind, name, None);
+        async move { session.list_changes(&HistoryRequest { limit, r#continue: before, ..request? }).await }
+    })?;
+    Ok(html! {
+        @if list.items.is_empty() { p.empty { "Nobody has changed anything. The routine of controllers is left out." } }
+        @else { ol.card.changes { @for change in &list.items { (entry(frame, change)) } } }
+        @if limit == CHANGES_PER_PAGE { p.row.pager {
+            @for note in &list.notes { small { "Note: " (note) "." } }
+            @if let Some(next) = list.next { a href=(frame.route.with("before", next)) data-shortcut="]" { "Earlier →" } }
+        } }
+    })
+}
+
+pub(super) fn tone(action: Action) -> Tone {
+    match action {
+        Action::Create => Tone::Good,
+        Action::Update => Tone::Waiting,
+        Action::Delete => Tone::Bad,
+    }
+}
+
+fn entry(frame: &Frame<'_>, change: &Change) -> Markup {
+    let ObjectName { group, resource, namespace, name, .. } = &change.target;
+    let kind = frame.kind(format!("{resource}.{group}").trim_end_matches('.')).ok();
+    let time = change.time.to_zoned(frame.now.time_zone().clone());
+    let verb = match change.action {
+        Action::Create => None,
+        Action::Update => Some("update"),
+        Action::Delete => Some("create"),
+    };
+    let can_undo = |kind: &Kind| {
+        kind.built_in_kind() != Some("Secret")
+            && verb.is_some_and(|verb| frame.may(verb, kind, [namespace, name, ""]))
+    };
+    let undo = |label: &str, class: &str, [kind, namespace, name]: [&str; 3]| {
+        html! { form data-action="undo" {
+            @for (field, value) in [("kind", kind), ("ns", namespace), ("name", name), ("to", &(change.revision - 1).to_string())] {
+                input type="hidden" name=(field) value=(value);
+            }
+            button class=(class) { (label) }
+        } }
+    };
+    html! {
+        li data-key=(change.revision) {
+            time title={"Revision " (change.revision)} { (time.strftime(if time.date() == frame.now.date() { "%T" } else { "%F %T" })) }
+            div {
+                p.row {
+                    span.badge.(tone(change.action)) { (change.action.verbs()[1]) }
+                    a href=[kind.map(|kind| Route::object(kind, namespace, name))] { (change.target.kind) " " (name) }
+                    small {
+                        @if !namespace.is_empty() && frame.route.get("ns").is_empty() { "in " (namespace) " " }
+                        "by " b { @if !change.impersonator.is_empty() { (change.impersonator) " as " } (change.user) }
+                        @if !change.client.is_empty() { " with " (change.client) }
+                    }
+                }
+                (field_diff(&change.diff))
+            }
+            div.row { @if let Some(kind) = kind.filter(can_undo) {
+                @if kind.built_in_kind() == Some("Namespace") && change.action == Action::Delete { (undo("Undo", "", ["", name, ""])) } @else {
+                    @if frame.route.view == "timeline" && kind.namespaced { (undo("Undo all from here", "quiet", ["", namespace, ""])) }
+                    (undo("Undo", "", [&kind.qualified_name(), namespace, name]))
+                }
+            } }
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! CPU and memory. The cluster keeps no past measurements, so a plot begins when somebody first looks.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use maud::{Markup, html};
+use xebec_api::object::Object;
+use xebec_model::node;
+use xebec_rpc::v1::metrics_client::MetricsClient;
+use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
+
+use crate::ui::cluster_data::Loaded;
+use crate::ui::frame::{Frame, RECENT};
+
+const KEPT_SECONDS: i64 = 15 * 60;
+const MIN_PLOTTED_SECONDS: i64 = 30;
+
+/// Each with its name in a node's status, and the format of an amount.
+const MEASURES: [(&str, &str, AmountFormat); 2] =
+    [("CPU", "cpu", format_cores), ("Memory", "memory", format_bytes)];
+
+type AmountFormat = fn(f64) -> String;
+/// Cores and bytes.
+type Amounts = [f64; 2];
+
+/// The amounts by name, at each second of a measurement.
+#[derive(Clone, Default)]
+pub(super) struct UsageSeries(VecDeque<(i64, Arc<BTreeMap<String, Amounts>>)>);
+
+pub(super) fn of_nodes(frame: &Frame<'_>) -> Loaded<Arc<UsageSeries>> {
+    frame.poll("", RECENT, |session, before| async move {
+        let call =
+            |channel| async move { MetricsClient::new(channel).nodes(NodeMetricsRequest::default()).await };
+        let nodes = session.client.call_service(true, call).await?.into_inner().nodes;
+        Ok(UsageSeries::extended(
+            before,
+            (session.now)(),
+            nodes.into_iter().map(|node| (node.name, node.usage)),
+        ))
+    })
+}
+
+/// The sum of these pods, under the name `""`. `owner` names the series.
+pub(super) fn of_pods(frame: &Frame<'_>, owner: &Object, pods: &[&Object]) -> Loaded<Arc<UsageSeries>> {
+    frame.poll(owner.uid(), RECENT, |session, before| {
+        let names: std::collections::BTreeSet<String> =
+            pods.iter().map(|pod| pod.name().to_owned()).collect();
+        let name = names.first().filter(|_| names.len() == 1).cloned().unwrap_or_default();
+        let request =
+            PodMetricsRequest { namespace: owner.namespace().to_owned(), name, ..Default::default() };
+        async move {
+            let request = &request;
+            let call = |channel| async move { MetricsClient::new(channel).pods(request.clone()).await };
+            let measured = session.client.call_service(true, call).await?.into_inner().pods;
+            let containers =
+                measured.into_iter().filter(|pod| names.contains(&pod.name)).flat_map(|pod| pod.containers);
+            Ok(UsageSeries::extended(before, (session.now)(), containers.map(|it| (String::new(), it.usage))))
+        }
+    })
+}
+
+impl UsageSeries {
+    fn extended(
+        before: Option<Arc<Self>>,
+        now: i64,
+        measured: impl Iterator<Item = (String, Option<Usage>)>,
+    ) -> Self {
+        let (mut series, mut sums) =
+            (Arc::unwrap_or_clone(before.unwrap_or_default()), BTreeMap::<_, Amounts>::new());
+        for (name, usage) in measured.filter_map(|(name, usage)| Some((name, usage?))) {
+            let [cores, bytes] = sums.entry(name).or_default();
+            *cores += usage.cpu_nanocores as f64 / 1e9;
+            *bytes += usage.memory_working_set_bytes as f64;
+        }
+        series.0.retain(|(second, _)| now - second < KEPT_SECONDS);
+        series.0.push_back((now, sums.into()));
+        series
+    }
+
+    fn latest(&self, name: &str) -> Option<Amounts> {
+        self.0.back()?.1.get(name).copied()
+    }
+
+    pub(super) fn meters(&self, node: &Object) -> Markup {
+        html! { div.meters { @for (index, (label, resource, format)) in MEASURES.into_iter().enumerate() {
+            @let total = xebec_api::quantity::parse(node::status::ALLOCATABLE.get(node).text(resource)).map_or(0.0, |it| it.millis() as f64 / 1e3);
+            @let used = self.latest(node.name()).map(|amounts| amounts[index]);
+            small { (label) }
+            progress max=(total) value=(used.unwrap_or(0.0)) aria-label=(label) {}
+            small { (used.map_or_else(|| "–".to_owned(), format)) " / " (format(total)) }
+        } } }
+    }
+
+    pub(super) fn plots(&self, name: &str) -> Markup {
+        let samples: Vec<_> =
+            self.0.iter().filter_map(|(second, all)| Some((*second, *all.get(name)?))).collect();
+        let (Some((first, _)), Some((last, _))) = (samples.first(), self.0.back()) else {
+            return html! { p.empty { "No measurements yet." } };
+        };
+        let span = MIN_PLOTTED_SECONDS.max(last - first);
+        let x = |second: i64| 1000 - (last - second) * 1000 / span;
+        html! { div.plots { @for (index, (label, _, format)) in MEASURES.into_iter().enumerate() {
+            @let peak = samples.iter().map(|(_, amounts)| amounts[index]).fold(0.0, f64::max);
+            @let point = |(second, amounts): &(i64, Amounts)| format!("{},{:.0} ", x(*second), 98.0 - 85.0 * amounts[index] / peak.max(0.005));
+            @let line: String = samples.iter().map(point).collect();
+            figure.card {
+                h3 { (label) small { (self.latest(name).map_or_else(|| "–".to_owned(), |it| format(it[index]))) " now · " (format(peak)) " at most" } }
+                svg viewBox="0 0 1000 100" preserveAspectRatio="none" role="img" aria-label={(label) " over time"} {
+                    path.area d={"M" (line) "V100 H" (x(*first)) " Z"} {}
+                    path.line d={"M" (line) "h0"} {}
+                }
+                figcaption { small { (xebec_api::time::human_duration(span)) " ago" } small { "now" } }
+            }
+        } } }
+    }
+}
+
+fn format_cores(cores: f64) -> String {
+    if cores < 1.0 { format!("{:.0}m", cores * 1e3) } else { format!("{cores:.1}") }
+}
+
+fn format_bytes(bytes: f64) -> String {
+    match bytes / f64::from(1 << 20) {
+        mib @ ..10.0 => format!("{mib:.1} MiB"),
+        mib @ ..1000.0 => format!("{mib:.0} MiB"),
+        mib => format!("{:.1} GiB", mib / 1024.0),
+    }
+}

@@ -1,0 +1,186 @@
+//! `xctl ui` in a real browser, on the demo cluster.
+
+mod browser;
+
+use std::net::TcpStream;
+use std::process::{Command, ExitCode};
+
+use serde_json::json;
+use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder, Message};
+use xebec_client::{Identity, Kubeconfig};
+use xebec_tests::child_process::expect_success;
+use xebec_tests::demo::Demo;
+use xebec_tests::{suite, test_cases};
+
+use browser::{Browser, PageServer};
+
+const WEBSITE: &str = "/object?kind=deployments.apps&ns=default&name=website";
+const LOADED: &str = "//main[@aria-busy='false']";
+const CONFIRM: &str = "//dialog//button[@class='primary']";
+const MARKUP: &str = "<img src=x id=planted>";
+
+fn main() -> ExitCode {
+    suite::run(
+        Demo::up,
+        test_cases![
+            only_the_page_with_the_link_gets_in,
+            three_mistakes_are_found_and_taken_back,
+            every_view_keeps_text_as_text_and_fits_a_phone,
+            a_reader_is_offered_no_write,
+            the_map_shows_pods_leave_a_lost_node
+        ],
+    )
+}
+
+fn xctl(demo: &Demo, words: &str) -> String {
+    demo.xctl(&words.split(' ').collect::<Vec<_>>()).expect(words)
+}
+
+fn only_the_page_with_the_link_gets_in(demo: &Demo) {
+    let server = PageServer::start(&demo.kubeconfig());
+    let (origin, token, address) = (&*server.origin, &*server.token, &server.origin["http://".len()..]);
+    let redeem = |host: &str, from: &str, token: &str| {
+        let headers = [format!("-HHost: {host}"), format!("-HOrigin: {from}")];
+        expect_success(
+            Command::new("curl")
+                .args(["-si", "--noproxy", "*", "-d", token])
+                .args(headers)
+                .arg(format!("{origin}/key")),
+        )
+    };
+    let (renamed, neighbour) = (address.replace("127.0.0.1", "example.test"), "http://127.0.0.1:1");
+    let mut refusals = vec![
+        redeem(&renamed, &format!("http://{renamed}"), token),
+        redeem(address, neighbour, token),
+        redeem(address, origin, "0"),
+    ];
+    let answer = redeem(address, origin, token);
+    assert!(answer.starts_with("HTTP/1.1 200") && answer.contains("default-src 'none'"), "{answer}");
+    refusals.push(redeem(address, origin, token));
+    assert!(refusals.iter().all(|it| it.starts_with("HTTP/1.1 403")), "{refusals:?}");
+
+    let gets_a_view = |(from, key): (&str, &str)| {
+        let request = ClientRequestBuilder::new(format!("ws://{address}/live").parse().expect("a URL"))
+            .with_header("Origin", from);
+        tungstenite::client(request, TcpStream::connect(address).expect("connected")).is_ok_and(
+            |(mut socket, _)| {
+                socket.send(Message::text(json!({"key": key, "url": "/"}).to_string())).expect("sent");
+                socket.read().is_ok_and(|message| message.is_text())
+            },
+        )
+    };
+    let key = answer.lines().last().expect("a key");
+    assert_eq!([(origin, key), (origin, token), (neighbour, key)].map(gets_a_view), [true, false, false]);
+}
+
+fn three_mistakes_are_found_and_taken_back(demo: &mut Demo) {
+    xctl(demo, "create configmap shop --from-literal DATABASE_URL=postgres://db");
+    let state =
+        || xctl(demo, "get deploy/website svc/website cm/shop -o jsonpath={.items[*].spec}{.items[*].data}");
+    let (before, browser) = (state(), Browser::open(&demo.kubeconfig()));
+    browser.expect("//h3[span='leader']");
+
+    browser.visit(WEBSITE);
+    browser.expect("//figure//*[@class='line']");
+    // End and Backspace first.
+    browser.type_into("//input[@name='replicas']", "\u{e010}\u{e003}0\n");
+    browser.click(CONFIRM);
+    browser.expect("//span[.='Scaled website to 0.']");
+    browser.visit("/object?kind=configmaps&ns=default&name=shop&tab=edit");
+    browser.expect("//textarea");
+    browser.evaluate(
+        "document.querySelectorAll('textarea').forEach(it => it.value = it.value.replace('//db', '//bd'))",
+    );
+    browser.click("//button[.='Review changes']");
+    browser.expect("//dialog//ins[contains(., 'postgres://bd')]");
+    browser.click(CONFIRM);
+    browser.expect("//span[.='Saved.']");
+    xctl(demo, "delete service website");
+
+    browser.type_into("//main", "o");
+    browser.expect("//div[@class='problems']//p[contains(., 'xebec-admin deleted Service website')]");
+    browser.type_into("//main", "t");
+    browser.expect("//h1[.='Timeline of default']");
+    for object in ["Service website", "ConfigMap shop", "Deployment website"] {
+        browser.click(&format!("//li[.//a='{object}' and .//b='xebec-admin']//button[.='Undo']"));
+        browser.click(CONFIRM);
+        browser.expect(&format!("//ol/li[1][.//a='{object}' and not(.//span='deleted')]"));
+    }
+    assert_eq!(state(), before);
+    browser.visit("/");
+    browser.expect("//h1[.='Everything is well']");
+}
+
+fn every_view_keeps_text_as_text_and_fits_a_phone(demo: &mut Demo) {
+    let image = xctl(demo, "get deploy/website -o jsonpath={.spec.template.spec.containers[0].image}");
+    demo.xctl(&[
+        "run",
+        "loud",
+        "--image",
+        &image,
+        "--command",
+        "--",
+        "sh",
+        "-c",
+        &format!("echo '{MARKUP}'; sleep 999"),
+    ])
+    .expect("created");
+    demo.xctl(&["annotate", "pod/loud", &format!("note={MARKUP}")]).expect("annotated");
+    demo.xctl(&["create", "role", MARKUP, "--verb", "get", "--resource", "pods"]).expect("created");
+    xctl(demo, "wait pod/loud --for condition=Ready --timeout 60s");
+    let browser = Browser::open(&demo.kubeconfig());
+    browser.set_width(380);
+    let check = |text: &str| {
+        browser.expect(&format!("{LOADED}[contains(., '{text}')]"));
+        let found = browser
+            .evaluate("[!!document.getElementById('planted'), document.documentElement.scrollWidth > 380]");
+        assert_eq!(found, json!([false, false]), "{}", browser.evaluate("location.href"));
+    };
+    let tab = |name: &str| format!("/object?kind=pods&ns=default&name=loud&tab={name}");
+    let with_markup = ["/", "/timeline", "/list?kind=roles", "/search?q=planted"].map(str::to_owned);
+    let with_markup = with_markup
+        .into_iter()
+        .chain(["logs", "history", "yaml", "edit"].map(tab))
+        .map(|path| (path, MARKUP));
+    let others = [
+        ("/map".into(), "www.mywebshop.com"),
+        ("/kinds".into(), "RoleBinding"),
+        (tab("events"), "Scheduled"),
+        (tab("terminal"), "Start"),
+    ];
+    for (path, text) in with_markup.chain(others) {
+        browser.visit(&path);
+        check(text);
+    }
+    browser.click("//button[.='Start']");
+    browser.type_into("//textarea", &format!("echo; echo $((6*7))'{MARKUP}'\n"));
+    check(&format!("42{MARKUP}"));
+}
+
+fn a_reader_is_offered_no_write(demo: &mut Demo) {
+    xctl(demo, "create serviceaccount reader");
+    xctl(demo, "create rolebinding reader --clusterrole view --serviceaccount default:reader");
+    xctl(demo, "label deploy/website seen=yes");
+    let (mut config, path) =
+        (Kubeconfig::read(&demo.kubeconfig()).expect("valid"), demo.dir().join("reader.kubeconfig"));
+    config.credentials.identity = Identity::Token(xctl(demo, "create token reader").trim().to_owned());
+    config.write(&path).expect("written");
+    let browser = Browser::open(&path);
+    browser.expect("//h1[contains(., ' in default')]");
+    browser.visit(&format!("{WEBSITE}&tab=history"));
+    browser.expect(&format!("{LOADED}[.//ins='yes' and .//a='YAML' and not(.//button or .//a='Edit')]"));
+    browser.expect("//nav[a='Pods' and not(a='Secrets' or a='Nodes')]");
+}
+
+fn the_map_shows_pods_leave_a_lost_node(demo: &mut Demo) {
+    let browser = Browser::open(&demo.kubeconfig());
+    browser.type_into("//main", "m");
+    let lost = xctl(demo, "get pods -l app=redis -o jsonpath={.items[0].spec.nodeName}");
+    let host = |test: &str| format!("//div[@data-name='redis']//div[@data-key{test}'{lost}']");
+    browser.expect(&format!("{}//a[@class='good']", host("=")));
+    demo.cut_power(&lost);
+    browser.expect(&format!("{}[contains(., 'down')]", host("=")));
+    browser.expect(&format!("{}//a[@class='good']", host("!=")));
+    browser.type_into("//main", "o");
+    browser.expect(&format!("//div[@class='problems']//a[.='Node {lost}']"));
+}
