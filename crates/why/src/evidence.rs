@@ -4,5 +4,6 @@ pub(crate) mod cluster_facts;
 pub mod condition_health;
 pub(crate) mod container;
 pub mod event_time;
+pub(crate) mod indexed_objects;
 pub(crate) mod log_tail;
 pub(crate) mod pod_references;

@@ -5,16 +5,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jiff::tz::TimeZone;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_dataplane::route_budget::services_over_budget;
 use xebec_history::answers::Change;
 use xebec_model::event::{self, involved_object};
-use xebec_model::pod::node_name;
 
 use super::event_time;
+use super::indexed_objects::{IndexKey, IndexedObjects};
 
 /// Identifies the log of one container run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +39,7 @@ pub struct ClusterFacts {
     pub(crate) now: i64,
     /// The namespace that commands use without `-n`, if it is known.
     default_namespace: Option<String>,
-    objects: Arc<BTreeMap<&'static str, Vec<Arc<Object>>>>,
+    objects: Arc<BTreeMap<&'static str, Arc<IndexedObjects>>>,
     /// By the name of their definition, since custom kinds of different groups may share a name.
     custom_objects: Arc<BTreeMap<String, Vec<Object>>>,
     logs: Arc<BTreeMap<LogKey, Vec<String>>>,
@@ -50,6 +51,8 @@ pub struct ClusterFacts {
     pub time_zone: Option<TimeZone>,
     /// Those of the [`crate::outside_names`] that do not exist.
     pub unresolved_names: BTreeSet<String>,
+    /// Namespaces and names of Services, once somebody has asked.
+    over_route_budget: Arc<OnceLock<BTreeSet<[String; 2]>>>,
     /// The uids of objects that were already visited while following causes.
     visited: Vec<String>,
 }
@@ -67,7 +70,8 @@ impl ClusterFacts {
 
     /// Like [`Self::set_objects`], for objects that a cache holds too.
     pub fn share_objects(&mut self, kind: &'static str, objects: Vec<Arc<Object>>) {
-        Arc::make_mut(&mut self.objects).insert(kind, objects);
+        Arc::make_mut(&mut self.objects).insert(kind, Arc::new(IndexedObjects::new(objects)));
+        self.over_route_budget = Arc::default();
     }
 
     /// Sets all objects of a definition, such as `boats.example.com`.
@@ -112,7 +116,17 @@ impl ClusterFacts {
 
     /// All objects of a kind.
     pub fn objects(&self, kind: &str) -> impl Iterator<Item = &Object> {
-        self.objects.get(kind).into_iter().flatten().map(AsRef::as_ref)
+        self.objects.get(kind).into_iter().flat_map(|it| &it.all).map(AsRef::as_ref)
+    }
+
+    /// The objects of a kind, in any namespace, that have this value.
+    pub(crate) fn objects_by<'a>(
+        &'a self,
+        kind: &str,
+        key: IndexKey,
+        value: &str,
+    ) -> impl Iterator<Item = &'a Object> + use<'a> {
+        self.objects.get(kind).map(|objects| objects.find(key, value)).into_iter().flatten()
     }
 
     /// Whether a kind is known. Only then does a missing object not exist.
@@ -127,7 +141,7 @@ impl ClusterFacts {
 
     /// Returns one object.
     pub(crate) fn find(&self, kind: &str, namespace: &str, name: &str) -> Option<&Object> {
-        self.objects(kind).find(|object| object.name() == name && object.namespace() == namespace)
+        self.objects_by(kind, IndexKey::Name, name).find(|object| object.namespace() == namespace)
     }
 
     /// Whether an object certainly does not exist.
@@ -135,21 +149,36 @@ impl ClusterFacts {
         self.has_kind(kind) && self.find(kind, namespace, name).is_none()
     }
 
+    /// Whether the proxies leave a Service out, because its namespace has too many routes.
+    pub(crate) fn is_over_route_budget(&self, service: &Object) -> bool {
+        let all = self.over_route_budget.get_or_init(|| {
+            let [services, slices] =
+                ["Service", "EndpointSlice"].map(|kind| Vec::from_iter(self.objects(kind)));
+            services_over_budget(&services, &slices)
+                .into_iter()
+                .map(|(namespace, name)| [namespace.into(), name.into()])
+                .collect()
+        });
+        all.contains(&[service.namespace().into(), service.name().into()])
+    }
+
     /// The pods in a namespace that match a selector.
     pub(crate) fn pods_matching(&self, namespace: &str, selector: &LabelSelector) -> Vec<&Object> {
-        let mut pods = self.in_namespace("Pod", namespace);
-        pods.retain(|pod| selector.matches(pod));
+        let candidates =
+            selector.exact().map(|(_, value)| self.objects_by("Pod", IndexKey::LabelValue, value).collect());
+        let mut pods = candidates.min_by_key(Vec::len).unwrap_or_else(|| self.in_namespace("Pod", namespace));
+        pods.retain(|pod| pod.namespace() == namespace && selector.matches(pod));
         pods
     }
 
     /// Objects of a kind that are controlled by `owner`.
     pub(crate) fn owned(&self, kind: &str, owner: &Object) -> Vec<&Object> {
-        self.objects(kind).filter(|object| object.controller_uid() == Some(owner.uid())).collect()
+        self.objects_by(kind, IndexKey::ControllerUid, owner.uid()).collect()
     }
 
     /// The pods that are bound to a node.
     pub(crate) fn pods_on(&self, node: &str) -> Vec<Object> {
-        self.objects("Pod").filter(|pod| node_name(pod) == Some(node)).cloned().collect()
+        self.objects_by("Pod", IndexKey::Node, node).cloned().collect()
     }
 
     /// The newest event of an object with this reason.
@@ -167,10 +196,9 @@ impl ClusterFacts {
     /// The events of an object, without those of earlier objects with the same name. Agents use a
     /// node's name as its uid.
     pub(crate) fn events(&self, object: &Object) -> impl Iterator<Item = &Object> {
-        self.objects("Event").filter(move |event| {
+        self.objects_by("Event", IndexKey::EventSubject, object.name()).filter(move |event| {
             let is_same_uid = |uid: &str| uid.is_empty() || uid == object.uid() || uid == object.name();
             involved_object::KIND.get(event) == object.kind()
-                && involved_object::NAME.get(event) == object.name()
                 && (object.namespace().is_empty()
                     || involved_object::NAMESPACE.get(event) == object.namespace())
                 && is_same_uid(involved_object::UID.get(event))

@@ -2,7 +2,7 @@
 
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_dataplane::route_budget::{MAX_ROUTES_PER_NAMESPACE, services_over_budget};
+use xebec_dataplane::route_budget::MAX_ROUTES_PER_NAMESPACE;
 use xebec_model::field::IntOrString;
 use xebec_model::pod::{is_ready as is_ready_pod, is_terminal};
 use xebec_model::service::spec;
@@ -13,6 +13,7 @@ use xebec_model::{ServiceType, endpoint, endpoint_slice, service_port};
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, format_ports};
+use crate::evidence::indexed_objects::IndexKey;
 use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{alternatives, count, label_pairs, list, singular_or_plural};
@@ -55,8 +56,7 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
 
 fn explain_over_budget(facts: &ClusterFacts, service: &Object) -> Option<Explanation> {
     let namespace = service.namespace();
-    let [services, slices] = ["Service", "EndpointSlice"].map(|kind| facts.in_namespace(kind, namespace));
-    services_over_budget(&services, &slices).contains(&(namespace, service.name())).then(|| {
+    facts.is_over_route_budget(service).then(|| {
         let summary = format!(
             "is not served: namespace {namespace} has more than {MAX_ROUTES_PER_NAMESPACE} routes \
              (ports times endpoints, addresses and source ranges), and it is among the largest Services."
@@ -193,7 +193,7 @@ fn count_ready_endpoints(facts: &ClusterFacts, service: &Object) -> usize {
             && slice.labels().any(|label| label == (SERVICE_NAME, service.name()))
     };
     let endpoints = facts
-        .objects("EndpointSlice")
+        .objects_by("EndpointSlice", IndexKey::LabelValue, service.name())
         .filter(belongs_to_service)
         .flat_map(|slice| endpoint_slice::ENDPOINTS.get(slice));
     endpoints.filter(|endpoint| endpoint::conditions::READY.find(endpoint) != Some(false)).count()
