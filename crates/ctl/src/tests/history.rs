@@ -380,6 +380,7 @@ async fn a_plan_does_not_overwrite_a_later_change() {
 async fn a_new_status_does_not_outdate_a_plan_and_why_knows_the_undo() {
     let (fixture, admin) = start().await;
     prepare(&admin, "scale deploy/web --replicas 0").await;
+    assert!(admin.xctl("get deploy --at 9:15 --no-headers").await.contains("web   ?/2   ?   ?"));
     let session = test_session(admin.client.clone(), None);
     let request = session.history_request(None, "", Some("9:15")).expect("valid");
     let mut plan = session.plan_undo(&request).await.expect("a plan");

@@ -8,6 +8,16 @@ use super::{GetArgs, request_namespace};
 use crate::selection::resource_arg::ResourceArg;
 use crate::session::{Session, reference};
 
+const STATUS_COLUMNS: [&str; 8] =
+    ["ACTIVE", "AVAILABLE", "COMPLETIONS", "CURRENT", "READY", "RESTARTS", "STATUS", "UP-TO-DATE"];
+
+/// The history has no status, and `0/2` would read as an outage.
+pub(super) fn hide_status(headers: &[&str], cells: &mut [String]) {
+    for (_, cell) in headers.iter().zip(cells).filter(|(header, _)| STATUS_COLUMNS.contains(header)) {
+        cell.replace_range(..cell.find('/').unwrap_or(cell.len()), "?");
+    }
+}
+
 /// Adds to `missing` what did not exist then, or what the history cannot tell.
 pub(super) async fn fetch_objects(
     session: &Session,

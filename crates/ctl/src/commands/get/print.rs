@@ -177,6 +177,9 @@ pub(super) fn cells(
 ) -> Vec<String> {
     let wide = args.output == Some(OutputFormat::Wide);
     let mut cells = table_view::cells(resource, object, wide, args.all_namespaces, (session.now)());
+    if args.at.is_some() {
+        super::past::hide_status(&table_view::headers(resource, wide, args.all_namespaces), &mut cells);
+    }
     if show_kind {
         let name_column = usize::from(args.all_namespaces && resource.namespaced);
         cells[name_column] = reference(resource, object.name());
