@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Patch, Reason};
 use xebec_history::answers::UndoPlan;
-use xebec_model::object::metadata::RESOURCE_VERSION;
+use xebec_model::object::metadata::{GENERATION, RESOURCE_VERSION};
 use xebec_model::pod;
 use xebec_rpc::v1::HistoryRequest;
 
@@ -210,5 +210,6 @@ pub(super) fn editable_text(object: &Object) -> String {
 pub(super) fn content(object: &Object) -> String {
     let mut object = object.clone();
     RESOURCE_VERSION.remove(&mut object);
+    GENERATION.remove(&mut object);
     editable_text(&object)
 }

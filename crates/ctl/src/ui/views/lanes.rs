@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::object::metadata::LABELS;
 use xebec_model::{PodSpec, http_ingress_path, ingress, ingress_rule, pod, pod_template_spec, service};
 
 use crate::ui::cluster_data::{Loaded, Objects};
@@ -65,18 +66,28 @@ impl NamespaceObjects {
     pub(super) fn lanes(&self) -> Vec<Lane<'_>> {
         let mut lanes = self.workload_lanes();
         let services = || self.services.iter().flatten();
-        let selectors: Vec<_> = services().filter_map(|it| Some((it.name(), selector(it)?))).collect();
+        // Each Service is under the first label that it asks for.
+        let mut by_label = BTreeMap::<_, Vec<_>>::new();
+        for (service, selector) in services().filter_map(|it| Some((it, selector(it)?))) {
+            by_label
+                .entry(service::spec::SELECTOR.get(service).next())
+                .or_default()
+                .push((service.name(), selector));
+        }
         let routes: Vec<_> = flatten(&self.entries).map(|entry| (entry, backends(entry.1))).collect();
         for lane in &mut lanes {
             let template =
                 lane.workload.and_then(|(kind, it)| Some(pod::template_field(kind.kind())?.get(it)));
-            let selects = |selector: &LabelSelector| {
-                template
-                    .is_some_and(|it| selector.matches_labels(pod_template_spec::metadata::LABELS.get(it)))
-                    || lane.pods.first().is_some_and(|pod| selector.matches(pod))
+            let labels = match (lane.pods.first(), template) {
+                (Some(pod), _) => LABELS.get(pod),
+                (None, Some(template)) => pod_template_spec::metadata::LABELS.get(template),
+                (None, None) => continue,
             };
-            lane.services =
-                selectors.iter().filter(|(_, selector)| selects(selector)).map(|(name, _)| *name).collect();
+            let candidates = labels.clone().filter_map(|label| by_label.get(&Some(label))).flatten();
+            lane.services = candidates
+                .filter(|(_, it)| it.matches_labels(labels.clone()))
+                .map(|(name, _)| *name)
+                .collect();
         }
         let placed: BTreeSet<&str> = lanes.iter().flat_map(|lane| lane.services.iter().copied()).collect();
         let named: BTreeSet<&str> = services()

@@ -66,7 +66,7 @@ impl NamespaceMap<'_> {
                 div.stage { @for name in &lane.services { (self.service(name)) } }
                 div.stage { @if let Some(workload) = lane.workload {
                     (self.station(workload, &if active == 0 { "no pods".to_owned() } else { format!("{ready} of {active} ready") }, active > 0 && ready == active))
-                    (configuration(self.frame, workload))
+                    (configuration(self.frame, workload, &lane.pods))
                 } }
                 div.stage.hosts { @if lane.workload.is_some() { (self.hosts(&lane.pods)) } }
             }
@@ -119,8 +119,11 @@ impl NamespaceMap<'_> {
 }
 
 /// The claims, ConfigMaps and Secrets of a pod or a workload.
-pub(super) fn configuration(frame: &Frame<'_>, workload: KindObject<'_>) -> Markup {
-    let references = pod_spec(workload).map(xebec_why::spec_references).unwrap_or_default();
+pub(super) fn configuration(frame: &Frame<'_>, workload: KindObject<'_>, pods: &[&Object]) -> Markup {
+    // Only the pods of a StatefulSet name its claims.
+    let with_claims = pods.iter().filter(|_| workload.0.kind() == "StatefulSet").take(MAX_PODS_OF_NODE);
+    let specs = pod_spec(workload).into_iter().chain(with_claims.map(|it| pod::SPEC.get(it)));
+    let references: Vec<_> = specs.flat_map(xebec_why::spec_references).collect();
     let (namespace, references) =
         (workload.1.namespace(), references.iter().map(|it| (it.kind, it.name, it.optional)));
     html! { div.chips { @for (word, name, is_optional) in references.collect::<BTreeSet<_>>() { @if let Ok(kind) = frame.kind(word) {

@@ -42,7 +42,7 @@ pub(super) fn view(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
                     a href=(Route::new("search", object.namespace()).with("q", format!("{key}={value}"))) { small { (key) "=" } (value) }
                 }
             }
-            (map::configuration(frame, (kind, object)))
+            (map::configuration(frame, (kind, object), &[]))
         }
         (or_reason(details(frame, kind, object)))
     }

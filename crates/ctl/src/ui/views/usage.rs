@@ -1,6 +1,6 @@
 //! CPU and memory. The cluster keeps no past measurements, so a plot begins when somebody first looks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use maud::{Markup, html};
@@ -43,11 +43,14 @@ pub(super) fn of_nodes(frame: &Frame<'_>) -> Loaded<Arc<UsageSeries>> {
 /// The sum of these pods, under the name `""`. `owner` names the series.
 pub(super) fn of_pods(frame: &Frame<'_>, owner: &Object, pods: &[&Object]) -> Loaded<Arc<UsageSeries>> {
     frame.poll(owner.uid(), RECENT, |session, before| {
-        let names: std::collections::BTreeSet<String> =
-            pods.iter().map(|pod| pod.name().to_owned()).collect();
+        let names: BTreeSet<String> = pods.iter().map(|pod| pod.name().to_owned()).collect();
         let name = names.first().filter(|_| names.len() == 1).cloned().unwrap_or_default();
-        let request =
-            PodMetricsRequest { namespace: owner.namespace().to_owned(), name, ..Default::default() };
+        // The masters ask only the nodes of the selected pods.
+        let labels = pods.iter().take(1).flat_map(|pod| pod.labels());
+        let shared = labels.filter(|label| pods.iter().all(|pod| pod.labels().any(|other| other == *label)));
+        let label_selector =
+            shared.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",");
+        let request = PodMetricsRequest { namespace: owner.namespace().to_owned(), name, label_selector };
         async move {
             let request = &request;
             let call = |channel| async move { MetricsClient::new(channel).pods(request.clone()).await };
