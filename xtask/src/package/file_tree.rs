@@ -12,7 +12,7 @@ use crate::architecture::Architecture;
 use crate::commands::run_checked;
 
 /// Files and folders of the checkout, and their places below the prefix.
-const TEXT_FILES: [(&str, &str); 7] = [
+const COPIED_FILES: [(&str, &str); 7] = [
     ("packaging/config", "share/xebec"),
     ("packaging/prometheus/alerts.yaml", "share/xebec/alerts.yaml"),
     ("packaging/systemd", "lib/systemd/system"),
@@ -40,11 +40,9 @@ impl FileTree<'_> {
         let xebec = self.prepare("bin/xebec")?;
         fs::copy(binary, &xebec).with_context(|| binary.display().to_string())?;
         symlink("xebec", self.prepare("bin/xctl")?)?;
-        for (source, destination) in TEXT_FILES {
-            self.copy_text(&self.checkout.join(source), &self.prepare(destination)?)?;
-        }
+        self.add_checkout_files()?;
         let hooks = self.root.join(hooks_dir);
-        self.copy_text(&self.checkout.join("packaging/hooks"), &hooks)?;
+        self.copy_files(&self.checkout.join("packaging/hooks"), &hooks)?;
         self.add_completions(&xebec)?;
         self.add_man_pages(&xebec)?;
         // The builder's umask must not reach the package.
@@ -63,16 +61,26 @@ impl FileTree<'_> {
         Ok(path)
     }
 
-    /// Copies a file or a folder, and adjusts the package's paths in the text to the prefix.
-    fn copy_text(&self, source: &Path, destination: &Path) -> Result<()> {
+    fn add_checkout_files(&self) -> Result<()> {
+        COPIED_FILES.into_iter().try_for_each(|(source, destination)| {
+            self.copy_files(&self.checkout.join(source), &self.prepare(destination)?)
+        })
+    }
+
+    /// Copies a file or a folder, and adjusts the package's paths in each text file to the prefix.
+    fn copy_files(&self, source: &Path, destination: &Path) -> Result<()> {
         if source.is_dir() {
             fs::create_dir_all(destination)?;
             return fs::read_dir(source)?.try_for_each(|entry| {
                 let name = entry?.file_name();
-                self.copy_text(&source.join(&name), &destination.join(&name))
+                self.copy_files(&source.join(&name), &destination.join(&name))
             });
         }
-        let mut text = fs::read_to_string(source).with_context(|| source.display().to_string())?;
+        let mut text =
+            match String::from_utf8(fs::read(source).with_context(|| source.display().to_string())?) {
+                Ok(text) => text,
+                Err(binary) => return Ok(fs::write(destination, binary.as_bytes())?),
+            };
         for path in ["bin/xebec", "bin/xctl", "share/xebec", "share/doc/xebec"] {
             text = text.replace(&format!("/usr/{path}"), &format!("/{}/{path}", self.prefix));
         }
@@ -102,5 +110,25 @@ impl FileTree<'_> {
         fs::create_dir(&dir)?;
         run_checked(Architecture::of_binary(xebec)?.command(xebec).arg("man-pages").arg(&dir))?;
         run_checked(Command::new("gzip").args(["--recursive", "--no-name"]).arg(dir))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_get_the_prefix_and_pictures_stay_as_they_are() {
+        let (checkout, root) =
+            (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), tempfile::tempdir().expect("a folder"));
+        FileTree { checkout: &checkout, root: root.path(), prefix: "usr/local" }
+            .add_checkout_files()
+            .expect("copied");
+        let installed = root.path().join("usr/local");
+        let unit = fs::read_to_string(installed.join("lib/systemd/system/xebec.service")).expect("a unit");
+        assert!(unit.contains("ExecStart=/usr/local/bin/xebec "), "{unit}");
+        let [original, copy] = [checkout.join("docs"), installed.join("share/doc/xebec")]
+            .map(|docs| fs::read(docs.join("operate/ui.png")).expect("a picture"));
+        assert!(original == copy);
     }
 }
