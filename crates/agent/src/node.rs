@@ -24,8 +24,3 @@ mod wireguard_plan;
 
 /// The handler that runs every pod on this node.
 pub(crate) const RUNTIME_HANDLER: &str = "runc";
-
-/// The ID that the kernel chose at this boot of the host.
-pub(crate) fn boot_id() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
-}

@@ -7,10 +7,12 @@
 //! [`text_file`], [`config_text`] and [`pem`] decode bytes that the caller has read, so pure crates use them too.
 
 mod atomic_file;
+mod boot_id;
 pub mod config_text;
 mod folder;
 pub mod pem;
 pub mod text_file;
 
 pub use atomic_file::{AtomicFile, PRIVATE_MODE, write_durably, write_user_file, write_without_sync};
+pub use boot_id::boot_id;
 pub use folder::{create_folder, create_private_folder, if_found, rename_durably, sync_folder};

@@ -115,7 +115,7 @@ fn describe_process(format: PackageFormat) -> Result<DescribeHostResponse> {
         architecture: ARCHITECTURE.to_owned(),
         format: format.into(),
         binary_sha256: BINARY_SHA256.get_or_init(|| binary_sha256).clone(),
-        boot_id: fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned(),
+        boot_id: xebec_files::boot_id(),
         process_id: std::process::id(),
         is_installing: !matches!(state.as_str(), "inactive" | "failed"),
         failure: (state == "failed").then(|| INSTALLATION.last_log_lines(FAILURE_LINES).unwrap_or_default()),

@@ -126,7 +126,7 @@ fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<Str
     let identity = ShimIdentity {
         pid: std::process::id() as i32,
         start_ticks: start_ticks(std::process::id() as i32).unwrap_or(0),
-        boot_id: boot_id(),
+        boot_id: xebec_files::boot_id(),
         version: VERSION,
     };
     xebec_files::write_without_sync(&dir.join(IDENTITY), &serde_json::to_vec(&identity)?)?;
@@ -156,11 +156,6 @@ fn parse_stat_field<T: FromStr>(stat: &str, number: usize) -> Option<T> {
         return None;
     }
     after.split(' ').nth(number - 3)?.parse().ok()
-}
-
-/// Identifies the current boot of the host.
-pub(crate) fn boot_id() -> String {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
 }
 
 /// Writes a file that only root can read, since container configurations contain Secrets.

@@ -6,10 +6,9 @@ use std::path::Path;
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use xebec_files::write_durably;
+use xebec_files::{boot_id, write_durably};
 
 use super::DeviceError;
-use crate::node::boot_id;
 use crate::plugins::proto::device_plugin::ContainerAllocateResponse;
 
 /// What one container wants of one resource.

@@ -5,9 +5,8 @@
 use std::path::PathBuf;
 
 use tokio::sync::watch;
-use xebec_files::if_found;
+use xebec_files::{boot_id, if_found};
 
-use crate::node::boot_id;
 use crate::node::drain_order::{DrainOrder, DrainStage, ShutdownWindow};
 
 /// The requests, and what became of them.

@@ -7,10 +7,9 @@ use std::{fs, io};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use xebec_files::{write_durably, write_without_sync};
+use xebec_files::{boot_id, write_durably, write_without_sync};
 
 use super::fencing_config::FencingConfig;
-use crate::node::boot_id;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct LeaseRecord {

@@ -12,17 +12,18 @@ use tokio::sync::watch;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Cache, Client, Patch, Reason};
+use xebec_files::boot_id;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
 
+use super::RUNTIME_HANDLER;
 use super::addresses::{find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
-use super::{RUNTIME_HANDLER, boot_id};
 use crate::clock::Clock;
 use crate::device_plugins::inventory::DeviceInventory;
 

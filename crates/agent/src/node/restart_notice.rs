@@ -11,10 +11,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Cache, Client, Patch};
+use xebec_files::boot_id;
 use xebec_model::node;
 use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
 
-use super::boot_id;
 use super::drain_order::DrainOrder;
 use crate::clock::Clock;
 

@@ -8,13 +8,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use xebec_files::boot_id;
 
 use super::NodeRuntime;
 use super::client::ShimConnection;
 use crate::shim::protocol::{
     CONFIG, IDENTITY, Request, Response, STATE, ShimConfig, ShimIdentity, read_json,
 };
-use crate::shim::{boot_id, start_ticks};
+use crate::shim::start_ticks;
 use crate::{ContainerState, Runtime as _, RuntimeError, Sandbox, SandboxSpec};
 
 /// The file that marks a completely launched sandbox, including its network.
