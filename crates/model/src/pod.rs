@@ -6,6 +6,7 @@ use xebec_api::object::Object;
 
 use crate::field::{Field, List};
 pub use crate::generated::pod::*;
+use crate::well_known::SYSTEM_IMAGE_PREFIX;
 use crate::{
     Container, ContainerStatus, PodPhase, PodStatus, PodTemplateSpec, RestartPolicy, condition, container,
     container_status, cron_job, pod_resource_claim, pod_resource_claim_status, pod_status, pod_template,
@@ -61,6 +62,12 @@ pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>>
         })
     });
     entries.chain(extended)
+}
+
+/// Whether all its containers run Xebec itself, as those of the proxy, DNS and the ingress do.
+#[must_use]
+pub fn runs_system_image(pod: &Object) -> bool {
+    spec::CONTAINERS.get(pod).all(|it| container::IMAGE.get(it).starts_with(SYSTEM_IMAGE_PREFIX))
 }
 
 /// Where a built-in kind has its pod template, if it has one.

@@ -8,8 +8,8 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
-use xebec_model::well_known::{ACCOUNT_TOKEN_SECRET, SYSTEM_IMAGE_PREFIX};
-use xebec_model::{container, container_status, node, pod, secret};
+use xebec_model::well_known::ACCOUNT_TOKEN_SECRET;
+use xebec_model::{container_status, node, pod, secret};
 use xebec_raft::FeatureLevel;
 use xebec_rpc::raft::v1::RotationStatus;
 use xebec_state::{Operation, State, TransactionReply, json_scan};
@@ -109,12 +109,10 @@ impl MasterContext {
 
 /// Most programs read `ca.crt` once. Xebec's own read it for each connection.
 fn may_have_old_ca(pod: &Object, rotated_at: Timestamp) -> bool {
-    let is_own =
-        pod::spec::CONTAINERS.get(pod).all(|it| container::IMAGE.get(it).starts_with(SYSTEM_IMAGE_PREFIX));
     let statuses =
         pod::status::CONTAINER_STATUSES.get(pod).chain(pod::status::INIT_CONTAINER_STATUSES.get(pod));
     let mut starts = statuses.filter_map(|status| container_status::state::running::STARTED_AT.find(status));
-    !is_own
+    !pod::runs_system_image(pod)
         && pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(pod) != Some(false)
         && starts.any(|started_at| started_at.as_second() < rotated_at.as_second())
 }

@@ -4,9 +4,9 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_dataplane::route_budget::MAX_ROUTES_PER_NAMESPACE;
 use xebec_model::field::IntOrString;
-use xebec_model::pod::{is_ready as is_ready_pod, is_terminal};
+use xebec_model::pod::{is_ready as is_ready_pod, is_terminal, runs_system_image};
 use xebec_model::service::spec;
-use xebec_model::well_known::{SERVICE_NAME, SYSTEM_IMAGE_PREFIX};
+use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::workload::spec::template;
 use xebec_model::{ServiceType, endpoint, endpoint_slice, service_port};
 
@@ -144,11 +144,10 @@ fn explain_unknown_port_name(service: &Object, pods: &[&Object]) -> Option<Expla
 /// Finds a numeric targetPort that no container declares, if the containers declare any ports.
 fn explain_undeclared_port(service: &Object, pods: &[&Object]) -> Option<Explanation> {
     let declared = declared_ports(pods);
-    // The cluster's own servers do not declare the port of their metrics.
-    let is_built_in = |pod: &&Object| {
-        container::in_start_order(pod).iter().all(|it| it.image().starts_with(SYSTEM_IMAGE_PREFIX))
-    };
-    if declared.is_empty() || service.namespace() == "kube-system" && pods.iter().all(is_built_in) {
+    // The cluster's own servers do not declare the port of their metrics, since a new port would restart them.
+    if declared.is_empty()
+        || service.namespace() == "kube-system" && pods.iter().all(|pod| runs_system_image(pod))
+    {
         return None;
     }
     let is_declared = |number: i64| declared.iter().any(|(port, _)| *port == number);

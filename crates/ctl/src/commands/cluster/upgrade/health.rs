@@ -8,8 +8,7 @@ use anyhow::{Result, anyhow, bail, ensure};
 use tokio::time::{Instant, sleep, timeout};
 use xebec_api::object::Object;
 use xebec_client::ListParams;
-use xebec_model::well_known::SYSTEM_IMAGE_PREFIX;
-use xebec_model::{condition, container, node, pod};
+use xebec_model::{condition, node, pod};
 use xebec_rpc::v1::ClusterStatusResponse;
 
 use super::member::ClusterMember;
@@ -151,6 +150,5 @@ fn check_ready<'a>(mut pods: impl Iterator<Item = &'a Object>) -> Result<()> {
 }
 
 fn is_system_pod(pod: &Object) -> bool {
-    let mut images = pod::spec::CONTAINERS.get(pod).map(|it| container::IMAGE.get(it));
-    pod.namespace() == "kube-system" && images.all(|image| image.starts_with(SYSTEM_IMAGE_PREFIX))
+    pod.namespace() == "kube-system" && pod::runs_system_image(pod)
 }
