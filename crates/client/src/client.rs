@@ -86,6 +86,13 @@ impl Client {
         self
     }
 
+    /// Names the program for the history and the audit log, on all later connections. The default is `xebec`.
+    #[must_use]
+    pub fn with_program_name(self, name: &'static str) -> Self {
+        self.pool.set_program(name);
+        self
+    }
+
     /// Passes the server's warnings to `hook`.
     #[must_use]
     pub fn on_warning(mut self, hook: impl Fn(&str) + Send + Sync + 'static) -> Self {

@@ -37,10 +37,11 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 /// Connects, and returns when the connection is established. Without a limit, only [`PING_TIMEOUT`] ends it.
 pub(super) async fn connect(
     server: &Server,
+    program: &str,
     tls: Arc<ClientConfig>,
     limit: Option<Arc<SilenceLimit>>,
 ) -> Result<Channel, Error> {
-    let endpoint = endpoint(server)?;
+    let endpoint = endpoint(server)?.user_agent(format!("{program}/{}", env!("CARGO_PKG_VERSION")))?;
     let server = server.clone();
     let connector = service_fn(move |_| connect_stream(server.clone(), tls.clone(), limit.clone()));
     endpoint.connect_with_connector(connector).await
@@ -52,20 +53,11 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
     let origin = server.to_string().parse().expect("a server address is a valid URI");
     Ok(Endpoint::from_shared(address)?
         .origin(origin)
-        .user_agent(user_agent())?
         .http2_keep_alive_interval(TICK)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW))
-}
-
-/// The history and the audit log show it.
-fn user_agent() -> String {
-    let is_xctl = std::env::args_os()
-        .take(2)
-        .any(|word| word == "ctl" || std::path::Path::new(&word).ends_with("xctl"));
-    format!("{}/{}", if is_xctl { "xctl" } else { "xebec" }, env!("CARGO_PKG_VERSION"))
 }
 
 async fn connect_stream(

@@ -28,6 +28,7 @@ struct PoolState {
     current: usize,
     tls: Arc<ClientConfig>,
     bearer: BearerInterceptor,
+    program: &'static str,
 }
 
 /// All requests that wait for a connection share one attempt, or an agent that has lost its master would
@@ -47,6 +48,7 @@ pub(crate) struct PooledConnection {
     is_patient: bool,
     tls: Arc<ClientConfig>,
     bearer: BearerInterceptor,
+    program: &'static str,
 }
 
 impl PooledConnection {
@@ -59,7 +61,7 @@ impl PooledConnection {
         let MasterConnection { server, attempt, silence_limit } = &self.master;
         let connect = || async move {
             let limit = (!self.is_patient).then(|| silence_limit.clone());
-            let channel = connector::connect(server, self.tls.clone(), limit).await;
+            let channel = connector::connect(server, self.program, self.tls.clone(), limit).await;
             channel.map_err(|error| RequestFailure::from_connect_error(&error))
         };
         Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, self.bearer.clone()))
@@ -75,7 +77,10 @@ impl MasterPool {
         assert!(!servers.is_empty(), "a client needs at least one server");
         let (tls, bearer) = tls_and_bearer(credentials)?;
         let masters = servers.into_iter().map(MasterConnection::new).collect();
-        Ok(Self { state: Mutex::new(PoolState { masters, current: 0, tls, bearer }), is_patient: false })
+        Ok(Self {
+            state: Mutex::new(PoolState { masters, current: 0, tls, bearer, program: "xebec" }),
+            is_patient: false,
+        })
     }
 
     /// A pool without a [`SilenceLimit`]: for one master, or for all, beginning with the current one.
@@ -87,7 +92,7 @@ impl MasterPool {
                 (own.masters.iter().map(|it| MasterConnection::new(it.server.clone())).collect(), own.current)
             }
         };
-        let state = PoolState { masters, current, tls: own.tls.clone(), bearer: own.bearer.clone() };
+        let state = PoolState { masters, current, tls: own.tls.clone(), bearer: own.bearer.clone(), ..*own };
         Self { state: Mutex::new(state), is_patient: true }
     }
 
@@ -116,6 +121,10 @@ impl MasterPool {
         state.current = state.masters.iter().position(|master| master.server == current_server).unwrap_or(0);
     }
 
+    pub(crate) fn set_program(&self, name: &'static str) {
+        self.lock().program = name;
+    }
+
     /// Replaces the credentials, and drops all connections.
     pub(crate) fn set_credentials(&self, credentials: &Credentials) -> Result<(), TlsError> {
         let (tls, bearer) = tls_and_bearer(credentials)?;
@@ -138,6 +147,7 @@ impl MasterPool {
             is_patient: self.is_patient,
             tls: state.tls.clone(),
             bearer: state.bearer.clone(),
+            program: state.program,
         }
     }
 

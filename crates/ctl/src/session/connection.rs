@@ -34,6 +34,7 @@ pub(crate) fn open_session_with_warning(global: &GlobalArgs) -> Result<(Session,
     let client = Client::new(config.servers, &config.credentials)
         .with_context(|| format!("kubeconfig {}", path.display()))?
         .with_settings(settings)
+        .with_program_name("xctl")
         .on_warning(deduplicated(output::warning));
     let session = Session {
         client,
