@@ -35,7 +35,7 @@ pub(crate) use backend::AUTH_NAMESPACES;
 pub use backend::IngressBackend;
 pub use certificates::tls_secret_names;
 pub use class::{CONTROLLER, has_status_from, is_served};
-pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
+pub use ingress_table::{IngressTable, SecretName};
 pub use nginx_annotations::{access_policy, is_passthrough, only_redirects};
 pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY, is_disabled, is_ingress_service, needs_true_peers};
 pub use problem::{

@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ParsedCertificate};
 use rustls::sign::CertifiedKey;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::{IngressTable, SecretName, find_by_server_name};
+use xebec_dataplane::ingress::{IngressTable, SecretName};
 use xebec_model::object::metadata;
 use xebec_model::secret;
 use xebec_tls::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
@@ -104,10 +104,9 @@ impl Certificates {
     }
 
     /// The certificate of an Ingress's host.
-    pub(crate) fn find(&self, name: Option<&str>) -> Arc<CertifiedKey> {
+    pub(crate) fn find(&self, table: &IngressTable, name: &str) -> Arc<CertifiedKey> {
         let by_host = self.by_host.load();
-        let found = name.and_then(|name| find_by_server_name(&by_host, name));
-        Arc::clone(found.unwrap_or(&self.default))
+        Arc::clone(table.find_certificate(&by_host, name).unwrap_or(&self.default))
     }
 }
 

@@ -96,11 +96,7 @@ impl IngressTable {
         mut find_path: impl FnMut(&'a HostRules) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason>,
     ) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
         let scopes = self.scopes(host);
-        let owner = scopes
-            .clone()
-            .next()
-            .map(|rules| &rules.owner)
-            .filter(|it| self.has_exclusive_hosts && !it.is_empty());
+        let owner = self.exclusive_owner(host);
         let is_allowed =
             |backend: &&Arc<IngressBackend>| owner.is_none_or(|owner| backend.namespace == *owner);
         // The default backend of all hosts is the last resort, also if it is refused.
@@ -117,6 +113,24 @@ impl IngressTable {
             }
         }
         Ok(scopes.filter_map(HostRules::default_backend).find(is_allowed))
+    }
+
+    /// Looks up a TLS server name in a map with keys of [`Self::certificates`]. The exact host takes precedence
+    /// over a wildcard, which does not cover the exclusive host of another namespace.
+    #[must_use]
+    pub fn find_certificate<'a, T>(&self, by_host: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
+        let name = name.to_ascii_lowercase();
+        by_host.get(&name).or_else(|| {
+            let wildcard = format!("*.{}", parent_domain(&name)?);
+            let (namespace, _) = self.certificates.get(&wildcard)?;
+            by_host
+                .get(&wildcard)
+                .filter(|_| self.exclusive_owner(&name).is_none_or(|owner| owner == namespace))
+        })
+    }
+
+    fn exclusive_owner(&self, host: &str) -> Option<&String> {
+        self.has_exclusive_hosts.then(|| &self.narrowest_rules(host).owner).filter(|owner| !owner.is_empty())
     }
 
     /// Who gets a connection with this server name without its TLS being ended.
@@ -162,15 +176,6 @@ impl IngressTable {
             (_, None) => self.hosts.entry(host.to_owned()).or_default(),
         }
     }
-}
-
-/// Looks up a TLS server name in a map by host, such as [`IngressTable::certificates`]. The exact
-/// host takes precedence over a wildcard.
-#[must_use]
-pub fn find_by_server_name<'a, T>(by_host: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
-    let name = name.to_ascii_lowercase();
-    let wildcard = || by_host.get(&format!("*.{}", parent_domain(&name)?));
-    by_host.get(&name).or_else(wildcard)
 }
 
 /// The host without its first label, which a star stands for.

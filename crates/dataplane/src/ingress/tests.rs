@@ -263,10 +263,10 @@ fn problems_are_reported_and_affect_no_other_rule() {
         &[("x.com", "/"), ("x.com", "/b/c"), ("y.com", "/gone"), ("y.com", "/udp"), ("y.com", "/")],
     ));
     assert_eq!(
-        find_by_server_name(&table.certificates, "X.com").map(|secret| secret.1.as_str()),
+        table.find_certificate(&table.certificates, "X.com").map(|secret| secret.1.as_str()),
         Some("site")
     );
-    assert_eq!(find_by_server_name(&table.certificates, "y.com"), None);
+    assert_eq!(table.find_certificate(&table.certificates, "y.com"), None);
 }
 
 #[test]
@@ -279,13 +279,13 @@ fn certificates_match_names_and_wildcards() {
     let names = ["one.com", "a.two.com", "two.com", "a.b.two.com", "three.com"];
     let table = cluster.table();
     assert_eq!(
-        names.map(|name| find_by_server_name(&table.certificates, name).is_some()),
+        names.map(|name| table.find_certificate(&table.certificates, name).is_some()),
         [true, true, false, false, false]
     );
     cluster.secrets.clear();
     assert!(cluster.table().breaks_handshakes_of(&table) && !table.breaks_handshakes_of(&cluster.table()));
     assert_eq!(
-        names.map(|name| find_by_server_name(&cluster.table().certificates, name).is_some()),
+        names.map(|name| cluster.table().find_certificate(&cluster.table().certificates, name).is_some()),
         [false; 5]
     );
 }

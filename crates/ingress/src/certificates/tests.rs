@@ -51,12 +51,12 @@ fn unknown_names_get_the_default_certificate() {
     certificates.update(&table(), &mut cache, |name| {
         Some(if name.1 == "good" { Arc::clone(&good) } else { Arc::clone(&bad) })
     });
-    let is_default = |name| Arc::ptr_eq(&certificates.find(name), &certificates.default);
+    let is_default = |name| Arc::ptr_eq(&certificates.find(&table(), name), &certificates.default);
     assert_eq!(
-        ["a.com", "X.A.com", "b.com", "c.com", "x.y.a.com"].map(|name| is_default(Some(name))),
+        ["a.com", "X.A.com", "b.com", "c.com", "x.y.a.com"].map(is_default),
         [false, false, true, true, true]
     );
-    assert!(is_default(None));
+    assert!(is_default(""));
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn only_changed_secrets_are_parsed_again() {
     let update = |cache: &mut CertificateCache, version: &str, (certificate, key): &(String, String)| {
         let good = secret("good", version, certificate, key);
         certificates.update(&table(), cache, |name| (name.1 == "good").then(|| Arc::clone(&good)));
-        certificates.find(Some("a.com"))
+        certificates.find(&table(), "a.com")
     };
     let (first, second) = (generate_key_pair(), generate_key_pair());
     let before = update(&mut cache, "1", &first);
@@ -74,7 +74,7 @@ fn only_changed_secrets_are_parsed_again() {
     let after = update(&mut cache, "2", &second);
     assert_ne!(before.cert, after.cert);
     certificates.update(&IngressTable::default(), &mut cache, |_| None);
-    assert!(Arc::ptr_eq(&certificates.find(Some("a.com")), &certificates.default) && cache.0.is_empty());
+    assert!(Arc::ptr_eq(&certificates.find(&table(), "a.com"), &certificates.default) && cache.0.is_empty());
 }
 
 #[test]

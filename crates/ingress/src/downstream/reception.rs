@@ -120,7 +120,7 @@ impl<'a> Reception<'a> {
             None => {
                 self.arrival.validation =
                     table.asks_for_certificate(name).then_some(ClientValidation::Requested);
-                is_shared_port(self.arrival.pod_port).then(|| certificates.find(Some(name)))
+                is_shared_port(self.arrival.pod_port).then(|| certificates.find(&table, name))
             }
             Some(port) => {
                 let listener = port

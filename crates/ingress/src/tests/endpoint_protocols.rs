@@ -30,7 +30,7 @@ async fn echo(request: Request<Incoming>) -> Result<Response<Incoming>, Infallib
 async fn start_endpoint(has_tls: bool) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
-    let certificate = Certificates::new().expect("a certificate").find(None);
+    let certificate = Certificates::new().expect("a certificate").find(&Default::default(), "");
     let config = TlsConfigs::new().expect("TLS").for_connection(certificate, None, HTTP_PROTOCOLS);
     let tls = tokio_rustls::TlsAcceptor::from(config.expect("TLS"));
     tokio::spawn(async move {

@@ -10,7 +10,7 @@ use crate::ingress::acme::CHALLENGE_PATH;
 use crate::ingress::ingress_table::normalize_host;
 use crate::ingress::path_normalization::{decode_fully, normalize_path};
 use crate::ingress::pattern::BoundedRegex;
-use crate::ingress::{IngressBackend, IngressTable, find_by_server_name};
+use crate::ingress::{IngressBackend, IngressTable};
 
 /// The status and reason of an error response.
 pub type ErrorReason = (StatusCode, &'static str);
@@ -169,7 +169,7 @@ impl IngressBackend {
             _ if request.is_https => false,
             HttpsRedirect::Never => false,
             HttpsRedirect::IfHostHasCertificate => {
-                find_by_server_name(&table.certificates, &host()).is_some()
+                table.find_certificate(&table.certificates, &host()).is_some()
             }
             HttpsRedirect::Always => true,
         };

@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 
 use super::restrictions::{answers, in_other_namespace, site, with};
 use super::{TestCluster, backend, ingress, object, web};
-use crate::ingress::{AUTH_NAMESPACES, is_served};
+use crate::ingress::{AUTH_NAMESPACES, IngressTable, is_served};
 use crate::trimming::trim_service;
 
 fn guarded(name: &str, rule: &str, kind: &str) -> Object {
@@ -131,6 +131,26 @@ fn an_exclusive_host_belongs_to_the_oldest_namespace() {
     ));
     assert_eq!(logins(&cluster), ["404", "owner", "younger"]);
     assert!(cluster.problems().contains("younger Conflict: host \"x.com\" belongs to namespace default"));
+}
+
+#[test]
+fn a_wildcard_certificate_covers_no_exclusive_host_of_another_namespace() {
+    let tls = json!({"tls": [{"hosts": ["*.x.com"], "secretName": "site"}]});
+    let mut cluster = TestCluster::new(vec![
+        in_other_namespace(site("older", 1, "foreign.x.com/", "Prefix")),
+        ingress("wildcard", 2, tls),
+        site("own", 3, "own.x.com/", "Prefix"),
+    ]);
+    let covered = |table: IngressTable| {
+        ["foreign.x.com", "own.x.com", "new.x.com"]
+            .map(|host| table.find_certificate(&table.certificates, host).is_some())
+    };
+    assert_eq!(covered(cluster.table()), [true; 3]);
+    let annotations = json!({"ingress.xebec.io/exclusive-hosts": "true"});
+    cluster.services.push(object(
+        json!({"metadata": {"namespace": "kube-system", "name": "ingress", "annotations": annotations}}),
+    ));
+    assert_eq!(covered(cluster.table()), [false, true, true]);
 }
 
 #[test]

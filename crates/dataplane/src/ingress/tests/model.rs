@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use super::super::{IngressSources, IngressTable, build_ingress_table, find_by_server_name};
+use super::super::{IngressSources, IngressTable, build_ingress_table};
 use super::{TestCluster, backend, ingress};
 
 const SERVICES: [&str; 3] = ["a", "b", "c"];
@@ -158,6 +158,6 @@ proptest! {
         let sources: IngressSources<'_, Object> =
             IngressSources { ingresses: &ingresses, classes: &others, services: &others, slices: &others, secrets: &[], owners: &Default::default() };
         let table = build_ingress_table(&sources);
-        let _ = (table.find(&host, &path), find_by_server_name(&table.certificates, &host));
+        let _ = (table.find(&host, &path), table.find_certificate(&table.certificates, &host));
     }
 }
