@@ -115,6 +115,10 @@ fn is_terminating(object: &[u8]) -> bool {
 
 /// Finalizers are the bookkeeping of controllers.
 fn differs(before: Option<&[u8]>, after: Option<&[u8]>) -> bool {
+    let has_finalizers = |object| json_scan::find(object, FINALIZERS.path().iter().copied()).is_some();
     let content = |object| json_scan::without_members(object, &[FINALIZERS.path()]);
-    before.is_some() != after.is_some() || before.map(content) != after.map(content)
+    match (before, after) {
+        (Some(old), Some(new)) if has_finalizers(old) || has_finalizers(new) => content(old) != content(new),
+        _ => before != after,
+    }
 }

@@ -90,6 +90,12 @@ impl<L> HistoryIndex<L> {
             && self.entries.binary_search_by_key(&id, IndexEntry::id).is_ok()
     }
 
+    /// The revision of the newest gap of everything, or 0.
+    #[must_use]
+    pub fn complete_after(&self) -> u64 {
+        self.entries.iter().rfind(|entry| entry.scope == RecordScope::Cluster).map_or(0, |gap| gap.revision)
+    }
+
     /// The size that counts against the limit.
     #[must_use]
     pub fn charged_bytes(&self) -> u64 {

@@ -30,10 +30,18 @@ impl<L: Copy> EvictionPlan<L> {
     /// Keeps about `bytes`, and nothing from before `oldest_ms`.
     #[must_use]
     pub fn new(index: &HistoryIndex<L>, bytes: u64, oldest_ms: i64) -> Self {
-        let mut plan = Self { gaps: Vec::new(), forgotten: Vec::new() };
+        let is_wide_gap = |entry: &IndexEntry<L>| entry.scope == RecordScope::Cluster;
+        let newest_gap = index.entries.iter().rfind(|entry| is_wide_gap(entry));
+        // The newest gap of everything says all that earlier ones do.
+        let (repeated, entries): (Vec<&IndexEntry<L>>, Vec<_>) = index.entries.iter().partition(|it| {
+            is_wide_gap(it)
+                && newest_gap.is_some_and(|gap| it.revision < gap.revision && it.time_ms <= gap.time_ms)
+        });
+        let mut plan =
+            Self { gaps: Vec::new(), forgotten: repeated.into_iter().map(IndexEntry::id).collect() };
         let (expired, current): (Vec<&IndexEntry<L>>, _) =
-            index.entries.iter().partition(|it| it.time_ms < oldest_ms);
-        if expired.iter().any(|entry| entry.scope != RecordScope::Cluster) {
+            entries.into_iter().partition(|it| it.time_ms < oldest_ms);
+        if !expired.iter().all(|entry| is_wide_gap(entry)) {
             plan.forget(&expired, RecordScope::Cluster);
         }
         plan.fit(current, bytes, RecordScope::Cluster);

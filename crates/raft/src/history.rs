@@ -12,6 +12,7 @@
 //! - It is synced before each checkpoint of the state, so after a crash the log has the rest.
 //! - The folder knows which revisions it has seen. Others, as after a snapshot or damage, are copied from a master
 //!   that has them, or else become a gap.
+//! - A master of an earlier release does not say which of its writes are changes. Each ends a gap of everything.
 
 mod folder;
 mod segments;

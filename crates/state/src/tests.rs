@@ -53,6 +53,7 @@ fn any_transaction() -> impl Strategy<Value = Transaction> {
             author: fence.map(|number| {
                 Box::new(crate::ChangeAuthor { user: number.to_string(), ..Default::default() })
             }),
+            is_unattributed: id.is_none(),
         },
     )
 }
@@ -245,6 +246,12 @@ fn newer_format_is_refused() {
     // Field 1, the format, is 7.
     let newer = Transaction::decode(vec![0x08, 7].into());
     assert!(matches!(newer, Err(DecodeError::Newer { found: 7 })));
+}
+
+#[test]
+fn transactions_of_released_masters_are_unattributed() {
+    let is_unattributed = |bytes| Transaction::decode(bytes).expect("valid").is_unattributed;
+    assert_eq!([vec![0x08, 1].into(), Transaction::default().encode()].map(is_unattributed), [true, false]);
 }
 
 #[test]

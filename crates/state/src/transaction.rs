@@ -25,6 +25,8 @@ pub struct Transaction {
     pub id: Option<ProposalId>,
     /// Set if the first operation belongs in the history of changes.
     pub author: Option<Box<ChangeAuthor>>,
+    /// It comes from a master of a release up to 0.2.0, which names no author even for a user's write.
+    pub is_unattributed: bool,
 }
 
 /// The hash of a state at a revision.
@@ -175,6 +177,9 @@ mod wire {
         /// Masters up to version 0.2.0 ignore this field and preserve it.
         #[prost(message, optional, boxed, tag = "7")]
         pub(super) author: Option<Box<ChangeAuthor>>,
+        /// Set by every later master. Earlier ones treat it like `author`.
+        #[prost(bool, tag = "8")]
+        pub(super) names_authors: bool,
     }
 
     #[derive(Clone, PartialEq, prost::Message)]
@@ -253,6 +258,7 @@ mod wire {
                 expect_hash: from.expect_hash.map(|hash| Hash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::to_wire(from.id),
                 author: from.author.clone(),
+                names_authors: !from.is_unattributed,
             }
         }
     }
@@ -274,6 +280,7 @@ mod wire {
                     .map(|hash| StateHash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::from_wire(from.id),
                 author: from.author,
+                is_unattributed: !from.names_authors,
             })
         }
     }

@@ -80,6 +80,16 @@ fn expired_changes_leave_one_gap() {
     }
 }
 
+#[test]
+fn the_newest_gap_of_everything_replaces_those_that_it_covers() {
+    let mut history = History::default();
+    for (revision, time_ms) in [(1, 10), (2, 90), (3, 30), (4, 40)] {
+        history.add(HistoryRecord::cluster_gap(revision, time_ms), 0);
+    }
+    history.evict(100, 0);
+    assert_eq!(Vec::from_iter(history.index.entries.iter().map(|entry| entry.revision)), [2, 4]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..Default::default() })]
 

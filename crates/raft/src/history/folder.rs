@@ -78,6 +78,10 @@ impl HistoryFolder {
         self.files.commit(&self.seen)
     }
 
+    pub(super) fn complete_after(&self) -> u64 {
+        self.index.complete_after()
+    }
+
     pub(super) fn charged_bytes(&self) -> u64 {
         self.index.charged_bytes()
     }

@@ -27,9 +27,17 @@ const CROWDED_BYTES: usize = 48 << 20;
 const LARGE_CHANGE_BYTES: usize = 32 << 10;
 const MAX_QUEUE_BYTES: usize = 64 << 20;
 
+/// What applied entries have for the history.
+#[derive(Default)]
+pub(crate) struct AppliedBatch {
+    pub(crate) changes: Vec<AppliedChange>,
+    /// The revision after the last transaction that may be a change, although it has no author.
+    pub(crate) last_unattributed: Option<u64>,
+}
+
 #[derive(Default)]
 struct ChangeQueue {
-    changes: Vec<AppliedChange>,
+    applied: AppliedBatch,
     revisions: RangeSet<u64>,
     bytes: usize,
 }
@@ -46,6 +54,8 @@ pub(crate) struct HistoryStore {
     folder: Mutex<Option<HistoryFolder>>,
     pub(super) limits: OnceLock<HistoryLimits>,
     pub(super) has_work: Notify,
+    /// Opening the folder is what finds damage.
+    pub(super) was_opened: Notify,
 }
 
 impl HistoryStore {
@@ -63,18 +73,19 @@ impl HistoryStore {
     }
 
     /// Queues all changes of these revisions. Never waits for the disk.
-    pub(crate) fn enqueue(&self, changes: Vec<AppliedChange>, revisions: Range<u64>) {
+    pub(crate) fn enqueue(&self, batch: AppliedBatch, revisions: Range<u64>) {
         let mut queue = lock(&self.queue);
         if revisions.is_empty() || !self.is_on() || queue.bytes > MAX_QUEUE_BYTES {
             return;
         }
-        for mut change in changes {
+        for mut change in batch.changes {
             if queue.bytes > CROWDED_BYTES && change.bytes() > LARGE_CHANGE_BYTES {
                 change.forget_content();
             }
             queue.bytes += change.bytes();
-            queue.changes.push(change);
+            queue.applied.changes.push(change);
         }
+        queue.applied.last_unattributed = batch.last_unattributed.or(queue.applied.last_unattributed);
         queue.revisions.insert(revisions);
         if queue.bytes >= WRITE_BYTES {
             self.has_work.notify_one();
@@ -92,12 +103,17 @@ impl HistoryStore {
         }
         let mut folder = match slot.take() {
             Some(folder) => folder,
-            None => HistoryFolder::open(&self.state_dir.join(HISTORY_FOLDER), &self.cipher)?,
+            None => HistoryFolder::open(&self.state_dir.join(HISTORY_FOLDER), &self.cipher)
+                .inspect(|_| self.was_opened.notify_one())?,
         };
-        let ChangeQueue { mut changes, revisions, .. } = std::mem::take(&mut *lock(&self.queue));
+        let ChangeQueue { applied, revisions, .. } = std::mem::take(&mut *lock(&self.queue));
+        let AppliedBatch { mut changes, last_unattributed } = applied;
         // A start replays entries that the folder has.
         changes.retain(|change| !folder.seen.contains(&change.revision()));
-        let mut records = changes.into_iter().filter_map(AppliedChange::into_record).peekable();
+        let gap = last_unattributed
+            .filter(|revision| !folder.seen.contains(revision))
+            .map(|revision| HistoryRecord::cluster_gap(revision, Timestamp::now().as_millisecond()));
+        let mut records = changes.into_iter().filter_map(AppliedChange::into_record).chain(gap).peekable();
         if records.peek().is_none() || self.report(folder.add(records)) {
             folder.seen.extend(revisions);
         }

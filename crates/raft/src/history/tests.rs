@@ -7,7 +7,7 @@ use xebec_state::{Key, Operation, State, Transaction};
 use xebec_tests::folder_content::{contains, read_files};
 
 use super::folder::HistoryFolder;
-use super::store::HistoryStore;
+use super::store::{AppliedBatch, HistoryStore};
 use crate::RecordCipher;
 
 fn change(store: &HistoryStore, state: &mut State, name: &str, bytes: usize) {
@@ -16,7 +16,10 @@ fn change(store: &HistoryStore, state: &mut State, name: &str, bytes: usize) {
     let transaction = Transaction { operations, author: Some(Box::default()), ..Transaction::default() };
     let change = AppliedChange::new(state, &transaction);
     state.apply(&transaction, 1).expect("applies");
-    store.enqueue(Vec::from_iter(change), state.revision()..state.revision() + 1);
+    store.enqueue(
+        AppliedBatch { changes: Vec::from_iter(change), last_unattributed: None },
+        state.revision()..state.revision() + 1,
+    );
 }
 
 fn export(store: &HistoryStore, state: &State) -> Vec<(u64, RecordScope)> {
@@ -34,6 +37,18 @@ fn a_replay_after_a_crash_adds_each_change_once_and_nothing_is_plain() {
         assert_eq!(export(&store, &state), [(1, RecordScope::Change), (2, RecordScope::Change)]);
     }
     assert!(!contains(dir.path(), "synced") && !contains(dir.path(), "shop"));
+}
+
+#[test]
+fn a_replay_repeats_no_gap_for_a_write_without_an_author() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let gaps_after_replay = |last: u64| {
+        let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+        store.enqueue(AppliedBatch { changes: Vec::new(), last_unattributed: Some(last) }, 1..last + 1);
+        store.sync();
+        Vec::from_iter(store.export(5).map(|gap| (gap.revision, gap.scope())))
+    };
+    assert_eq!([5, 3].map(gaps_after_replay), [[(5, RecordScope::Cluster)]; 2]);
 }
 
 #[test]

@@ -4,10 +4,11 @@ use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
+use futures::future::join_all;
 use jiff::Timestamp;
 use prost::Message as _;
 use rangemap::RangeSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};
 use xebec_history::{HistoryPage, HistoryQuery, HistoryRecord};
 use xebec_rpc::raft::v1::{ReadHistoryRequest, ReadHistoryResponse};
@@ -36,6 +37,18 @@ pub struct HistoryLimits {
     pub age: jiff::SignedDuration,
     /// The size of all records.
     pub bytes: u64,
+}
+
+/// While the disk is low, about the size that the history had when that began.
+#[derive(Default)]
+struct LowDiskCeiling(Option<u64>);
+
+impl LowDiskCeiling {
+    /// Returns how large the disk lets the history be.
+    fn update(&mut self, used_bytes: u64, free_bytes: u64) -> u64 {
+        self.0 = (free_bytes < LOW_FREE_BYTES).then(|| self.0.unwrap_or(used_bytes + MIN_ROOM_BYTES));
+        self.0.unwrap_or(u64::MAX)
+    }
 }
 
 impl RaftNode {
@@ -71,8 +84,10 @@ impl RaftNode {
 impl RaftHandle {
     /// Writes the queue, and forgets what is beyond the limits.
     pub(crate) async fn bound_history(self) {
-        let (mut next_expiry, mut ceiling) = (Instant::now(), None);
+        let (mut next_expiry, mut ceiling) = (Instant::now(), LowDiskCeiling::default());
+        let mut revision = self.published.revision.subscribe();
         while self.history.is_on() {
+            let _ = timeout_at(next_expiry, revision.changed()).await;
             let _ = timeout(ROUND_INTERVAL, self.history.has_work.notified()).await;
             if let Err(error) = self.bound_history_once(&mut next_expiry, &mut ceiling).await
                 && self.history.is_on()
@@ -84,18 +99,16 @@ impl RaftHandle {
         }
     }
 
-    /// `ceiling` is the size that the history had when the disk ran low.
     async fn bound_history_once(
         &self,
         next_expiry: &mut Instant,
-        ceiling: &mut Option<u64>,
+        ceiling: &mut LowDiskCeiling,
     ) -> io::Result<()> {
         let history = self.history.clone();
         let (used, free) =
             self.with_history(move |folder| Ok((folder.charged_bytes(), history.free_bytes()?))).await?;
         let Some(limits) = self.history.limits.get() else { return Ok(()) };
-        *ceiling = (free < LOW_FREE_BYTES).then(|| ceiling.unwrap_or(used + MIN_ROOM_BYTES));
-        let room = limits.bytes.min(ceiling.unwrap_or(u64::MAX));
+        let room = limits.bytes.min(ceiling.update(used, free));
         if used <= room && Instant::now() < *next_expiry {
             return Ok(());
         }
@@ -110,26 +123,37 @@ impl RaftHandle {
 
     /// Copies missing revisions from the other masters. Those that nobody has become a gap.
     pub(crate) async fn complete_history(self) {
-        let mut last_complete = Instant::now();
+        let (mut revision, mut last_complete) = (self.published.revision.subscribe(), Instant::now());
         while self.history.is_on() {
             sleep(ROUND_INTERVAL).await;
-            let (applied, history) = (0..*self.published.revision.borrow() + 1, self.history.clone());
+            let (applied, history) = (0..*revision.borrow_and_update() + 1, self.history.clone());
             let missing = self
                 .with_history(move |folder| history.check_room().map(|()| folder.seen.gaps(&applied).next()));
-            if let Ok(Some(missing)) = missing.await
-                && self.history.limits.get().is_some()
-            {
-                self.fill(missing, last_complete.elapsed() < PEER_PATIENCE).await;
-            } else {
-                last_complete = Instant::now();
+            match missing.await {
+                Ok(Some(missing)) if self.history.limits.get().is_some() => {
+                    self.fill(missing, last_complete.elapsed() < PEER_PATIENCE).await;
+                    continue;
+                }
+                Ok(None) => tokio::select! {
+                    _ = revision.changed() => {}
+                    () = self.history.was_opened.notified() => {}
+                },
+                Ok(Some(_)) | Err(_) => {}
             }
+            last_complete = Instant::now();
         }
     }
 
     async fn fill(&self, missing: Range<u64>, waits_for_all: bool) {
         let (membership, mut have_all_answered) = (self.membership(), true);
-        for (id, member) in membership.nodes().filter(|(id, _)| **id != self.peers.own_id) {
-            match self.copy_history(*id, member, &missing).await {
+        let peers = membership.nodes().filter(|(id, _)| **id != self.peers.own_id);
+        let start = missing.start;
+        let ask = |(&id, member)| async move { (id, member, self.ask_for_history(id, member, start).await) };
+        let mut answers = join_all(peers.map(ask).collect::<Vec<_>>()).await;
+        // A copy has the gaps of its source.
+        answers.sort_by_key(|(.., page)| page.as_ref().map_or(u64::MAX, |page| page.complete_after));
+        for (id, member, page) in answers {
+            match async { self.copy_history(id, member, page?, &missing).await }.await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(status) => have_all_answered &= status.code() == Code::Unimplemented,
@@ -147,8 +171,13 @@ impl RaftHandle {
 
     /// Returns whether that master had any of the revisions. It copies later records too, since a gap among them
     /// may stand for these.
-    async fn copy_history(&self, id: u64, member: &Member, missing: &Range<u64>) -> Result<bool, Status> {
-        let mut page = self.ask_for_history(id, member, missing.start).await?;
+    async fn copy_history(
+        &self,
+        id: u64,
+        member: &Member,
+        mut page: ReadHistoryResponse,
+        missing: &Range<u64>,
+    ) -> Result<bool, Status> {
         let ranges = page.seen.iter().map(|(&start, &end)| start.max(missing.start)..end);
         let seen: RangeSet<u64> = ranges.filter(|range| !range.is_empty()).collect();
         if !seen.overlaps(missing) {
@@ -190,6 +219,7 @@ impl RaftHandle {
                 records: page.records.iter().map(|record| record.encode_to_vec().into()).collect(),
                 next_revision: page.next.map(|next| next.revisions.start),
                 seen: folder.seen.iter().map(|range| (range.start, range.end)).collect(),
+                complete_after: folder.complete_after(),
             })
         };
         self.with_history(answer).await
@@ -201,5 +231,18 @@ impl RaftHandle {
     ) -> io::Result<T> {
         let history = self.history.clone();
         run_blocking(move || history.with_folder(work)).await?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_history_stops_growing_while_the_disk_is_low() {
+        let mut ceiling = LowDiskCeiling::default();
+        let used_and_free_mib = [(100, 600), (120, 500), (124, 400), (90, 450), (90, 512), (95, 10)];
+        let room = used_and_free_mib.map(|(used, free)| ceiling.update(used << 20, free << 20));
+        assert_eq!(room, [u64::MAX, 124 << 20, 124 << 20, 124 << 20, u64::MAX, 99 << 20]);
     }
 }

@@ -15,6 +15,7 @@ use xebec_history::AppliedChange;
 use xebec_state::{Key, Operation, State, Transaction, TransactionReply};
 
 use crate::health::digests::DigestHistory;
+use crate::history::store::AppliedBatch;
 use crate::state::store::{AppliedState, StateObserver, StateStore};
 use crate::types::{Command, DisplayReply, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
@@ -65,13 +66,12 @@ pub(crate) struct StateMachine {
     applied: AppliedState,
     published: Arc<PublishedState>,
     store: StateStore,
-    /// What the current batch has for the history.
-    changes: Vec<AppliedChange>,
+    for_history: AppliedBatch,
 }
 
 impl StateMachine {
     pub(crate) fn new(applied: AppliedState, store: StateStore, published: Arc<PublishedState>) -> Self {
-        Self { applied, published, store, changes: Vec::new() }
+        Self { applied, published, store, for_history: AppliedBatch::default() }
     }
 
     fn apply_entry(
@@ -114,7 +114,10 @@ impl StateMachine {
             .flatten();
         let reply = self.applied.state.apply(&transaction, term).map_err(|error| halt(error.to_string()))?;
         if matches!(reply, TransactionReply::Applied { .. }) {
-            self.changes.extend(change);
+            self.for_history.changes.extend(change);
+            if transaction.is_unattributed {
+                self.for_history.last_unattributed = Some(self.applied.state.revision());
+            }
             dirty.extend(transaction.operations.into_iter().map(|operation| match operation {
                 Operation::Put(key, _) | Operation::Delete(key) => key,
             }));
@@ -151,7 +154,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             }
         }
         let revisions = first_revision..self.applied.state.revision() + 1;
-        self.store.history.enqueue(std::mem::take(&mut self.changes), revisions);
+        self.store.history.enqueue(std::mem::take(&mut self.for_history), revisions);
         self.published.publish(&self.applied);
         self.store.write_behind(self.applied.clone(), dirty);
         debug_assert_eq!(*self.published.applied.borrow(), self.applied.last, "a proposer finds its write");

@@ -4,6 +4,7 @@ mod catching_up;
 mod faults;
 mod feature_levels;
 mod folders;
+mod history;
 mod membership;
 mod messages;
 pub(crate) mod partition;
