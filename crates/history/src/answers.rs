@@ -13,7 +13,7 @@ use crate::record::HistoryRecord;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ChangeList {
     /// The changes.
-    pub items: Vec<Change>,
+    pub items: Vec<ObjectChange>,
     /// Asks for the next page.
     #[serde(rename = "continue", skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
@@ -42,7 +42,7 @@ pub struct UndoPlan {
 /// What a write does to its object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Action {
+pub enum WriteAction {
     /// It makes the object.
     Create,
     /// It changes the object.
@@ -51,7 +51,7 @@ pub enum Action {
     Delete,
 }
 
-impl Action {
+impl WriteAction {
     /// The verb for a plan, and the one for a report.
     #[must_use]
     pub fn verbs(self) -> [&'static str; 2] {
@@ -110,7 +110,7 @@ pub struct ObjectDiff {
 
 /// One change of an object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Change {
+pub struct ObjectChange {
     /// The revision that it gave the store.
     pub revision: u64,
     /// When a master took the request.
@@ -123,22 +123,22 @@ pub struct Change {
     /// The program, by its own word.
     pub client: String,
     /// What happened.
-    pub action: Action,
+    pub action: WriteAction,
     /// To what.
     pub target: ObjectName,
     /// Empty unless it is an update.
     pub diff: ObjectDiff,
 }
 
-impl From<HistoryRecord> for Change {
+impl From<HistoryRecord> for ObjectChange {
     fn from(record: HistoryRecord) -> Self {
         let (key, time) = (record.key(), record.time());
         let [before, after] = [record.before, record.after].map(|json| Object::from_json(&json?).ok());
         let target = ObjectName::new(&key, after.as_ref().or(before.as_ref()).map_or("", Object::kind));
         let (action, diff) = match (before, after) {
-            (Some(before), Some(after)) => (Action::Update, compare(before, after)),
-            (None, _) => (Action::Create, ObjectDiff::default()),
-            (_, None) => (Action::Delete, ObjectDiff::default()),
+            (Some(before), Some(after)) => (WriteAction::Update, compare(before, after)),
+            (None, _) => (WriteAction::Create, ObjectDiff::default()),
+            (_, None) => (WriteAction::Delete, ObjectDiff::default()),
         };
         let (user, impersonator, client) =
             (record.author.user, record.author.impersonator, record.author.client);
@@ -150,7 +150,7 @@ impl From<HistoryRecord> for Change {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct UndoStep {
     /// Its verb.
-    pub action: Action,
+    pub action: WriteAction,
     /// Its object.
     pub target: ObjectName,
     /// The body. For an update or a deletion, its `uid` and `resourceVersion` are the precondition.

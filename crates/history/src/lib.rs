@@ -3,7 +3,7 @@
 //! ```text
 //! Transaction with an author ─► AppliedChange ─► HistoryRecord ─► a master's disk, found by a HistoryIndex
 //!                                                     │
-//!                     answers::Change ◄── diff ◄──────┴──────► undo ─► answers::UndoStep
+//!               answers::ObjectChange ◄── diff ◄──────┴──────► undo ─► answers::UndoStep
 //! ```
 //!
 //! A record has its object before and after the change, so it needs no other record. Whatever is forgotten or

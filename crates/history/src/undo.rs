@@ -14,7 +14,7 @@ use xebec_model::object::metadata::{
 use xebec_model::{persistent_volume, pod, service, stateful_set};
 use xebec_state::{Key, State};
 
-use crate::answers::{Action, ObjectDiff, ObjectName, UndoStep, embed};
+use crate::answers::{ObjectDiff, ObjectName, UndoStep, WriteAction, embed};
 use crate::diff::compare;
 use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
 use crate::recreate::{self, CLAIMS, DEFINITIONS, VOLUMES};
@@ -105,7 +105,7 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
         }
         (None, Some(wanted)) => {
             let (object, warnings) = recreate::prepare(state, &key.resource, &wanted);
-            write(Action::Create, object, ObjectDiff::default(), warnings)
+            write(WriteAction::Create, object, ObjectDiff::default(), warnings)
         }
         (Some(_), None) if NEVER_DELETED.contains(&&*key.resource) => {
             UndoDecision::Refused("is newer, but stays: its content could not be brought back")
@@ -113,7 +113,7 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
         (Some(present), None) => {
             let may_own = key.resource.contains('/');
             let warning = may_own.then(|| "what it owns is deleted with it".to_owned());
-            write(Action::Delete, present, ObjectDiff::default(), Vec::from_iter(warning))
+            write(WriteAction::Delete, present, ObjectDiff::default(), Vec::from_iter(warning))
         }
         (Some(present), Some(wanted))
             if present.uid() != wanted.uid() && IMMUTABLE.contains(&&*key.resource) =>
@@ -129,7 +129,7 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
             }
             let warnings =
                 Vec::from_iter(danger_to_data(&key.resource, &present, &wanted).map(str::to_owned));
-            write(Action::Update, wanted.clone(), compare(present, wanted), warnings)
+            write(WriteAction::Update, wanted.clone(), compare(present, wanted), warnings)
         }
     }
 }
@@ -182,6 +182,6 @@ pub fn sort_steps(steps: &mut [UndoStep]) {
     steps.sort_by_cached_key(|UndoStep { action, target, .. }| {
         let resource = format!("{}/{}", target.group, target.resource);
         let rank = FIRST_RESOURCES.iter().position(|first| *first == resource.trim_start_matches('/'));
-        (*action != Action::Delete, rank.unwrap_or(usize::MAX))
+        (*action != WriteAction::Delete, rank.unwrap_or(usize::MAX))
     });
 }

@@ -4,7 +4,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use owo_colors::OwoColorize as _;
 use serde_json::json;
-use xebec_history::answers::{Change, ChangeList, ObjectDiff, ObjectName};
+use xebec_history::answers::{ChangeList, ObjectChange, ObjectDiff, ObjectName};
 use xebec_rpc::v1::HistoryRequest;
 
 use crate::commands::get::print_value;
@@ -93,9 +93,9 @@ async fn fetch(session: &Session, args: &HistoryArgs) -> Result<ChangeList> {
     }
 }
 
-fn print_changes(session: &Session, changes: &[Change], out: &mut Output) -> Result<()> {
+fn print_changes(session: &Session, changes: &[ObjectChange], out: &mut Output) -> Result<()> {
     let (now, skipped) = (session.local_time(), usize::from(!session.namespace.is_empty()));
-    let row = |change: &Change| {
+    let row = |change: &ObjectChange| {
         let sender = if change.impersonator.is_empty() {
             String::new()
         } else {

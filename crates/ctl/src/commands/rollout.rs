@@ -23,7 +23,7 @@ use crate::session::{Session, reference};
 use progress::RolloutProgress;
 
 /// The annotation that `kubectl rollout restart` sets.
-pub(crate) const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 #[derive(Subcommand)]
 pub(crate) enum RolloutCommand {
@@ -166,7 +166,7 @@ async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &
     Ok(())
 }
 
-async fn restart(session: &Session, resource: &'static Resource, name: &str) -> Result<()> {
+pub(crate) async fn restart(session: &Session, resource: &'static Resource, name: &str) -> Result<()> {
     let now = xebec_api::time::rfc3339(jiff::Timestamp::now());
     let annotations = json!({RESTARTED_AT: now});
     let patch = Patch::Merge(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}));

@@ -4,6 +4,7 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::json;
 use xebec_client::Patch;
+use xebec_kinds::resource::Resource;
 use xebec_model::scale;
 
 use crate::output::Output;
@@ -43,9 +44,19 @@ pub(crate) async fn run(session: &Session, args: &ScaleArgs, out: &mut Output) -
                 bail!("{} has {current} replicas, not {expected}", reference(resource, &name));
             }
         }
-        let patch = Patch::Merge(json!({"spec": {"replicas": args.replicas}}));
-        session.client.patch_subresource(resource, &namespace, &name, "scale", &patch).await?;
+        set_replicas(&session.in_namespace(&namespace), resource, &name, args.replicas).await?;
         out.line(format!("{} scaled", reference(resource, &name)))?;
     }
+    Ok(())
+}
+
+pub(crate) async fn set_replicas(
+    session: &Session,
+    resource: &'static Resource,
+    name: &str,
+    replicas: u32,
+) -> Result<()> {
+    let patch = Patch::Merge(json!({"spec": {"replicas": replicas}}));
+    session.client.patch_subresource(resource, &session.namespace, name, "scale", &patch).await?;
     Ok(())
 }

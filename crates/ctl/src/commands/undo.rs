@@ -9,7 +9,7 @@ use anyhow::{Result, bail, ensure};
 use clap::Args;
 use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason, ResourceName};
-use xebec_history::answers::{Action, UndoPlan, UndoStep};
+use xebec_history::answers::{UndoPlan, UndoStep, WriteAction};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::commands::history::{HistorySubject, object_reference, print_diff};
@@ -52,7 +52,7 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
         return Ok(());
     }
     let may_destroy = |step: &UndoStep| {
-        step.action == Action::Delete || step.action == Action::Update && !step.warnings.is_empty()
+        step.action == WriteAction::Delete || step.action == WriteAction::Update && !step.warnings.is_empty()
     };
     let is_risky = !is_named || plan.steps.iter().any(may_destroy);
     if is_risky && !args.yes && !args.dry_run.is_enabled() {
@@ -128,7 +128,7 @@ pub(crate) async fn execute(session: &Session, step: &UndoStep) -> Result<()> {
         [&target.group, &target.resource, version].map(|text| text.to_owned().into());
     let resource = &ResourceName { group, plural, version };
     let outcome = match step.action {
-        Action::Create => match client.create(resource, &object).await {
+        WriteAction::Create => match client.create(resource, &object).await {
             // A controller makes this one as soon as its namespace is back.
             Err(error)
                 if error.reason == Reason::AlreadyExists
@@ -138,8 +138,8 @@ pub(crate) async fn execute(session: &Session, step: &UndoStep) -> Result<()> {
             }
             created => created,
         },
-        Action::Update => client.update(resource, &object).await,
-        Action::Delete => {
+        WriteAction::Update => client.update(resource, &object).await,
+        WriteAction::Delete => {
             let [uid, resource_version] = [object.uid(), object.resource_version()].map(str::to_owned);
             let params = DeleteParams { uid, resource_version, ..DeleteParams::default() };
             client.delete(resource, &target.namespace, &target.name, &params).await

@@ -4,24 +4,22 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
-use xebec_client::{Patch, Reason};
+use xebec_client::Reason;
 use xebec_history::answers::UndoPlan;
 use xebec_model::object::metadata::{GENERATION, RESOURCE_VERSION};
 use xebec_model::pod;
 use xebec_rpc::v1::HistoryRequest;
 
 use super::cluster_data::ClusterData;
-use super::frame::{Frame, Kind};
-use super::live_page::{Notice, PageState};
+use super::frame::{Kind, PageFrame};
+use super::live_page::{ActionOutcome, PageState};
 use super::pod_streams::{PodStream, TerminalInput};
 use super::route::Route;
 use crate::cli::dry_run::{DryRunArgs, DryRunMode};
 use crate::commands::history::object_reference;
-use crate::commands::rollout::RESTARTED_AT;
-use crate::commands::undo;
+use crate::commands::{rollout, scale, undo};
 use crate::manifest;
 use crate::output::error_hints::format_error;
 use crate::output::printable::printable_yaml;
@@ -66,7 +64,7 @@ pub(super) enum PendingWrite {
 }
 
 /// The object of the view.
-struct Subject {
+struct ViewedObject {
     session: Session,
     kind: Kind,
     object: Arc<Object>,
@@ -79,8 +77,8 @@ pub(super) async fn run(
     state: &mut PageState,
 ) -> Result<()> {
     let subject = || {
-        let (kind, object) = Frame::new(data, route).subject().ok().context("the object is gone")?;
-        anyhow::Ok(Subject { session: data.session.in_namespace_of(&object), kind, object })
+        let (kind, object) = PageFrame::new(data, route).subject().ok().context("the object is gone")?;
+        anyhow::Ok(ViewedObject { session: data.session.in_namespace_of(&object), kind, object })
     };
     let (action, pending) = match serde_json::from_str(form)? {
         PageAction::Terminal { input } => return state.stream.send(input).await,
@@ -98,7 +96,7 @@ pub(super) async fn run(
         }
         PageAction::Undo { kind, ns, name, to } => {
             let kind = (!kind.is_empty())
-                .then(|| Frame::new(data, route).kind(&kind).ok().context("the kind is gone"))
+                .then(|| PageFrame::new(data, route).kind(&kind).ok().context("the kind is gone"))
                 .transpose()?;
             let request = data.session.in_namespace(&ns).history_request(kind, &name, Some(&to))?;
             let plan = data.session.plan_undo(&request).await?;
@@ -116,10 +114,10 @@ pub(super) async fn run(
                 }
             };
             data.refresh();
-            state.notice = Some(Notice::Done(outcome?));
+            state.notice = Some(ActionOutcome::Done(outcome?));
         }
         PageAction::Shell { command } => {
-            let Subject { session, object, .. } = subject()?;
+            let ViewedObject { session, object, .. } = subject()?;
             state.stream =
                 PodStream::open_terminal(&session, &object, route.get("container"), &command).await?;
         }
@@ -128,22 +126,15 @@ pub(super) async fn run(
     Ok(())
 }
 
-impl Subject {
+impl ViewedObject {
     async fn scale(&self, replicas: u32) -> Result<String> {
-        let (patch, name) = (Patch::Merge(json!({"spec": {"replicas": replicas}})), self.object.name());
-        self.session
-            .client
-            .patch_subresource(self.kind, &self.session.namespace, name, "scale", &patch)
-            .await?;
-        Ok(format!("Scaled {name} to {replicas}."))
+        scale::set_replicas(&self.session, self.kind, self.object.name(), replicas).await?;
+        Ok(format!("Scaled {} to {replicas}.", self.object.name()))
     }
 
     async fn restart(&self) -> Result<String> {
-        let (now, name) = (rfc3339(self.session.local_time().timestamp()), self.object.name());
-        let patch =
-            Patch::Merge(json!({"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: now}}}}}));
-        self.session.client.patch(self.kind, &self.session.namespace, name, &patch).await?;
-        Ok(format!("Restarting {name}."))
+        rollout::restart(&self.session, self.kind, self.object.name()).await?;
+        Ok(format!("Restarting {}.", self.object.name()))
     }
 
     async fn try_edit(self, text: &str, base: Option<&Object>) -> Result<PendingWrite> {

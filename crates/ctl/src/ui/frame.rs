@@ -29,7 +29,7 @@ pub(super) type Kind = &'static Resource;
 /// By kind and namespace.
 type KnownNames = BTreeMap<(String, String), Option<BTreeSet<String>>>;
 
-pub(super) struct Frame<'a> {
+pub(super) struct PageFrame<'a> {
     data: &'a Arc<ClusterData>,
     pub(super) route: &'a Route,
     pub(super) now: Zoned,
@@ -43,7 +43,7 @@ struct DiscoveredKinds {
     custom: Vec<Kind>,
 }
 
-impl<'a> Frame<'a> {
+impl<'a> PageFrame<'a> {
     pub(super) fn new(data: &'a Arc<ClusterData>, route: &'a Route) -> Self {
         Self {
             data,

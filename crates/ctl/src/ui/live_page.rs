@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 
 use super::actions::{self, PendingWrite};
 use super::cluster_data::ClusterData;
-use super::frame::{Frame, LIVE};
+use super::frame::{LIVE, PageFrame};
 use super::pod_streams::PodStream;
 use super::route::Route;
 use super::views;
@@ -24,7 +24,7 @@ const MIN_FRAME_INTERVAL: Duration = Duration::from_millis(30);
 #[derive(Default)]
 pub(super) struct PageState {
     /// The outcome of the last action.
-    pub(super) notice: Option<Notice>,
+    pub(super) notice: Option<ActionOutcome>,
     /// A write that waits for the user's consent.
     pub(super) pending: Option<PendingWrite>,
     /// The object as it was when the editor opened.
@@ -32,7 +32,7 @@ pub(super) struct PageState {
     pub(super) stream: PodStream,
 }
 
-pub(super) enum Notice {
+pub(super) enum ActionOutcome {
     Done(String),
     Failed(String),
 }
@@ -72,7 +72,7 @@ pub(super) async fn serve(
             message = socket.recv() => match message.transpose()? {
                 Some(Message::Text(form)) => {
                     if let Err(error) = Box::pin(actions::run(data, &route, &form, &mut state)).await {
-                        state.notice = Some(Notice::Failed(format_error(&error)));
+                        state.notice = Some(ActionOutcome::Failed(format_error(&error)));
                     }
                 }
                 Some(_) => {}
@@ -85,12 +85,12 @@ pub(super) async fn serve(
 
 /// An edit of a polled copy would end in a conflict.
 async fn read_afresh(data: &Arc<ClusterData>, route: &Route) -> Option<Arc<Object>> {
-    let (kind, polled) = Frame::new(data, route).subject().ok()?;
+    let (kind, polled) = PageFrame::new(data, route).subject().ok()?;
     Some(data.session.client.get(kind, polled.namespace(), polled.name()).await.map_or(polled, Arc::new))
 }
 
 fn render(data: &Arc<ClusterData>, route: &Route, state: &PageState) -> (String, bool) {
-    let frame = Frame::new(data, route);
+    let frame = PageFrame::new(data, route);
     // A character that turns the text around is as misleading here as in a terminal.
     (printable(&views::page(&frame, state).into_string()).into_owned(), frame.is_loading.get())
 }

@@ -13,7 +13,7 @@ use xebec_model::pod;
 use xebec_why::{ClusterFacts, Explanation, HOST_OWNERS};
 
 use super::cluster_data::{Loaded, Objects, Unavailable};
-use super::frame::{Frame, Kind, LIVE, RECENT};
+use super::frame::{Kind, LIVE, PageFrame, RECENT};
 use crate::commands::why::facts_query::{STORAGE_KINDS, add_changes};
 use crate::commands::why::{explain_object, explain_with_logs};
 use crate::session::Session;
@@ -57,7 +57,7 @@ struct WatchedObjects {
 }
 
 /// The unhealthy objects among those that the user may list.
-pub(super) fn find(frame: &Frame<'_>, namespace: &str) -> Loaded<Arc<Vec<Problem>>> {
+pub(super) fn find(frame: &PageFrame<'_>, namespace: &str) -> Loaded<Arc<Vec<Problem>>> {
     let watched = WatchedObjects::load(frame, namespace)?;
     frame.poll(namespace, LIVE, |session, before| {
         beside_rendering(survey(session.in_namespace(namespace), watched, before.unwrap_or_default()))
@@ -65,7 +65,7 @@ pub(super) fn find(frame: &Frame<'_>, namespace: &str) -> Loaded<Arc<Vec<Problem
 }
 
 /// What `xctl why` says of one object. That command lists a namespace anew each time, so the watches stand in.
-pub(super) fn explain(frame: &Frame<'_>, kind: Kind, object: &Object) -> Loaded<Arc<Explanation>> {
+pub(super) fn explain(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loaded<Arc<Explanation>> {
     let is_watched =
         kind.custom.is_none() && SUBJECT_KINDS.iter().chain(&EVIDENCE_KINDS).any(|it| *it == kind.plural());
     let watched = match is_watched.then(|| WatchedObjects::load(frame, object.namespace())) {
@@ -125,7 +125,7 @@ async fn add_details(session: &Session, facts: &ClusterFacts, problem: &mut Prob
 }
 
 impl WatchedObjects {
-    fn load(frame: &Frame<'_>, namespace: &str) -> Loaded<Self> {
+    fn load(frame: &PageFrame<'_>, namespace: &str) -> Loaded<Self> {
         let list = |word: &str| frame.kind(word).and_then(|kind| Ok((kind, frame.objects(kind, namespace)?)));
         // All watches start before any is missed.
         let [subjects, evidence] = [[&SUBJECT_KINDS[..], &GATEWAY_KINDS], [&EVIDENCE_KINDS, STORAGE_KINDS]]

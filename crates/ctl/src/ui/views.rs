@@ -18,8 +18,8 @@ use xebec_model::namespace;
 
 use self::widgets::{current, or_reason, post_button};
 use super::cluster_data::Unavailable;
-use super::frame::{Frame, built_in};
-use super::live_page::{Notice, PageState};
+use super::frame::{PageFrame, built_in};
+use super::live_page::{ActionOutcome, PageState};
 use super::route::Route;
 
 /// Each with its key.
@@ -32,7 +32,7 @@ const MENU: [(&str, &[&str]); 4] = [
     ("Cluster", &["Nodes", "Namespaces", "Events"]),
 ];
 
-pub(super) fn page(frame: &Frame<'_>, state: &PageState) -> Markup {
+pub(super) fn page(frame: &PageFrame<'_>, state: &PageState) -> Markup {
     let route = frame.route;
     let content = match route.view.as_str() {
         "" => overview::view(frame),
@@ -54,15 +54,15 @@ pub(super) fn page(frame: &Frame<'_>, state: &PageState) -> Markup {
             (or_reason(content))
         }
         div.notices role="status" { @match &state.notice {
-            Some(Notice::Done(text)) => div.good { span { (text) } (post_button("dismiss", "Close", "")) },
-            Some(Notice::Failed(text)) => div.bad { span { (text) } (post_button("dismiss", "Close", "")) },
+            Some(ActionOutcome::Done(text)) => div.good { span { (text) } (post_button("dismiss", "Close", "")) },
+            Some(ActionOutcome::Failed(text)) => div.bad { span { (text) } (post_button("dismiss", "Close", "")) },
             None => {}
         } }
         @if let Some(write) = &state.pending { (dialog::view(frame, write, state)) }
     }
 }
 
-fn header(frame: &Frame<'_>) -> Markup {
+fn header(frame: &PageFrame<'_>) -> Markup {
     let (route, is_map) = (frame.route, frame.route.view == "map");
     let chosen = if is_map { map::namespace(frame) } else { frame.namespace().unwrap_or_default() };
     let target = Route::parse(if route.view == "object" { "list" } else { &route.view })
@@ -91,7 +91,7 @@ fn header(frame: &Frame<'_>) -> Markup {
     }
 }
 
-fn menu(frame: &Frame<'_>) -> Markup {
+fn menu(frame: &PageFrame<'_>) -> Markup {
     let (route, chosen) = (frame.route, frame.route.get("ns"));
     let listable = |word: &'static str| {
         let (kind, namespace) = (frame.kind(word).ok()?, frame.namespace().ok()?);

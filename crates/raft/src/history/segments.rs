@@ -34,7 +34,7 @@ pub(super) struct FrameLocation {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Manifest {
+struct SegmentManifest {
     #[prost(btree_map = "uint32, uint32", tag = "1")]
     lengths: BTreeMap<u32, u32>,
     /// The start and the end of each range of seen revisions.
@@ -52,7 +52,7 @@ pub(super) struct SegmentFiles {
     /// The segment that takes new frames. It may not exist yet.
     active: u32,
     newest: BTreeMap<u32, u64>,
-    on_disk: Manifest,
+    on_disk: SegmentManifest,
 }
 
 impl SegmentFiles {
@@ -158,7 +158,7 @@ impl SegmentFiles {
     /// Makes all frames durable, and then deletes the segments that are no longer in [`Self::lengths`].
     pub(super) fn commit(&mut self, seen: &RangeSet<u64>) -> io::Result<()> {
         self.newest.retain(|segment, _| self.lengths.contains_key(segment));
-        let manifest = Manifest {
+        let manifest = SegmentManifest {
             newest: self.newest.clone(),
             lengths: self.lengths.clone(),
             seen: seen.iter().map(|it| (it.start, it.end)).collect(),
@@ -199,14 +199,16 @@ pub(super) fn check_room(path: &Path) -> io::Result<()> {
 }
 
 /// Without an intact manifest, all that the segments hold counts.
-fn read_manifest(path: &Path) -> io::Result<Manifest> {
+fn read_manifest(path: &Path) -> io::Result<SegmentManifest> {
     let sealed = if_found(fs::read(path.join(MANIFEST)))?.unwrap_or_default();
-    if let Some(manifest) = unseal(&sealed, &String::new).ok().and_then(|body| Manifest::decode(body).ok()) {
+    if let Some(manifest) =
+        unseal(&sealed, &String::new).ok().and_then(|body| SegmentManifest::decode(body).ok())
+    {
         return Ok(manifest);
     }
-    Ok(Manifest {
+    Ok(SegmentManifest {
         lengths: list_segments(path)?.into_iter().map(|it| (it, u32::MAX)).collect(),
-        ..Manifest::default()
+        ..SegmentManifest::default()
     })
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_history::answers::{Action, Change, FieldChange, ObjectName};
+use xebec_history::answers::{FieldChange, ObjectChange, ObjectName, WriteAction};
 use xebec_kinds::resource_table;
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::workload::spec::template;
@@ -34,19 +34,19 @@ pub(crate) fn describe_last(facts: &ClusterFacts, object: &Object) -> Option<Str
     let mut changes = facts.changes.iter().filter(|change| {
         let target = &change.target;
         let matters = match change.action {
-            Action::Create => false,
-            Action::Update => change.diff.fields.iter().any(|field| has_effect(change, field)),
-            Action::Delete => is_last_of_its_object(facts, change) && target.kind != "Pod",
+            WriteAction::Create => false,
+            WriteAction::Update => change.diff.fields.iter().any(|field| has_effect(change, field)),
+            WriteAction::Delete => is_last_of_its_object(facts, change) && target.kind != "Pod",
         };
         matters
             && target.namespace == object.namespace()
             && related.contains(&(target.kind.clone(), target.name.clone()))
     });
-    let is_loss = |change: &&Change| {
+    let is_loss = |change: &&ObjectChange| {
         let stops_all =
             |field: &FieldChange| field.path == "spec.replicas" && field.after.as_deref() == Some("0");
         is_last_of_its_object(facts, change)
-            && (change.action == Action::Delete || change.diff.fields.iter().any(stops_all))
+            && (change.action == WriteAction::Delete || change.diff.fields.iter().any(stops_all))
     };
     let change = changes.clone().find(is_loss).or_else(|| changes.next())?;
     Some(format!("A recent change concerns it: {}", describe(facts, change)))
@@ -55,16 +55,16 @@ pub(crate) fn describe_last(facts: &ClusterFacts, object: &Object) -> Option<Str
 pub(crate) fn describe_deletion(facts: &ClusterFacts, kind: &str, name: &str) -> Option<String> {
     let last =
         facts.changes.iter().find(|change| change.target.kind == kind && change.target.name == name)?;
-    (last.action == Action::Delete).then(|| format!("It existed, but {}", describe(facts, last)))
+    (last.action == WriteAction::Delete).then(|| format!("It existed, but {}", describe(facts, last)))
 }
 
 /// A restart only brings an earlier change to light.
-fn has_effect(change: &Change, field: &FieldChange) -> bool {
+fn has_effect(change: &ObjectChange, field: &FieldChange) -> bool {
     let reads_metadata = matches!(change.target.kind.as_str(), "Ingress" | "Service" | "Pod" | "Node");
     (reads_metadata || !field.path.starts_with("metadata.")) && !field.path.ends_with("/restartedAt")
 }
 
-fn reverts_previous(facts: &ClusterFacts, change: &Change) -> bool {
+fn reverts_previous(facts: &ClusterFacts, change: &ObjectChange) -> bool {
     let inverse = |it: &FieldChange| FieldChange {
         path: it.path.clone(),
         before: it.after.clone(),
@@ -72,12 +72,12 @@ fn reverts_previous(facts: &ClusterFacts, change: &Change) -> bool {
     };
     let previous =
         facts.changes.iter().find(|other| other.revision < change.revision && other.target == change.target);
-    change.action == Action::Update
+    change.action == WriteAction::Update
         && previous
             .is_some_and(|it| it.diff.fields.iter().map(inverse).collect::<Vec<_>>() == change.diff.fields)
 }
 
-fn is_last_of_its_object(facts: &ClusterFacts, change: &Change) -> bool {
+fn is_last_of_its_object(facts: &ClusterFacts, change: &ObjectChange) -> bool {
     !facts.changes.iter().any(|other| other.revision > change.revision && other.target == change.target)
 }
 
@@ -125,7 +125,7 @@ fn dependencies<'a>(facts: &'a ClusterFacts, object: &'a Object) -> Vec<(&'a str
 }
 
 /// `at 14:02, the account ci changed DATABASE_URL in ConfigMap shop; … takes that back.`
-fn describe(facts: &ClusterFacts, change: &Change) -> String {
+fn describe(facts: &ClusterFacts, change: &ObjectChange) -> String {
     let zone = facts.time_zone.clone().unwrap_or(jiff::tz::TimeZone::UTC);
     let [time, now] =
         [change.time, Timestamp::from_second(facts.now).unwrap_or_default()].map(|it| zone.to_datetime(it));
@@ -137,16 +137,16 @@ fn describe(facts: &ClusterFacts, change: &Change) -> String {
         None => change.user.clone(),
     };
     let deed = match change.action {
-        Action::Update => format!("changed {} in", name_fields(change)),
+        WriteAction::Update => format!("changed {} in", name_fields(change)),
         other => other.verbs()[1].to_owned(),
     };
     let remedy = match kind.as_str() {
         "Secret" => "; the history keeps no values of Secrets".to_owned(),
         _ if reverts_previous(facts, change) => " back to what it was before".to_owned(),
-        "Namespace" if change.action == Action::Delete => {
+        "Namespace" if change.action == WriteAction::Delete => {
             format!("; `xctl undo -n {name} --to {}` takes that back", change.revision - 1)
         }
-        "Pod" | "Node" if change.action == Action::Delete => String::new(),
+        "Pod" | "Node" if change.action == WriteAction::Delete => String::new(),
         _ => {
             let to = if is_last_of_its_object(facts, change) {
                 String::new()
@@ -162,7 +162,7 @@ fn describe(facts: &ClusterFacts, change: &Change) -> String {
     format!("{time}, {author} {deed} {kind} {name}{remedy}.")
 }
 
-fn name_fields(change: &Change) -> String {
+fn name_fields(change: &ObjectChange) -> String {
     let short = |path: &str| {
         let rest = ["data.", "spec.template.spec.", "spec."]
             .into_iter()

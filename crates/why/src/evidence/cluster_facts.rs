@@ -11,7 +11,7 @@ use jiff::tz::TimeZone;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_dataplane::route_budget::services_over_budget;
-use xebec_history::answers::Change;
+use xebec_history::answers::ObjectChange;
 use xebec_model::event::{self, involved_object};
 
 use super::event_time;
@@ -46,7 +46,7 @@ pub struct ClusterFacts {
     /// The ConfigMap [`crate::HOST_OWNERS`], or an empty object.
     pub host_owners: Arc<Object>,
     /// The recent changes, the newest first.
-    pub changes: Arc<[Change]>,
+    pub changes: Arc<[ObjectChange]>,
     /// The zone of the times in an explanation, unless it is UTC.
     pub time_zone: Option<TimeZone>,
     /// Those of the [`crate::outside_names`] that do not exist.

@@ -7,14 +7,14 @@ use xebec_history::answers::UndoPlan;
 use super::timeline::tone;
 use super::widgets::{field_diff, post_button};
 use crate::ui::actions::{PendingWrite, content};
-use crate::ui::frame::Frame;
+use crate::ui::frame::PageFrame;
 use crate::ui::live_page::PageState;
 
 const CONTEXT_LINES: usize = 3;
 /// After this the diff gets coarser.
 const DIFF_TIME: std::time::Duration = std::time::Duration::from_millis(200);
 
-pub(super) fn view(frame: &Frame<'_>, write: &PendingWrite, state: &PageState) -> Markup {
+pub(super) fn view(frame: &PageFrame<'_>, write: &PendingWrite, state: &PageState) -> Markup {
     let name = frame.route.get("name");
     let (title, details, verb) = match write {
         PendingWrite::Scale(replicas) => (

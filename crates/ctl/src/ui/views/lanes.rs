@@ -11,7 +11,7 @@ use xebec_model::object::metadata::LABELS;
 use xebec_model::{PodSpec, http_ingress_path, ingress, ingress_rule, pod, pod_template_spec, service};
 
 use crate::ui::cluster_data::{Loaded, Objects};
-use crate::ui::frame::{Frame, Kind, built_in};
+use crate::ui::frame::{Kind, PageFrame, built_in};
 
 const OWNER_KINDS: [&str; 6] =
     ["deployments", "statefulsets", "daemonsets", "cronjobs", "jobs", "replicasets"];
@@ -40,7 +40,7 @@ pub(super) struct NamespaceObjects {
 }
 
 impl NamespaceObjects {
-    pub(super) fn load(frame: &Frame<'_>, namespace: &str) -> Loaded<Self> {
+    pub(super) fn load(frame: &PageFrame<'_>, namespace: &str) -> Loaded<Self> {
         let load =
             |word: &&str| frame.kind(word).and_then(|kind| Ok((kind, frame.objects(kind, namespace)?))).ok();
         Ok(Self {

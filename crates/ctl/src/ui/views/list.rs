@@ -10,12 +10,12 @@ use xebec_why::event_time;
 use super::overview::is_ready;
 use super::widgets::{Tone, filter_box, label_text, link_to, passes_filter};
 use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Frame, Kind};
+use crate::ui::frame::{Kind, PageFrame};
 use crate::ui::route::Route;
 
 pub(super) const ROWS_PER_PAGE: usize = 100;
 
-pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let (kind, namespace) = (frame.kind(frame.route.get("kind"))?, frame.namespace()?);
     let all = frame.objects(kind, namespace)?;
     let text =
@@ -34,7 +34,7 @@ pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
 
 /// One page of objects, without the columns that are empty on it.
 pub(super) fn table(
-    frame: &Frame<'_>,
+    frame: &PageFrame<'_>,
     kind: Kind,
     mut objects: Vec<&Object>,
     with_namespace: bool,
@@ -79,15 +79,15 @@ fn tone(kind: Kind, object: &Object) -> Option<Tone> {
     }
 }
 
-fn page_number(frame: &Frame<'_>, total: usize, size: usize) -> usize {
+fn page_number(frame: &PageFrame<'_>, total: usize, size: usize) -> usize {
     frame.route.get("page").parse().unwrap_or(1).min(total.div_ceil(size)).max(1)
 }
 
-pub(super) fn page_of<'a, T>(frame: &Frame<'_>, all: &'a [T], size: usize) -> &'a [T] {
+pub(super) fn page_of<'a, T>(frame: &PageFrame<'_>, all: &'a [T], size: usize) -> &'a [T] {
     all.chunks(size).nth(page_number(frame, all.len(), size) - 1).unwrap_or_default()
 }
 
-pub(super) fn pager(frame: &Frame<'_>, total: usize, size: usize) -> Markup {
+pub(super) fn pager(frame: &PageFrame<'_>, total: usize, size: usize) -> Markup {
     let (page, last) = (page_number(frame, total, size), total.div_ceil(size));
     html! { @if last > 1 { p.row.pager {
         @if page > 1 { a href=(frame.route.with("page", page - 1)) data-shortcut="[" { "← Previous" } }
@@ -96,7 +96,7 @@ pub(super) fn pager(frame: &Frame<'_>, total: usize, size: usize) -> Markup {
     } } }
 }
 
-pub(super) fn kinds(frame: &Frame<'_>) -> Loaded<Markup> {
+pub(super) fn kinds(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let (namespace, mut groups) = (frame.namespace()?, BTreeMap::<_, BTreeMap<_, Kind>>::new());
     for kind in frame.all_kinds()?.into_iter().filter(|kind| frame.may("list", kind, [namespace, "", ""])) {
         if passes_filter(frame, || {

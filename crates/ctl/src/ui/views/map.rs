@@ -11,7 +11,7 @@ use super::list::{page_of, pager};
 use super::overview::is_ready;
 use super::widgets::{Tone, count, filter_box, link_to, passes_filter, pod_squares};
 use crate::ui::cluster_data::{Loaded, Objects};
-use crate::ui::frame::{Frame, built_in};
+use crate::ui::frame::{PageFrame, built_in};
 use crate::ui::problems::{self, Problem};
 use crate::ui::route::Route;
 
@@ -22,7 +22,7 @@ const MAX_NODES_OF_LANE: usize = 8;
 const MAX_PODS_OF_NODE: usize = 12;
 
 struct NamespaceMap<'a> {
-    frame: &'a Frame<'a>,
+    frame: &'a PageFrame<'a>,
     objects: &'a NamespaceObjects,
     nodes: Objects,
     problems: &'a [Problem],
@@ -30,11 +30,11 @@ struct NamespaceMap<'a> {
     knows_all_problems: bool,
 }
 
-pub(super) fn namespace<'a>(frame: &Frame<'a>) -> &'a str {
+pub(super) fn namespace<'a>(frame: &PageFrame<'a>) -> &'a str {
     Some(frame.route.get("ns")).filter(|name| !name.is_empty()).unwrap_or(frame.home_namespace())
 }
 
-pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let problems = problems::find(frame, namespace(frame));
     let knows_all_problems = problems.as_ref().is_ok_and(|all| all.len() < problems::MAX_PROBLEMS);
     let problems = problems.unwrap_or_default();
@@ -119,7 +119,7 @@ impl NamespaceMap<'_> {
 }
 
 /// The claims, ConfigMaps and Secrets of a pod or a workload.
-pub(super) fn configuration(frame: &Frame<'_>, workload: KindObject<'_>, pods: &[&Object]) -> Markup {
+pub(super) fn configuration(frame: &PageFrame<'_>, workload: KindObject<'_>, pods: &[&Object]) -> Markup {
     // Only the pods of a StatefulSet name its claims.
     let with_claims = pods.iter().filter(|_| workload.0.kind() == "StatefulSet").take(MAX_PODS_OF_NODE);
     let specs = pod_spec(workload).into_iter().chain(with_claims.map(|it| pod::SPEC.get(it)));

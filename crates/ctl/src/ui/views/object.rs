@@ -11,11 +11,11 @@ use super::{list, pod_tabs, summary};
 use crate::output::printable::printable_yaml;
 use crate::ui::actions::editable_text;
 use crate::ui::cluster_data::{Loaded, Unavailable};
-use crate::ui::frame::{Frame, Kind, built_in};
+use crate::ui::frame::{Kind, PageFrame, built_in};
 use crate::ui::live_page::PageState;
 use crate::ui::route::Route;
 
-pub(super) fn view(frame: &Frame<'_>, state: &PageState) -> Loaded<Markup> {
+pub(super) fn view(frame: &PageFrame<'_>, state: &PageState) -> Loaded<Markup> {
     let (route, kind) = (frame.route, frame.kind(frame.route.get("kind"))?);
     let [namespace, name, tab] = ["ns", "name", "tab"].map(|it| route.get(it));
     let subject = frame.subject();
@@ -46,7 +46,7 @@ pub(super) fn view(frame: &Frame<'_>, state: &PageState) -> Loaded<Markup> {
     })
 }
 
-fn tabs(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
+fn tabs(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
     let may = |verb, part| frame.may(verb, kind, [object.namespace(), object.name(), part]);
     let is_pod = kind.built_in_kind() == Some("Pod");
     let tabs = [
@@ -63,7 +63,7 @@ fn tabs(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
     } } }
 }
 
-fn buttons(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
+fn buttons(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
     let may_patch = |part| frame.may("patch", kind, [object.namespace(), object.name(), part]);
     let rolls_out = matches!(kind.built_in_kind(), Some("Deployment" | "StatefulSet" | "DaemonSet"))
         && !deployment::spec::PAUSED.get(object);
@@ -94,7 +94,7 @@ fn editor(object: &Object) -> Markup {
     } }
 }
 
-fn events(frame: &Frame<'_>, object: &Object) -> Loaded<Markup> {
+fn events(frame: &PageFrame<'_>, object: &Object) -> Loaded<Markup> {
     let all = frame.objects(built_in(event::KIND), object.namespace())?;
     let is_about = |it: &&Object| {
         (involved_object::KIND.get(it), involved_object::NAME.get(it)) == (object.kind(), object.name())

@@ -12,7 +12,7 @@ use super::{timeline, usage};
 use crate::commands::cluster::diagnosis::{diagnose, problem};
 use crate::commands::cluster::fetch_status;
 use crate::ui::cluster_data::{Loaded, Objects, Unavailable};
-use crate::ui::frame::{Frame, LIVE, built_in};
+use crate::ui::frame::{LIVE, PageFrame, built_in};
 use crate::ui::problems::{self, MAX_PROBLEMS, Problem};
 use crate::ui::route::Route;
 
@@ -20,7 +20,7 @@ const MAX_NODES: usize = 24;
 const MAX_PODS_OF_NODE: usize = 56;
 const RECENT_CHANGES: u64 = 5;
 
-pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     let masters = frame.poll("", LIVE, |session, _| async move { fetch_status(&session).await });
     let trouble = masters.as_ref().ok().map(|status| diagnose(status).1).filter(|it| !it.healthy);
@@ -111,7 +111,7 @@ fn master_cards(status: &ClusterStatusResponse) -> Markup {
     }
 }
 
-fn node_cards(frame: &Frame<'_>, mut nodes: Objects, pods: &Objects) -> Markup {
+fn node_cards(frame: &PageFrame<'_>, mut nodes: Objects, pods: &Objects) -> Markup {
     let (kind, mut by_node) = (built_in(node::KIND), BTreeMap::<_, Vec<&Object>>::new());
     for pod in pods.iter().filter(|pod| !pod::is_terminal(pod)) {
         by_node.entry(pod::node_name(pod)).or_default().push(pod);

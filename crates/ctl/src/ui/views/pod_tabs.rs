@@ -6,10 +6,10 @@ use xebec_api::object::Object;
 use xebec_model::{container, pod};
 
 use super::widgets::{current, filter_box, passes_filter};
-use crate::ui::frame::Frame;
+use crate::ui::frame::PageFrame;
 use crate::ui::pod_streams::{PodStream, chosen_container};
 
-pub(super) fn log(frame: &Frame<'_>, pod: &Object, stream: &PodStream) -> Markup {
+pub(super) fn log(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) -> Markup {
     let bytes: Vec<u8> = stream.log.iter().copied().collect();
     let (text, is_previous) = (String::from_utf8_lossy(&bytes), !frame.route.get("previous").is_empty());
     let lines = text.lines().map(|line| anstream::adapter::strip_str(line).to_string());
@@ -31,7 +31,7 @@ pub(super) fn log(frame: &Frame<'_>, pod: &Object, stream: &PodStream) -> Markup
 }
 
 /// A link alone starts no process, since any page can lead the browser to one.
-pub(super) fn terminal(frame: &Frame<'_>, pod: &Object, stream: &PodStream) -> Markup {
+pub(super) fn terminal(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) -> Markup {
     let is_running = stream.terminal.is_some() && stream.end.is_none();
     html! {
         div.heading {
@@ -53,7 +53,7 @@ pub(super) fn terminal(frame: &Frame<'_>, pod: &Object, stream: &PodStream) -> M
     }
 }
 
-fn containers(frame: &Frame<'_>, pod: &Object) -> Markup {
+fn containers(frame: &PageFrame<'_>, pod: &Object) -> Markup {
     let chosen = chosen_container(pod, frame.route.get("container"));
     html! { @for name in pod::all_containers(pod).map(|it| container::NAME.get(it)) {
         a href=(frame.route.with("container", name)) aria-current=[current(name == chosen)] { (name) }

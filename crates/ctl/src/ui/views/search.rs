@@ -10,9 +10,9 @@ use super::list::{ROWS_PER_PAGE, page_of, pager};
 use super::widgets::{label_text, link_to, passes_filter};
 use crate::session::Session;
 use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Frame, Kind, STABLE};
+use crate::ui::frame::{Kind, PageFrame, STABLE};
 
-pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let (namespace, wanted) = (frame.namespace()?, frame.route.get("q").trim());
     let is_searched =
         |kind: &Kind| kind.built_in_kind() != Some("Event") && frame.may("list", kind, [namespace, "", ""]);

@@ -11,13 +11,13 @@ use super::lanes::{NamespaceObjects, pod_spec};
 use super::widgets::{Tone, or_reason, sentence};
 use super::{list, map, usage};
 use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Frame, Kind, built_in};
+use crate::ui::frame::{Kind, PageFrame, built_in};
 use crate::ui::problems;
 use crate::ui::route::Route;
 
 const MAX_VALUE_BYTES: usize = 8 << 10;
 
-pub(super) fn view(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
+pub(super) fn view(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
     let why = problems::explain(frame, kind, object);
     let columns = table_view::headers(kind, true, false).into_iter().zip(table_view::cells(
         kind,
@@ -48,7 +48,7 @@ pub(super) fn view(frame: &Frame<'_>, kind: Kind, object: &Object) -> Markup {
     }
 }
 
-fn details(frame: &Frame<'_>, kind: Kind, object: &Object) -> Loaded<Markup> {
+fn details(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loaded<Markup> {
     let plots = |pods: &[&Object]| html! { div { @if let Ok(series) = usage::of_pods(frame, object, pods) { (series.plots("")) } } };
     let table = |pods: Vec<&Object>| html! { h2 { "Pods" } (list::table(frame, built_in(pod::KIND), pods, !kind.namespaced)) };
     Ok(match kind.built_in_kind().unwrap_or_default() {

@@ -1,17 +1,17 @@
 //! Changes with their diffs, the newest first, and the buttons that take them back.
 
 use maud::{Markup, html};
-use xebec_history::answers::{Action, Change, ObjectName};
+use xebec_history::answers::{ObjectChange, ObjectName, WriteAction};
 use xebec_rpc::v1::HistoryRequest;
 
 use super::widgets::{Tone, field_diff, or_reason};
 use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Frame, Kind, LIVE};
+use crate::ui::frame::{Kind, LIVE, PageFrame};
 use crate::ui::route::Route;
 
 pub(super) const CHANGES_PER_PAGE: u64 = 50;
 
-pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
+pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     Ok(html! {
         div.heading { h1 { "Timeline of " @if namespace.is_empty() { "the cluster" } @else { (namespace) } } }
@@ -20,7 +20,12 @@ pub(super) fn view(frame: &Frame<'_>) -> Loaded<Markup> {
 }
 
 /// With a kind, the changes of the view's object.
-pub(super) fn changes(frame: &Frame<'_>, kind: Option<Kind>, namespace: &str, limit: u64) -> Loaded<Markup> {
+pub(super) fn changes(
+    frame: &PageFrame<'_>,
+    kind: Option<Kind>,
+    namespace: &str,
+    limit: u64,
+) -> Loaded<Markup> {
     let (name, before) =
         (kind.map_or("", |_| frame.route.get("name")), frame.route.get("before").parse().unwrap_or(0));
     let key = format!("{:?}", (kind.map(|it| it.qualified_name()), namespace, name, limit, before));
@@ -38,22 +43,22 @@ pub(super) fn changes(frame: &Frame<'_>, kind: Option<Kind>, namespace: &str, li
     })
 }
 
-pub(super) fn tone(action: Action) -> Tone {
+pub(super) fn tone(action: WriteAction) -> Tone {
     match action {
-        Action::Create => Tone::Good,
-        Action::Update => Tone::Waiting,
-        Action::Delete => Tone::Bad,
+        WriteAction::Create => Tone::Good,
+        WriteAction::Update => Tone::Waiting,
+        WriteAction::Delete => Tone::Bad,
     }
 }
 
-fn entry(frame: &Frame<'_>, change: &Change) -> Markup {
+fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
     let ObjectName { group, resource, namespace, name, .. } = &change.target;
     let kind = frame.kind(format!("{resource}.{group}").trim_end_matches('.')).ok();
     let time = change.time.to_zoned(frame.now.time_zone().clone());
     let verb = match change.action {
-        Action::Create => None,
-        Action::Update => Some("update"),
-        Action::Delete => Some("create"),
+        WriteAction::Create => None,
+        WriteAction::Update => Some("update"),
+        WriteAction::Delete => Some("create"),
     };
     let can_undo = |kind: &Kind| {
         kind.built_in_kind() != Some("Secret")
@@ -83,7 +88,7 @@ fn entry(frame: &Frame<'_>, change: &Change) -> Markup {
                 (field_diff(&change.diff))
             }
             div.row { @if let Some(kind) = kind.filter(can_undo) {
-                @if kind.built_in_kind() == Some("Namespace") && change.action == Action::Delete { (undo("Undo", "", ["", name, ""])) } @else {
+                @if kind.built_in_kind() == Some("Namespace") && change.action == WriteAction::Delete { (undo("Undo", "", ["", name, ""])) } @else {
                     @if frame.route.view == "timeline" && kind.namespaced { (undo("Undo all from here", "quiet", ["", namespace, ""])) }
                     (undo("Undo", "", [&kind.qualified_name(), namespace, name]))
                 }

@@ -10,7 +10,7 @@ use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
 use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Frame, RECENT};
+use crate::ui::frame::{PageFrame, RECENT};
 
 const KEPT_SECONDS: i64 = 15 * 60;
 const MIN_PLOTTED_SECONDS: i64 = 30;
@@ -27,7 +27,7 @@ type Amounts = [f64; 2];
 #[derive(Clone, Default)]
 pub(super) struct UsageSeries(VecDeque<(i64, Arc<BTreeMap<String, Amounts>>)>);
 
-pub(super) fn of_nodes(frame: &Frame<'_>) -> Loaded<Arc<UsageSeries>> {
+pub(super) fn of_nodes(frame: &PageFrame<'_>) -> Loaded<Arc<UsageSeries>> {
     frame.poll("", RECENT, |session, before| async move {
         let call =
             |channel| async move { MetricsClient::new(channel).nodes(NodeMetricsRequest::default()).await };
@@ -41,7 +41,7 @@ pub(super) fn of_nodes(frame: &Frame<'_>) -> Loaded<Arc<UsageSeries>> {
 }
 
 /// The sum of these pods, under the name `""`. `owner` names the series.
-pub(super) fn of_pods(frame: &Frame<'_>, owner: &Object, pods: &[&Object]) -> Loaded<Arc<UsageSeries>> {
+pub(super) fn of_pods(frame: &PageFrame<'_>, owner: &Object, pods: &[&Object]) -> Loaded<Arc<UsageSeries>> {
     frame.poll(owner.uid(), RECENT, |session, before| {
         let names: BTreeSet<String> = pods.iter().map(|pod| pod.name().to_owned()).collect();
         let name = names.first().filter(|_| names.len() == 1).cloned().unwrap_or_default();

@@ -6,7 +6,7 @@ use xebec_history::answers::ObjectDiff;
 use xebec_model::{PodPhase, pod};
 
 use crate::ui::cluster_data::{Loaded, Unavailable};
-use crate::ui::frame::{Frame, Kind, built_in};
+use crate::ui::frame::{Kind, PageFrame, built_in};
 use crate::ui::route::Route;
 
 /// The colour of a state. The worst comes first.
@@ -73,7 +73,7 @@ pub(super) fn post_button(action: &str, label: &str, class: &str) -> Markup {
     html! { form data-action=(action) { button class=(class) { (label) } } }
 }
 
-pub(super) fn filter_box(frame: &Frame<'_>, hint: &str) -> Markup {
+pub(super) fn filter_box(frame: &PageFrame<'_>, hint: &str) -> Markup {
     html! {
         form data-url=(frame.route.with("page", "")) {
             input type="search" name="q" value=(frame.route.get("q")) placeholder=(hint) aria-label=(hint) autocomplete="off" data-shortcut="f";
@@ -82,7 +82,7 @@ pub(super) fn filter_box(frame: &Frame<'_>, hint: &str) -> Markup {
 }
 
 /// Whether a text has every word of the filter.
-pub(super) fn passes_filter(frame: &Frame<'_>, text: impl FnOnce() -> String) -> bool {
+pub(super) fn passes_filter(frame: &PageFrame<'_>, text: impl FnOnce() -> String) -> bool {
     let filter = frame.route.get("q").to_lowercase();
     let text = if filter.is_empty() { String::new() } else { text().to_lowercase() };
     filter.split_whitespace().all(|word| text.contains(word))
