@@ -22,6 +22,7 @@ fn main() -> ExitCode {
         test_cases![
             joined_master_has_the_settings_of_the_cluster,
             other_networks_are_refused,
+            leader_switches_a_part_off_for_a_follower,
             copy_of_a_running_master_is_refused,
             follower_moves,
             all_masters_move_at_once,
@@ -45,6 +46,26 @@ fn other_networks_are_refused(masters: &mut Masters) {
         assert!(message.contains(refusal), "{message}");
     }
     masters.start("m2");
+    wait_for_members(masters, &ALL);
+}
+
+fn leader_switches_a_part_off_for_a_follower(masters: &mut Masters) {
+    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let follower = if leader == "m2" { "m3" } else { "m2" };
+    let config = masters.read_config(follower);
+    for (list, expected) in [("['local-path']", ""), ("[]", "local-path")] {
+        masters.terminate(follower);
+        let changed = format!("{config}[cluster]\ndisable = {list}\n");
+        fs::write(masters.master_dir(follower).join("master.toml"), changed).expect("the file is written");
+        masters.start(follower);
+        masters.eventually("the storage classes", || {
+            let classes =
+                masters.xctl().run(&["get", "storageclasses", "-o=jsonpath={.items[*].metadata.name}"])?;
+            ensure!(classes.trim() == expected, "{classes}");
+            Ok(())
+        });
+    }
+    fs::write(masters.master_dir(follower).join("master.toml"), config).expect("the file is written");
     wait_for_members(masters, &ALL);
 }
 

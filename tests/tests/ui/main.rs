@@ -10,6 +10,7 @@ use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder, Message};
 use xebec_client::{Identity, Kubeconfig};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
+use xebec_tests::go::kubernetes_program;
 use xebec_tests::{suite, test_cases};
 
 use browser::{Browser, PageServer};
@@ -26,6 +27,8 @@ fn main() -> ExitCode {
             only_the_page_with_the_link_gets_in,
             three_mistakes_are_found_and_taken_back,
             every_view_keeps_text_as_text_and_fits_a_phone,
+            the_map_has_routes_and_the_claims_of_a_stateful_set,
+            a_log_follows_the_next_container,
             a_reader_is_offered_no_write,
             the_map_shows_pods_leave_a_lost_node
         ],
@@ -34,6 +37,10 @@ fn main() -> ExitCode {
 
 fn xctl(demo: &Demo, words: &str) -> String {
     demo.xctl(&words.split(' ').collect::<Vec<_>>()).expect(words)
+}
+
+fn shell_image(demo: &Demo) -> String {
+    xctl(demo, "get deploy/website -o jsonpath={.spec.template.spec.containers[0].image}")
 }
 
 fn only_the_page_with_the_link_gets_in(demo: &Demo) {
@@ -112,7 +119,7 @@ fn three_mistakes_are_found_and_taken_back(demo: &mut Demo) {
 }
 
 fn every_view_keeps_text_as_text_and_fits_a_phone(demo: &mut Demo) {
-    let image = xctl(demo, "get deploy/website -o jsonpath={.spec.template.spec.containers[0].image}");
+    let image = shell_image(demo);
     demo.xctl(&[
         "run",
         "loud",
@@ -155,6 +162,39 @@ fn every_view_keeps_text_as_text_and_fits_a_phone(demo: &mut Demo) {
     browser.click("//button[.='Start']");
     browser.type_into("//textarea", &format!("echo; echo $((6*7))'{MARKUP}'\n"));
     check(&format!("42{MARKUP}"));
+}
+
+fn the_map_has_routes_and_the_claims_of_a_stateful_set(demo: &mut Demo) {
+    let routes = kubernetes_program("gateway-api")
+        .join("config/crd/standard/gateway.networking.k8s.io_httproutes.yaml");
+    xctl(demo, &format!("apply --server-side -f {}", routes.display()));
+    xctl(demo, "wait crd/httproutes.gateway.networking.k8s.io --for condition=Established");
+    xctl(demo, "create namespace depot");
+    demo.apply(&include_str!("depot.yaml").replace("IMAGE", &shell_image(demo)));
+    let browser = Browser::open(&demo.kubeconfig());
+    browser.visit("/map?ns=depot");
+    for station in
+        ["HTTPRoute · Gateway front · depot.example.com", "Service · 80", "StatefulSet · 1 of 1 ready"]
+    {
+        browser.expect(&format!("//div[@data-name='store']//small[.='{station}']"));
+    }
+    browser.click("//div[@data-name='store']//div[@class='chips']/a[contains(., 'data-store-0')]");
+    browser.expect("//dd[.='Bound']");
+    xctl(demo, "delete namespace depot --wait=false");
+}
+
+fn a_log_follows_the_next_container(demo: &mut Demo) {
+    // The first container waits for a word, and leaves it for the second.
+    let script =
+        "cat /dev/shm/word && exec sleep 999; echo waiting; until [ -s /dev/shm/word ]; do sleep 1; done";
+    demo.xctl(&["run", "twice", "--image", &shell_image(demo), "--command", "--", "sh", "-c", script])
+        .expect("created");
+    let browser = Browser::open(&demo.kubeconfig());
+    browser.visit("/object?kind=pods&ns=default&name=twice&tab=logs");
+    browser.expect("//pre[contains(., 'waiting')]");
+    // The container may end before this command does.
+    demo.xctl_output(&["exec", "twice", "--", "sh", "-c", "echo ahoy >/dev/shm/word"]).expect("it runs");
+    browser.expect("//pre[contains(., 'ahoy') and not(contains(., 'waiting'))]");
 }
 
 fn a_reader_is_offered_no_write(demo: &mut Demo) {

@@ -117,19 +117,25 @@ mod tests {
         );
     }
 
-    #[tokio::test]
-    async fn unpacking_ends_at_a_soft_threshold_and_leaves_nothing() {
+    #[test]
+    fn unpacking_ends_at_a_soft_threshold_and_leaves_nothing() {
         let scratch = tempfile::tempdir().expect("a folder");
         let [dir, archive, data_dir] = ["files", "image.tar", "node"].map(|name| scratch.path().join(name));
         std::fs::create_dir(&dir).expect("created");
-        File::create(dir.join("zeros")).and_then(|file| file.set_len(32 << 20)).expect("created");
+        std::fs::write(dir.join("zeros"), [0; 1024]).expect("created");
         pack(&PackOptions { dir, name: "zeros".into(), process: Default::default() }, &archive)
             .expect("packed");
         ImageStore::open(&data_dir).expect("opened");
         let eviction = toml::from_str("soft = { 'nodefs.available' = '1Pi' }").expect("valid");
         let service = ImageService { data_dir, eviction };
-        let refusal = service.unpack(File::open(archive).expect("opened")).await.expect_err("refused");
-        assert_eq!(refusal.code(), tonic::Code::ResourceExhausted);
+        // The import has to wait for its thread until the service has looked at the disk.
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_time().build();
+        let (runtime, (release, held)) = (runtime.expect("a runtime"), std::sync::mpsc::channel::<()>());
+        runtime.spawn_blocking(move || held.recv());
+        let unpacking = service.unpack(File::open(archive).expect("opened"));
+        let (outcome, ()) = runtime.block_on(futures::future::join(unpacking, async { drop(release) }));
+        assert_eq!(outcome.expect_err("refused").code(), tonic::Code::ResourceExhausted);
         for name in ["tmp", "layers"] {
             assert_eq!(service.folder().join(name).read_dir().expect("listed").count(), 0, "{name}");
         }

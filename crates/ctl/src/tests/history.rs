@@ -360,6 +360,51 @@ async fn an_undo_says_what_does_not_come_back() {
 }
 
 #[tokio::test]
+async fn an_undo_that_endangers_data_says_so_and_asks() {
+    let (_fixture, admin) = start().await;
+    let storage = "
+apiVersion: v1
+kind: List
+items:
+- apiVersion: v1
+  kind: PersistentVolume
+  metadata: {name: disk}
+  spec: {persistentVolumeReclaimPolicy: Delete, accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: /disk}}
+- apiVersion: apps/v1
+  kind: StatefulSet
+  metadata: {name: db}
+  spec:
+    persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}
+    selector: {matchLabels: {app: db}}
+    template: {metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: 'db:1'}]}}
+";
+    apply_manifest(&admin.client, storage).await;
+    let changes = r#"
+        patch pv disk -p {"spec":{"persistentVolumeReclaimPolicy":"Retain"}}
+        scale statefulset/db --replicas 3"#;
+    prepare(&admin, changes).await;
+    let lines = "undo pv/disk \n undo statefulset/db --yes \n undo statefulset/db";
+    expect![[r#"
+        $ xctl undo pv/disk
+        change persistentvolume/disk
+            spec.persistentVolumeReclaimPolicy: Retain → Delete
+            ! its data is deleted once it has no claim
+        error: nothing was changed: add --yes to carry out this plan
+        [failed]
+        $ xctl undo statefulset/db --yes
+        change statefulset.apps/db
+            spec.replicas: 3 → 1
+            ! the claims of the pods that go are deleted, with their data
+        statefulset.apps/db changed
+        $ xctl undo statefulset/db
+        change statefulset.apps/db
+            spec.replicas: 1 → 3
+        statefulset.apps/db changed
+    "#]]
+    .assert_eq(&transcript(&admin, lines).await);
+}
+
+#[tokio::test]
 async fn a_plan_does_not_overwrite_a_later_change() {
     let (_fixture, admin) = start().await;
     prepare(&admin, "label cm shop a=1 \n create configmap new \n delete service web").await;
