@@ -13,7 +13,8 @@ impl MachineFootprint {
     pub fn capture() -> Self {
         let mut lines = BTreeSet::new();
         lines.extend(processes());
-        lines.extend(file_lines("/proc/mounts"));
+        // The first `ip netns add` since the boot mounts this folder, and nothing unmounts it.
+        lines.extend(file_lines("/proc/mounts").into_iter().filter(|line| !line.contains(" /run/netns ")));
         lines.extend(cgroups());
         for (program, args) in [
             ("ip", "netns list"),
