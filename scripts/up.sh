@@ -102,7 +102,7 @@ boot_nodes() {
     done
     for host in "${NODES[@]}"; do
         step "node $host is Ready"
-        eventually 30 "$host is Ready (see $DEMO_DIR/$host/log)" node_ready "$host"
+        eventually $((15 * ${#NODES[@]})) "$host is Ready (see $DEMO_DIR/$host/log)" node_ready "$host"
         done_step
     done
 }
