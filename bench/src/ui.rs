@@ -1,14 +1,12 @@
-//! `xctl ui` with 5,000 pods, beside `xctl get pods -A`. It times the HTML at the WebSocket, without a browser.
+//! `xctl ui` with 5,000 pods in headless Chromium, beside `xctl get pods -A`.
 
 use std::fs;
-use std::net::TcpStream;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder, Message, WebSocket};
-use xebec_tests::curl::curl;
+use xebec_tests::browser::Browser;
 
 use crate::BenchOptions;
 use crate::hollow::{HollowNodes, NodeKind};
@@ -23,8 +21,9 @@ use crate::wait::eventually;
 const NODES: usize = 60;
 const DEPLOYMENTS: usize = 500;
 const REPLICAS: usize = 10;
-const LOADED: &str = r#"aria-busy="false""#;
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// All nodes share one process, which a slow machine can starve while the pods start.
+const PATIENT_CLUSTER: &str = "[cluster]\nnode_timeout_seconds = 120\neviction_timeout_seconds = 300\n";
+const IS_LOADED: &str = "document.querySelector('main[aria-busy=false]')";
 const VIEWS: [(&str, &str); 6] = [
     ("overview", "/"),
     ("map", "/map"),
@@ -34,15 +33,9 @@ const VIEWS: [(&str, &str); 6] = [
     ("a Deployment", "/object?kind=deployments&ns=default&name=web-7"),
 ];
 
-struct PageClient {
-    origin: String,
-    key: String,
-    process: ChildProcess,
-}
-
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
-    let masters = MasterGroup::boot(&options.xebec, 1).await?;
+    let masters = MasterGroup::boot_with(&options.xebec, 1, PATIENT_CLUSTER).await?;
     let _nodes = HollowNodes::join(options, &masters, NODES, NodeKind::Simulated).await?;
     create_many(&masters.client(0)?, DEPLOYMENTS, deployment).await?;
     create_many(&masters.client(0)?, DEPLOYMENTS, service).await?;
@@ -59,14 +52,21 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     run("wait deployments --all --for jsonpath={.status.readyReplicas}=10 --timeout 5m")?;
     let rounds = options.rounds;
     let peer = time(rounds, |_| run("get pods -A"))?;
-    let page = PageClient::start(&mut xctl("ui --no-browser"), &masters)?;
+    let (server, link) = start_server(&mut xctl("ui --no-browser"), &masters)?;
+    let browser = Browser::open(&link);
+    let first_overview = await_frame(&browser, IS_LOADED)?;
+    let load = |url| {
+        browser.visit(url);
+        await_frame(&browser, IS_LOADED)
+    };
 
     report.start_table(
         &format!("xctl ui with {} pods; xctl get pods -A takes {peer:.0} ms", DEPLOYMENTS * REPLICAS),
         &["view", "first, ms", "again, ms", "ratio"],
     );
     for (name, url) in VIEWS {
-        let [first, again] = [time(1, |_| page.open(url))?, time(rounds, |_| page.open(url))?];
+        let first = if url == "/" { first_overview } else { load(url)? };
+        let again = median(&mut (0..rounds).map(|_| load(url)).collect::<Result<Vec<_>>>()?);
         report.add_row([
             name.to_owned(),
             format!("{first:.0}"),
@@ -74,18 +74,18 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
             format!("{:.1}", peer / again),
         ]);
     }
-    let mut map = page.open("/map")?;
+    load("/map")?;
     let delay = time(rounds, |round| {
         let replicas = REPLICAS + 1 + round as usize;
         run(&format!("scale deployment/web-0 --replicas {replicas}"))?;
-        read_until(&mut map, &format!(" of {replicas} ready"))
+        await_frame(&browser, &format!("document.body.textContent.includes(' of {replicas} ready')"))
     })?;
     report.add_row([
         "from `scale` to the new pod on the map".to_owned(),
         String::new(),
         format!("{delay:.0}"),
     ]);
-    report.add_row([format!("resident memory: {:.0} MiB", page.process.rss_mib()?)]);
+    report.add_row([format!("resident memory: {:.0} MiB", server.rss_mib()?)]);
     Ok(())
 }
 
@@ -98,38 +98,23 @@ fn time<T>(rounds: u32, mut work: impl FnMut(u32) -> Result<T>) -> Result<f64> {
     Ok(median(&mut (0..rounds).map(once).collect::<Result<Vec<_>>>()?))
 }
 
-impl PageClient {
-    fn start(command: &mut Command, masters: &MasterGroup) -> Result<Self> {
-        let log = masters.path(0, "ui");
-        let process = ChildProcess::start(command, &log)?;
-        let link = || anyhow::Ok(fs::read_to_string(&log)?.lines().nth(1).context("no link")?.to_owned());
-        eventually("xctl ui", || link().map(drop))?;
-        let link = link()?;
-        let (origin, token) = link.split_once("/#token=").context("no token")?;
-        let key = curl(&["-H", &format!("Origin: {origin}"), "-d", token, &format!("{origin}/key")])?;
-        Ok(Self { origin: origin.to_owned(), key, process })
-    }
-
-    /// Returns once the view is complete.
-    fn open(&self, url: &str) -> Result<WebSocket<TcpStream>> {
-        let address = self.origin.trim_start_matches("http://");
-        let request = ClientRequestBuilder::new(format!("ws://{address}/live").parse()?)
-            .with_header("Origin", &self.origin);
-        let stream = TcpStream::connect(address)?;
-        stream.set_read_timeout(Some(TIMEOUT))?;
-        let (mut socket, _) = tungstenite::client(request, stream)?;
-        socket.send(Message::text(json!({"key": self.key, "url": url}).to_string()))?;
-        read_until(&mut socket, LOADED).with_context(|| url.to_owned())?;
-        Ok(socket)
-    }
+/// Returns `xctl ui` and its link.
+fn start_server(command: &mut Command, masters: &MasterGroup) -> Result<(ChildProcess, String)> {
+    let log = masters.path(0, "ui");
+    let process = ChildProcess::start(command, &log)?;
+    let link = || anyhow::Ok(fs::read_to_string(&log)?.lines().nth(1).context("no link")?.to_owned());
+    eventually("xctl ui", || link().map(drop))?;
+    Ok((process, link()?))
 }
 
-fn read_until(socket: &mut WebSocket<TcpStream>, text: &str) -> Result<()> {
-    let start = Instant::now();
-    while !socket.read()?.to_text()?.contains(text) {
-        ensure!(start.elapsed() < TIMEOUT, "the page never had {text}");
-    }
-    Ok(())
+/// Waits until the browser has drawn a frame in which the condition holds. Returns the milliseconds since it
+/// began to load the page.
+fn await_frame(browser: &Browser, condition: &str) -> Result<f64> {
+    let frame = "await new Promise(requestAnimationFrame)";
+    let script = format!(
+        "(async () => {{ do {frame}; while (!({condition})); {frame}; return performance.now() }})()"
+    );
+    browser.evaluate(&script).as_f64().context("the browser has named no time")
 }
 
 fn deployment(number: usize) -> Value {

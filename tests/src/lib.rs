@@ -5,6 +5,7 @@
 //! machine. [`masters`] is a control plane without nodes. [`suite`] runs several tests on one cluster.
 
 pub mod allocations;
+pub mod browser;
 pub mod child_process;
 pub mod csi_driver;
 pub mod curl;

@@ -1,6 +1,6 @@
 //! `xctl ui` in a real browser, on the demo cluster.
 
-mod browser;
+mod page_server;
 
 use std::net::TcpStream;
 use std::process::{Command, ExitCode};
@@ -13,7 +13,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::go::kubernetes_program;
 use xebec_tests::{suite, test_cases};
 
-use browser::{Browser, PageServer};
+use page_server::PageServer;
 
 const WEBSITE: &str = "/object?kind=deployments.apps&ns=default&name=website";
 const LOADED: &str = "//main[@aria-busy='false']";
@@ -45,7 +45,8 @@ fn shell_image(demo: &Demo) -> String {
 
 fn only_the_page_with_the_link_gets_in(demo: &Demo) {
     let server = PageServer::start(&demo.kubeconfig());
-    let (origin, token, address) = (&*server.origin, &*server.token, &server.origin["http://".len()..]);
+    let (origin, token) = server.link.split_once("/#token=").expect("a link");
+    let address = &origin["http://".len()..];
     let redeem = |host: &str, from: &str, token: &str| {
         let headers = [format!("-HHost: {host}"), format!("-HOrigin: {from}")];
         expect_success(
@@ -84,7 +85,8 @@ fn three_mistakes_are_found_and_taken_back(demo: &mut Demo) {
     xctl(demo, "create configmap shop --from-literal DATABASE_URL=postgres://db");
     let state =
         || xctl(demo, "get deploy/website svc/website cm/shop -o jsonpath={.items[*].spec}{.items[*].data}");
-    let (before, browser) = (state(), Browser::open(&demo.kubeconfig()));
+    let before = state();
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
     browser.expect("//h3[span='leader']");
 
     browser.visit(WEBSITE);
@@ -135,7 +137,7 @@ fn every_view_keeps_text_as_text_and_fits_a_phone(demo: &mut Demo) {
     demo.xctl(&["annotate", "pod/loud", &format!("note={MARKUP}")]).expect("annotated");
     demo.xctl(&["create", "role", MARKUP, "--verb", "get", "--resource", "pods"]).expect("created");
     xctl(demo, "wait pod/loud --for condition=Ready --timeout 60s");
-    let browser = Browser::open(&demo.kubeconfig());
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
     browser.set_width(380);
     let check = |text: &str| {
         browser.expect(&format!("{LOADED}[contains(., '{text}')]"));
@@ -171,7 +173,7 @@ fn the_map_has_routes_and_the_claims_of_a_stateful_set(demo: &mut Demo) {
     xctl(demo, "wait crd/httproutes.gateway.networking.k8s.io --for condition=Established");
     xctl(demo, "create namespace depot");
     demo.apply(&include_str!("depot.yaml").replace("IMAGE", &shell_image(demo)));
-    let browser = Browser::open(&demo.kubeconfig());
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
     browser.visit("/map?ns=depot");
     for station in
         ["HTTPRoute · Gateway front · depot.example.com", "Service · 80", "StatefulSet · 1 of 1 ready"]
@@ -189,7 +191,7 @@ fn a_log_follows_the_next_container(demo: &mut Demo) {
         "cat /dev/shm/word && exec sleep 999; echo waiting; until [ -s /dev/shm/word ]; do sleep 1; done";
     demo.xctl(&["run", "twice", "--image", &shell_image(demo), "--command", "--", "sh", "-c", script])
         .expect("created");
-    let browser = Browser::open(&demo.kubeconfig());
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
     browser.visit("/object?kind=pods&ns=default&name=twice&tab=logs");
     browser.expect("//pre[contains(., 'waiting')]");
     // The container may end before this command does.
@@ -205,7 +207,7 @@ fn a_reader_is_offered_no_write(demo: &mut Demo) {
         (Kubeconfig::read(&demo.kubeconfig()).expect("valid"), demo.dir().join("reader.kubeconfig"));
     config.credentials.identity = Identity::Token(xctl(demo, "create token reader").trim().to_owned());
     config.write(&path).expect("written");
-    let browser = Browser::open(&path);
+    let (_server, browser) = PageServer::with_browser(&path);
     browser.expect("//h1[contains(., ' in default')]");
     browser.visit(&format!("{WEBSITE}&tab=history"));
     browser.expect(&format!("{LOADED}[.//ins='yes' and .//a='YAML' and not(.//button or .//a='Edit')]"));
@@ -213,7 +215,7 @@ fn a_reader_is_offered_no_write(demo: &mut Demo) {
 }
 
 fn the_map_shows_pods_leave_a_lost_node(demo: &mut Demo) {
-    let browser = Browser::open(&demo.kubeconfig());
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
     browser.type_into("//main", "m");
     let lost = xctl(demo, "get pods -l app=redis -o jsonpath={.items[0].spec.nodeName}");
     let host = |test: &str| format!("//div[@data-name='redis']//div[@data-key{test}'{lost}']");

@@ -1,16 +1,15 @@
 //! Headless Chromium, driven through WebDriver, with `xctl ui` open in it.
 
 use std::io::{BufRead as _, BufReader};
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use xebec_tests::child_process::KillOnDrop;
-use xebec_tests::curl::curl_with_timeout;
-use xebec_tests::waiting::eventually;
-use xebec_tests::xctl::{Xctl, XctlWatch};
+
+use crate::child_process::KillOnDrop;
+use crate::curl::curl_with_timeout;
+use crate::waiting::eventually;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const FLAGS: [&str; 6] = [
@@ -22,31 +21,18 @@ const FLAGS: [&str; 6] = [
     "--window-size=1400,900",
 ];
 
-/// A running `xctl ui`.
-pub(crate) struct PageServer {
-    pub(crate) origin: String,
-    pub(crate) token: String,
-    _process: XctlWatch,
-}
-
-impl PageServer {
-    pub(crate) fn start(kubeconfig: &Path) -> Self {
-        let process = Xctl::new(kubeconfig).spawn(&["ui", "--no-browser"]);
-        let link =
-            eventually("the link", TIMEOUT, || process.lines().into_iter().next().context("no output"));
-        let (origin, token) = link.split_once("/#token=").expect("a link");
-        Self { origin: origin.to_owned(), token: token.to_owned(), _process: process }
-    }
-}
-
-pub(crate) struct Browser {
+/// When it is dropped, it asserts that no script has failed or broken the content security policy.
+pub struct Browser {
     session: String,
-    server: PageServer,
+    origin: String,
     _driver: KillOnDrop,
 }
 
 impl Browser {
-    pub(crate) fn open(kubeconfig: &Path) -> Self {
+    /// Opens the link that `xctl ui` has printed.
+    #[must_use]
+    pub fn open(link: &str) -> Self {
+        let (origin, _) = link.split_once("/#").expect("a link");
         let mut driver = KillOnDrop(
             Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn().expect("it starts"),
         );
@@ -57,7 +43,7 @@ impl Browser {
             .expect("a port");
         let mut browser = Self {
             session: format!("http://127.0.0.1:{port}/session"),
-            server: PageServer::start(kubeconfig),
+            origin: origin.to_owned(),
             _driver: driver,
         };
         let args: Vec<_> =
@@ -66,7 +52,7 @@ impl Browser {
             .post("", &json!({"capabilities": {"alwaysMatch": {"goog:chromeOptions": {"args": args}}}}));
         browser.session +=
             &format!("/{}", created.expect("Chromium starts")["sessionId"].as_str().expect("an id"));
-        browser.visit(&format!("/#token={}", browser.server.token));
+        browser.visit(&link[origin.len()..]);
         browser.expect("//nav");
         browser
     }
@@ -79,11 +65,13 @@ impl Browser {
         Ok(value)
     }
 
-    pub(crate) fn visit(&self, path: &str) {
-        self.post("/url", &json!({"url": format!("{}{path}", self.server.origin)})).expect(path);
+    /// Loads the page anew, at this path.
+    pub fn visit(&self, path: &str) {
+        self.post("/url", &json!({"url": format!("{}{path}", self.origin)})).expect(path);
     }
 
-    pub(crate) fn evaluate(&self, expression: &str) -> Value {
+    /// The value of an expression in JavaScript. A promise is awaited.
+    pub fn evaluate(&self, expression: &str) -> Value {
         self.post("/execute/sync", &json!({"script": format!("return {expression}"), "args": []}))
             .expect(expression)
     }
@@ -97,19 +85,23 @@ impl Browser {
         });
     }
 
-    pub(crate) fn expect(&self, xpath: &str) {
+    /// Waits for the element of an XPath.
+    pub fn expect(&self, xpath: &str) {
         self.with_element(xpath, |_| Ok(Value::Null));
     }
 
-    pub(crate) fn click(&self, xpath: &str) {
+    /// Waits for the element of an XPath, and clicks it.
+    pub fn click(&self, xpath: &str) {
         self.with_element(xpath, |id| self.post(&format!("/element/{id}/click"), &json!({})));
     }
 
-    pub(crate) fn type_into(&self, xpath: &str, text: &str) {
+    /// Waits for the element of an XPath, and types there.
+    pub fn type_into(&self, xpath: &str, text: &str) {
         self.with_element(xpath, |id| self.post(&format!("/element/{id}/value"), &json!({"text": text})));
     }
 
-    pub(crate) fn set_width(&self, width: u32) {
+    /// Gives the window this width in pixels.
+    pub fn set_width(&self, width: u32) {
         let params = json!({"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": false});
         self.post(
             "/goog/cdp/execute",
