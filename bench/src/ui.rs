@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use xebec_tests::browser::Browser;
+use xebec_tests::browser::HeadlessBrowser;
 
 use crate::BenchOptions;
 use crate::hollow::{HollowNodes, NodeKind};
@@ -21,11 +21,11 @@ use crate::wait::eventually;
 const NODES: usize = 60;
 const DEPLOYMENTS: usize = 500;
 const REPLICAS: usize = 10;
-/// All nodes share one process, which a slow machine can starve while the pods start.
+/// This measures the page, so a simulated node that is late must not lose its pods.
 const PATIENT_CLUSTER: &str = "[cluster]\nnode_timeout_seconds = 120\neviction_timeout_seconds = 300\n";
 const IS_LOADED: &str = "document.querySelector('main[aria-busy=false]')";
-const VIEWS: [(&str, &str); 6] = [
-    ("overview", "/"),
+/// The views after the overview, which the link itself opens.
+const VIEWS: [(&str, &str); 5] = [
     ("map", "/map"),
     ("pods", "/list?kind=pods"),
     ("pods, filtered", "/list?kind=pods&q=web-49"),
@@ -35,6 +35,7 @@ const VIEWS: [(&str, &str); 6] = [
 
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
+    Command::new("chromedriver").arg("--version").output().context("install the package chromium-driver")?;
     let masters = MasterGroup::boot_with(&options.xebec, 1, PATIENT_CLUSTER).await?;
     let _nodes = HollowNodes::join(options, &masters, NODES, NodeKind::Simulated).await?;
     create_many(&masters.client(0)?, DEPLOYMENTS, deployment).await?;
@@ -53,7 +54,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let rounds = options.rounds;
     let peer = time(rounds, |_| run("get pods -A"))?;
     let (server, link) = start_server(&mut xctl("ui --no-browser"), &masters)?;
-    let browser = Browser::open(&link);
+    let browser = HeadlessBrowser::open(&link);
     let first_overview = await_frame(&browser, IS_LOADED)?;
     let load = |url| {
         browser.visit(url);
@@ -64,8 +65,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         &format!("xctl ui with {} pods; xctl get pods -A takes {peer:.0} ms", DEPLOYMENTS * REPLICAS),
         &["view", "first, ms", "again, ms", "ratio"],
     );
-    for (name, url) in VIEWS {
-        let first = if url == "/" { first_overview } else { load(url)? };
+    let mut add_view = |name: &str, url, first: f64| {
         let again = median(&mut (0..rounds).map(|_| load(url)).collect::<Result<Vec<_>>>()?);
         report.add_row([
             name.to_owned(),
@@ -73,6 +73,11 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
             format!("{again:.0}"),
             format!("{:.1}", peer / again),
         ]);
+        anyhow::Ok(())
+    };
+    add_view("overview", "/", first_overview)?;
+    for (name, url) in VIEWS {
+        add_view(name, url, load(url)?)?;
     }
     load("/map")?;
     let delay = time(rounds, |round| {
@@ -108,8 +113,8 @@ fn start_server(command: &mut Command, masters: &MasterGroup) -> Result<(ChildPr
 }
 
 /// Waits until the browser has drawn a frame in which the condition holds. Returns the milliseconds since it
-/// began to load the page.
-fn await_frame(browser: &Browser, condition: &str) -> Result<f64> {
+/// began to load the page: an upper bound, as the first look waits for WebDriver.
+fn await_frame(browser: &HeadlessBrowser, condition: &str) -> Result<f64> {
     let frame = "await new Promise(requestAnimationFrame)";
     let script = format!(
         "(async () => {{ do {frame}; while (!({condition})); {frame}; return performance.now() }})()"

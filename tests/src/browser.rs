@@ -22,20 +22,20 @@ const FLAGS: [&str; 6] = [
 ];
 
 /// When it is dropped, it asserts that no script has failed or broken the content security policy.
-pub struct Browser {
+pub struct HeadlessBrowser {
     session: String,
     origin: String,
     _driver: KillOnDrop,
 }
 
-impl Browser {
+impl HeadlessBrowser {
     /// Opens the link that `xctl ui` has printed.
     #[must_use]
     pub fn open(link: &str) -> Self {
         let (origin, _) = link.split_once("/#").expect("a link");
-        let mut driver = KillOnDrop(
-            Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn().expect("it starts"),
-        );
+        let started = Command::new("chromedriver").arg("--port=0").stdout(Stdio::piped()).spawn();
+        let mut driver =
+            KillOnDrop(started.expect("chromedriver starts: install the package chromium-driver"));
         let mut lines =
             BufReader::new(driver.0.stdout.as_mut().expect("a pipe")).lines().map_while(Result::ok);
         let port = lines
@@ -111,7 +111,7 @@ impl Browser {
     }
 }
 
-impl Drop for Browser {
+impl Drop for HeadlessBrowser {
     fn drop(&mut self) {
         let log = self.post("/se/log", &json!({"type": "browser"})).unwrap_or_default();
         let _ = curl_with_timeout(TIMEOUT, &["-XDELETE", &self.session]);

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use xebec_tests::browser::Browser;
+use xebec_tests::browser::HeadlessBrowser;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::{Xctl, XctlWatch};
 
@@ -23,9 +23,9 @@ impl PageServer {
         Self { link, _process: process }
     }
 
-    pub(crate) fn with_browser(kubeconfig: &Path) -> (Self, Browser) {
+    pub(crate) fn with_browser(kubeconfig: &Path) -> (Self, HeadlessBrowser) {
         let server = Self::start(kubeconfig);
-        let browser = Browser::open(&server.link);
+        let browser = HeadlessBrowser::open(&server.link);
         (server, browser)
     }
 }
