@@ -4,6 +4,8 @@
 //! what those leave unused goes to the others. Only when the shares would be too small to hold a few versions do
 //! the oldest changes go, whoever made them.
 
+use std::collections::{BTreeMap, HashMap};
+
 use crate::index::{HistoryIndex, IndexEntry};
 use crate::record::RecordScope;
 
@@ -84,15 +86,25 @@ impl<L: Copy> EvictionPlan<L> {
     ) -> Vec<&'a IndexEntry<L>> {
         let is_cluster = scope == RecordScope::Cluster;
         let narrower = if is_cluster { RecordScope::Namespace } else { RecordScope::Object };
-        let owner = |it: &&IndexEntry<L>| if is_cluster { (it.namespace, 0) } else { (it.resource, it.name) };
-        let (mut kept, mut owned): (Vec<_>, Vec<_>) = entries.into_iter().partition(|it| it.scope == scope);
-        owned.sort_unstable_by_key(|entry| (owner(entry), entry.id()));
-        let groups = || owned.chunk_by(|one, next| owner(one) == owner(next));
-        let share = fair_share(groups().map(total_bytes).collect(), bytes.saturating_sub(total_bytes(&kept)));
-        for group in groups() {
-            kept.extend(self.fit(group.to_vec(), share.max(MIN_SHARE_BYTES), narrower));
+        let owner = |it: &IndexEntry<L>| {
+            (it.scope != scope).then_some(if is_cluster { (it.namespace, 0) } else { (it.resource, it.name) })
+        };
+        let mut sizes = HashMap::<_, u64>::new();
+        entries.iter().for_each(|entry| *sizes.entry(owner(entry)).or_default() += entry.charged_bytes());
+        let room = bytes.saturating_sub(sizes.remove(&None).unwrap_or(0));
+        let share = fair_share(sizes.values().copied().collect(), room).max(MIN_SHARE_BYTES);
+        let mut large: BTreeMap<_, _> = sizes
+            .into_iter()
+            .filter(|(_, size)| *size > share)
+            .map(|(owner, _)| (owner, Vec::new()))
+            .collect();
+        let mut kept = Vec::new();
+        entries.into_iter().for_each(|entry| large.get_mut(&owner(entry)).unwrap_or(&mut kept).push(entry));
+        for group in large.into_values() {
+            kept.extend(self.fit(group, share, narrower));
         }
-        kept.sort_unstable_by_key(|entry| entry.id());
+        // The stable sort only has to merge the groups.
+        kept.sort_by_key(|entry| entry.id());
         kept
     }
 
