@@ -1,7 +1,7 @@
 //! This master's copy of the history of changes, in the folder `history/` beside the state's database.
 //!
 //! ```text
-//! state::machine ─► store (a queue) ─► folder ─► segments
+//! state::machine ─► store (a queue) ─► folder ─► compaction ─► segments
 //!                                        ▲
 //!             upkeep: forgets, and copies what is missing from other masters
 //! ```
@@ -14,6 +14,7 @@
 //!   that has them, or else become a gap.
 //! - A master of an earlier release does not say which of its writes are changes. Each ends a gap of everything.
 
+mod compaction;
 mod folder;
 mod segments;
 pub(crate) mod store;

@@ -34,6 +34,8 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const LOCKED_MESSAGE: &str = "could not acquire lock";
 const MAGIC: u8 = b'X';
 const VERSION: u8 = 1;
+/// The magic, the version and the checksum.
+pub(crate) const SEAL_BYTES: usize = 6;
 
 /// Why a database must not be used.
 #[derive(Debug, thiserror::Error)]
@@ -197,24 +199,29 @@ pub(crate) fn sync(tree: &sled::Tree, path: &Path) -> Result<(), DatabaseError> 
 
 /// Prefixes a record's body with magic, version and checksum.
 pub(crate) fn seal(body: &[u8]) -> IVec {
-    let mut record = Vec::with_capacity(body.len() + 6);
-    record.extend([MAGIC, VERSION]);
-    record.extend(crc32fast::hash(body).to_le_bytes());
-    record.extend(body);
+    let mut record = Vec::with_capacity(SEAL_BYTES + body.len());
+    seal_into(&mut record, body);
     record.into()
+}
+
+/// Like [`seal`], at the end of a buffer.
+pub(crate) fn seal_into(buffer: &mut Vec<u8>, body: &[u8]) {
+    buffer.extend([MAGIC, VERSION]);
+    buffer.extend(crc32fast::hash(body).to_le_bytes());
+    buffer.extend(body);
 }
 
 /// Verifies a record, and returns its body.
 pub(crate) fn unseal<'a>(record: &'a [u8], what: &dyn Fn() -> String) -> Result<&'a [u8], DatabaseError> {
     let checksum = || DatabaseError::Checksum { what: what() };
-    let (head, body) = record.split_at_checked(6).ok_or_else(checksum)?;
+    let (head, body) = record.split_at_checked(SEAL_BYTES).ok_or_else(checksum)?;
     if head[0] != MAGIC {
         return Err(checksum());
     }
     if head[1] > VERSION {
         return Err(DatabaseError::Newer { what: what(), found: head[1] });
     }
-    let crc: [u8; 4] = head[2..6].try_into().expect("slice has four bytes");
+    let crc: [u8; 4] = head[2..].try_into().expect("slice has four bytes");
     if u32::from_le_bytes(crc) != crc32fast::hash(body) {
         return Err(checksum());
     }

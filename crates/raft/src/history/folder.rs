@@ -1,6 +1,5 @@
 //! The open history: its files, their index, and the revisions that they cover. Every method may block.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -10,11 +9,12 @@ use xebec_history::{
     EvictionPlan, HistoryIndex, HistoryPage, HistoryQuery, HistoryRecord, IndexEntry, PlannedGap,
 };
 
-use super::segments::{FrameLocation, SegmentFiles};
+use super::compaction;
+use super::segments::{FrameAge, FrameLocation, SegmentFiles};
 use crate::disk::record_cipher::RecordCipher;
 
-/// Frames are written once they have this size together.
-const BATCH_BYTES: usize = if cfg!(test) { 8 << 10 } else { 256 << 10 };
+/// Frames are written once they have this size together. A larger buffer would need new pages each time.
+const BATCH_BYTES: usize = if cfg!(test) { 8 << 10 } else { 128 << 10 };
 
 pub(crate) struct HistoryFolder {
     files: SegmentFiles,
@@ -37,9 +37,13 @@ impl HistoryFolder {
 
     /// Adds the records that are new.
     pub(super) fn add(&mut self, records: impl IntoIterator<Item = HistoryRecord>) -> io::Result<()> {
+        self.write(FrameAge::Recent, records)
+    }
+
+    fn write(&mut self, age: FrameAge, records: impl IntoIterator<Item = HistoryRecord>) -> io::Result<()> {
         let (mut records, mut frames) = (records.into_iter().peekable(), Vec::new());
         while records.peek().is_some() {
-            let (mut location, mut entries) = (self.files.end(), Vec::new());
+            let (mut location, mut entries) = (self.files.end(age), Vec::new());
             while frames.len() < BATCH_BYTES
                 && let Some(record) = records.find(|it| !self.index.contains(it))
             {
@@ -47,7 +51,7 @@ impl HistoryFolder {
                 entries.push(self.index.entry(&record, bytes, location));
                 location.offset += bytes;
             }
-            self.files.append(&frames, entries.iter().map(|entry| entry.revision).max().unwrap_or(0))?;
+            self.files.append(age, &frames, entries.iter().map(|entry| entry.revision).max().unwrap_or(0))?;
             self.index.extend(entries);
             frames.clear();
         }
@@ -86,51 +90,20 @@ impl HistoryFolder {
         self.index.charged_bytes()
     }
 
-    /// Keeps about `bytes`, and nothing from before `oldest_ms`. [`Self::compact_segment`] then frees the space.
+    /// Keeps about `bytes`, and nothing from before `oldest_ms`. [`Self::compact`] then frees the space.
     pub(super) fn forget(&mut self, bytes: u64, oldest_ms: i64) -> io::Result<()> {
         let plan = EvictionPlan::new(&self.index, bytes, oldest_ms);
         let gap = |it: &PlannedGap<_>| Ok(self.read_record(&it.last)?.into_gap(it.scope, it.time_ms));
-        self.add(plan.gaps.iter().map(gap).collect::<io::Result<Vec<_>>>()?)?;
+        self.write(FrameAge::Old, plan.gaps.iter().map(gap).collect::<io::Result<Vec<_>>>()?)?;
         self.index.retain(|entry| !plan.forgets(entry));
         Ok(())
     }
 
-    /// Deletes the segments that hold only forgotten records, and one that holds some, after moving its others.
-    /// Returns whether there was such a one.
-    pub(super) fn compact_segment(&mut self) -> io::Result<bool> {
-        let mut used = BTreeMap::<u32, u32>::new();
-        self.index
-            .entries_mut()
-            .for_each(|entry| *used.entry(entry.location.segment).or_default() += entry.bytes);
-        let end = self.files.end();
-        if used.get(&end.segment).copied().unwrap_or(0) < end.offset {
-            self.files.start_segment();
-        }
-        self.files.lengths.retain(|segment, _| used.contains_key(segment));
-        let sparse = self
-            .files
-            .lengths
-            .iter()
-            .map(|(&it, &length)| (it, length))
-            .find(|(it, length)| used[it] < *length);
-        let moved = sparse.map(|(segment, length)| self.move_frames(segment, length)).transpose();
+    /// Frees a part of the space of forgotten records. Returns whether more is left.
+    pub(super) fn compact(&mut self) -> io::Result<bool> {
+        let outcome = compaction::step(&mut self.files, &mut self.index);
+        // On a full disk, too, this deletes the segments that the step has emptied.
         self.sync()?;
-        Ok(moved?.is_some())
-    }
-
-    fn move_frames(&mut self, segment: u32, length: u32) -> io::Result<()> {
-        let content = self.files.read(FrameLocation { segment, offset: 0 }, length)?;
-        let entries: Vec<_> =
-            self.index.entries_mut().filter(|entry| entry.location.segment == segment).collect();
-        let frames: Vec<_> =
-            entries.iter().map(|it| &content[it.location.offset as usize..][..it.bytes as usize]).collect();
-        let mut location = self.files.end();
-        self.files.append(&frames.concat(), entries.iter().map(|entry| entry.revision).max().unwrap_or(0))?;
-        for entry in entries {
-            entry.location = location;
-            location.offset += entry.bytes;
-        }
-        self.files.lengths.remove(&segment);
-        Ok(())
+        outcome
     }
 }

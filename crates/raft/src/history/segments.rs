@@ -14,13 +14,14 @@ use rangemap::RangeSet;
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_private_folder, if_found};
 use xebec_history::HistoryRecord;
 
-use crate::disk::database::{seal, unseal};
+use crate::disk::database::{SEAL_BYTES, seal, seal_into, unseal};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
 
 const MANIFEST: &str = "manifest";
-/// A segment of this size takes no more frames.
-const SEGMENT_BYTES: u32 = if cfg!(test) { 64 << 10 } else { 4 << 20 };
+/// A segment of this size takes no more frames. Forgetting a part of one means copying the rest, so it is small
+/// beside the quarter that the smallest history forgets at once.
+const SEGMENT_BYTES: u32 = if cfg!(test) { 64 << 10 } else { 1 << 20 };
 /// The last of a disk's space belongs to the log and the state.
 const MIN_FREE_BYTES: u64 = 24 << 20;
 const CIPHER_CONTEXT: &[u8] = b"history";
@@ -31,6 +32,15 @@ const LENGTH_BYTES: usize = size_of::<u32>();
 pub(super) struct FrameLocation {
     pub(super) segment: u32,
     pub(super) offset: u32,
+}
+
+/// Each age has its own segments, so that the frames of a segment tend to be forgotten together.
+#[derive(Clone, Copy)]
+pub(super) enum FrameAge {
+    /// New changes.
+    Recent,
+    /// Frames that were moved, and the gaps of forgotten ones.
+    Old,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -49,8 +59,8 @@ pub(super) struct SegmentFiles {
     path: PathBuf,
     cipher: RecordCipher,
     pub(super) lengths: BTreeMap<u32, u32>,
-    /// The segment that takes new frames. It may not exist yet.
-    active: u32,
+    /// For each [`FrameAge`], the segment that takes its frames. It may not exist yet.
+    active: [u32; 2],
     newest: BTreeMap<u32, u64>,
     on_disk: SegmentManifest,
 }
@@ -64,12 +74,12 @@ impl SegmentFiles {
         mut visit: impl FnMut(&HistoryRecord, u32, FrameLocation),
     ) -> io::Result<(Self, RangeSet<u64>)> {
         let on_disk = read_manifest(path)?;
-        let active = on_disk.lengths.keys().last().copied().unwrap_or(0);
+        let last = on_disk.lengths.keys().last().copied().unwrap_or(0);
         let mut files = Self {
             path: path.to_owned(),
             cipher: cipher.clone(),
             lengths: BTreeMap::new(),
-            active,
+            active: [last, last + 1],
             newest: BTreeMap::new(),
             on_disk,
         };
@@ -91,17 +101,18 @@ impl SegmentFiles {
         }
         if files.lengths != files.on_disk.lengths {
             tracing::warn!(path = %path.display(), "the history is damaged: asking the other masters for it");
-            files.start_segment();
+            files.close_segment(last);
         }
         Ok((files, seen))
     }
 
     /// Adds a record's frame to `frames`, and returns its size.
     pub(super) fn encode(&self, record: &HistoryRecord, frames: &mut Vec<u8>) -> u32 {
-        let sealed = seal(&self.cipher.encrypt(CIPHER_CONTEXT, &record.encode_to_vec()));
-        let bytes = u32::try_from(LENGTH_BYTES + sealed.len()).expect("a record has two objects");
+        let plain = record.encode_to_vec();
+        let body = self.cipher.encrypt(CIPHER_CONTEXT, &plain);
+        let bytes = u32::try_from(LENGTH_BYTES + SEAL_BYTES + body.len()).expect("a record has two objects");
         frames.extend(bytes.to_be_bytes());
-        frames.extend_from_slice(&sealed);
+        seal_into(frames, &body);
         bytes
     }
 
@@ -112,16 +123,17 @@ impl SegmentFiles {
         Some((HistoryRecord::decode(&*self.cipher.decrypt(CIPHER_CONTEXT, body)?).ok()?, bytes))
     }
 
-    /// Where the next frames go.
-    pub(super) fn end(&self) -> FrameLocation {
-        FrameLocation { segment: self.active, offset: self.lengths.get(&self.active).copied().unwrap_or(0) }
+    /// Where the next frames of this age go.
+    pub(super) fn end(&self, age: FrameAge) -> FrameLocation {
+        let segment = self.active[age as usize];
+        FrameLocation { segment, offset: self.lengths.get(&segment).copied().unwrap_or(0) }
     }
 
-    pub(super) fn append(&mut self, frames: &[u8], newest_revision: u64) -> io::Result<()> {
+    pub(super) fn append(&mut self, age: FrameAge, frames: &[u8], newest_revision: u64) -> io::Result<()> {
         if frames.is_empty() {
             return Ok(());
         }
-        let FrameLocation { segment, offset } = self.end();
+        let FrameLocation { segment, offset } = self.end(age);
         self.create_folder()?;
         check_room(&self.path)?;
         let mut options = OpenOptions::new();
@@ -134,13 +146,15 @@ impl SegmentFiles {
         let length = offset + u32::try_from(frames.len()).expect("frames come in small batches");
         self.lengths.insert(segment, length);
         if length >= SEGMENT_BYTES {
-            self.start_segment();
+            self.close_segment(segment);
         }
         Ok(())
     }
 
-    pub(super) fn start_segment(&mut self) {
-        self.active += 1;
+    /// From now on, no frames go to this segment.
+    pub(super) fn close_segment(&mut self, segment: u32) {
+        let unused = self.active[0].max(self.active[1]) + 1;
+        self.active = self.active.map(|active| if active == segment { unused } else { active });
     }
 
     pub(super) fn read_record(&self, location: FrameLocation, bytes: u32) -> io::Result<HistoryRecord> {

@@ -1,5 +1,6 @@
 //! The history's folder on a real disk: restarts, crashes, damage, encryption and its size.
 
+use std::collections::BTreeMap;
 use std::fs;
 
 use xebec_history::{AppliedChange, RecordScope};
@@ -82,11 +83,30 @@ fn forgotten_changes_leave_the_disk() {
         change(&store, &mut state, &format!("quiet{round}"), 10);
         (0..200).for_each(|_| change(&store, &mut state, "busy", 1000));
         store.with_folder(|folder| folder.forget(200_000, 0)).expect("forgotten");
-        while store.with_folder(HistoryFolder::compact_segment).expect("compacted") {}
+        while store.with_folder(HistoryFolder::compact).expect("compacted") {}
         let bytes: usize = read_files(dir.path()).values().map(Vec::len).sum();
         assert!((190_000..201_000).contains(&bytes), "{bytes}");
     }
     assert!(contains(dir.path(), "quiet0-1-") && !contains(dir.path(), "busy-2-"));
+    assert_eq!(
+        export(&HistoryStore::new(dir.path(), &RecordCipher::default()), &state),
+        export(&store, &state)
+    );
+}
+
+#[test]
+fn a_full_history_copies_little_of_what_it_keeps() {
+    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    let mut written = BTreeMap::new();
+    for round in 0..24 {
+        (0..250).for_each(|number| change(&store, &mut state, &format!("c{round}-{number}"), 1000));
+        store.with_folder(|folder| folder.forget(768 << 10, 0)).expect("forgotten");
+        written.extend(read_files(dir.path()).into_iter().map(|(path, content)| (path, content.len())));
+        while store.with_folder(HistoryFolder::compact).expect("compacted") {}
+    }
+    let bytes_per_change = written.values().sum::<usize>() / (24 * 250);
+    assert!((1000..1300).contains(&bytes_per_change), "{bytes_per_change}");
     assert_eq!(
         export(&HistoryStore::new(dir.path(), &RecordCipher::default()), &state),
         export(&store, &state)

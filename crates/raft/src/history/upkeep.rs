@@ -117,7 +117,7 @@ impl RaftHandle {
         let bytes = if used > room { room / 4 * 3 } else { u64::MAX };
         let oldest_ms = Timestamp::now().checked_sub(limits.age).map_or(i64::MIN, Timestamp::as_millisecond);
         self.with_history(move |folder| folder.forget(bytes, oldest_ms)).await?;
-        while self.with_history(HistoryFolder::compact_segment).await? {}
+        while self.with_history(HistoryFolder::compact).await? {}
         Ok(())
     }
 
