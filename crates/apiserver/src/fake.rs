@@ -110,7 +110,7 @@ impl MemoryStoreState {
         let change = AppliedChange::new(&self.latest, transaction);
         let reply = self.latest.apply(transaction, self.term).expect("the transaction has no state hash");
         if let (TransactionReply::Applied { .. }, Some(record)) =
-            (&reply, change.and_then(AppliedChange::into_record))
+            (&reply, AppliedChange::into_records(change).next())
         {
             self.add_record(record);
         }

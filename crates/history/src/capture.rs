@@ -3,6 +3,7 @@
 //! The first step runs between two entries of the log and copies no object. The second runs on another thread.
 
 use bytes::Bytes;
+use memchr::memmem;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, UID};
 use xebec_model::pod;
 use xebec_state::{ChangeAuthor, Key, Operation, State, Transaction, json_scan};
@@ -59,10 +60,21 @@ impl AppliedChange {
         (self.scope, self.before, self.after) = (RecordScope::Object, None, None);
     }
 
-    /// `None` for a change that only reports progress.
-    #[must_use]
-    pub fn into_record(self) -> Option<HistoryRecord> {
-        let Self { revision, scope, author, key, stored_namespace, before, after } = self;
+    /// Leaves out the changes that only report progress.
+    pub fn into_records(changes: impl IntoIterator<Item = Self>) -> impl Iterator<Item = HistoryRecord> {
+        // Changes come in runs of one namespace, and reading it costs as much as reading a small object.
+        let (mut namespace, mut namespace_uid) = (None, String::new());
+        changes.into_iter().filter_map(move |mut change| {
+            if change.stored_namespace != namespace {
+                namespace = change.stored_namespace.take();
+                namespace.as_deref().and_then(uid).unwrap_or_default().clone_into(&mut namespace_uid);
+            }
+            change.into_record(&namespace_uid)
+        })
+    }
+
+    fn into_record(self, namespace_uid: &str) -> Option<HistoryRecord> {
+        let Self { revision, scope, author, key, before, after, .. } = self;
         let [mut before, mut after] = [before, after].map(|object| object.as_deref().map(remembered_form));
         // A deletion counts when somebody asks for it. What follows is its progress.
         if before.as_deref().is_some_and(is_terminating) {
@@ -81,7 +93,7 @@ impl AppliedChange {
             author,
             resource: key.resource.to_string(),
             namespace: if *key.resource == *NAMESPACES { &key.name } else { &key.namespace }.to_string(),
-            namespace_uid: stored_namespace.as_deref().and_then(uid).unwrap_or_default().to_owned(),
+            namespace_uid: namespace_uid.to_owned(),
             name: key.name.to_string(),
             before,
             after,
@@ -110,12 +122,19 @@ fn uid(object: &[u8]) -> Option<&str> {
 }
 
 fn is_terminating(object: &[u8]) -> bool {
-    json_scan::plain_text(object, DELETION_TIMESTAMP.path().iter().copied()).is_some()
+    find_rare(object, DELETION_TIMESTAMP.path())
+        .is_some_and(|value| json_scan::plain_text(value, []).is_some())
+}
+
+/// Like [`json_scan::find`], and quicker for a member that most objects lack.
+fn find_rare<'a>(object: &'a [u8], path: &[&str]) -> Option<&'a [u8]> {
+    memmem::find(object, path.last()?.as_bytes())?;
+    json_scan::find(object, path.iter().copied())
 }
 
 /// Finalizers are the bookkeeping of controllers.
 fn differs(before: Option<&[u8]>, after: Option<&[u8]>) -> bool {
-    let has_finalizers = |object| json_scan::find(object, FINALIZERS.path().iter().copied()).is_some();
+    let has_finalizers = |object| find_rare(object, FINALIZERS.path()).is_some();
     let content = |object| json_scan::without_members(object, &[FINALIZERS.path()]);
     match (before, after) {
         (Some(old), Some(new)) if has_finalizers(old) || has_finalizers(new) => content(old) != content(new),

@@ -113,7 +113,7 @@ impl HistoryStore {
         let gap = last_unattributed
             .filter(|revision| !folder.seen.contains(revision))
             .map(|revision| HistoryRecord::cluster_gap(revision, Timestamp::now().as_millisecond()));
-        let mut records = changes.into_iter().filter_map(AppliedChange::into_record).chain(gap).peekable();
+        let mut records = AppliedChange::into_records(changes).chain(gap).peekable();
         if records.peek().is_none() || self.report(folder.add(records)) {
             folder.seen.extend(revisions);
         }

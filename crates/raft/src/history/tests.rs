@@ -53,6 +53,22 @@ fn a_replay_repeats_no_gap_for_a_write_without_an_author() {
 }
 
 #[test]
+fn each_change_of_a_batch_has_the_uid_of_its_own_namespace() {
+    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    change(&store, &mut state, "web", 1);
+    for uid in ["first", "second"] {
+        let namespace = format!(r#"{{"metadata":{{"uid":"{uid}"}}}}"#);
+        let operations = vec![Operation::Put(Key::new("namespaces", "", "shop"), namespace.into())];
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        (0..2).for_each(|_| change(&store, &mut state, "web", 1));
+    }
+    let changes = store.export(state.revision()).filter(|record| record.scope() == RecordScope::Change);
+    let uids = Vec::from_iter(changes.map(|record| record.namespace_uid));
+    assert_eq!(uids, ["", "first", "first", "second", "second"]);
+}
+
+#[test]
 fn damage_anywhere_becomes_a_gap() {
     let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
     let open = || HistoryStore::new(dir.path(), &RecordCipher::default());

@@ -65,7 +65,7 @@ pub(crate) fn state_after_log(
                 .apply(&transaction, entry.log_id.leader_id.term)
                 .map_err(|error| invalid(error.to_string()))?;
             if let TransactionReply::Applied { .. } = reply {
-                history.extend(change.and_then(AppliedChange::into_record));
+                history.extend(AppliedChange::into_records(change));
             }
         }
         rest.start = last.log_id.index + 1;
