@@ -96,7 +96,7 @@ impl IngressTable {
         mut find_path: impl FnMut(&'a HostRules) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason>,
     ) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
         let scopes = self.scopes(host);
-        let owner = self.exclusive_owner(host);
+        let owner = self.exclusive_owner(scopes.clone());
         let is_allowed =
             |backend: &&Arc<IngressBackend>| owner.is_none_or(|owner| backend.namespace == *owner);
         // The default backend of all hosts is the last resort, also if it is refused.
@@ -123,14 +123,13 @@ impl IngressTable {
         by_host.get(&name).or_else(|| {
             let wildcard = format!("*.{}", parent_domain(&name)?);
             let (namespace, _) = self.certificates.get(&wildcard)?;
-            by_host
-                .get(&wildcard)
-                .filter(|_| self.exclusive_owner(&name).is_none_or(|owner| owner == namespace))
+            let owner = self.exclusive_owner(self.scopes(&name));
+            by_host.get(&wildcard).filter(|_| owner.is_none_or(|owner| owner == namespace))
         })
     }
 
-    fn exclusive_owner(&self, host: &str) -> Option<&String> {
-        self.has_exclusive_hosts.then(|| &self.narrowest_rules(host).owner).filter(|owner| !owner.is_empty())
+    fn exclusive_owner<'a>(&self, mut scopes: impl Iterator<Item = &'a HostRules>) -> Option<&'a String> {
+        scopes.next().map(|rules| &rules.owner).filter(|owner| self.has_exclusive_hosts && !owner.is_empty())
     }
 
     /// Who gets a connection with this server name without its TLS being ended.
