@@ -93,7 +93,11 @@ impl<L> HistoryIndex<L> {
     /// The revision of the newest gap of everything, or 0.
     #[must_use]
     pub fn complete_after(&self) -> u64 {
-        self.entries.iter().rfind(|entry| entry.scope == RecordScope::Cluster).map_or(0, |gap| gap.revision)
+        self.newest_cluster_gap().map_or(0, |gap| gap.revision)
+    }
+
+    pub(crate) fn newest_cluster_gap(&self) -> Option<&IndexEntry<L>> {
+        self.entries.iter().rfind(|entry| entry.scope == RecordScope::Cluster)
     }
 
     /// The size that counts against the limit.

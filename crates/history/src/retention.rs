@@ -33,7 +33,7 @@ impl<L: Copy> EvictionPlan<L> {
     #[must_use]
     pub fn new(index: &HistoryIndex<L>, bytes: u64, oldest_ms: i64) -> Self {
         let is_wide_gap = |entry: &IndexEntry<L>| entry.scope == RecordScope::Cluster;
-        let newest_gap = index.entries.iter().rfind(|entry| is_wide_gap(entry));
+        let newest_gap = index.newest_cluster_gap();
         // The newest gap of everything says all that earlier ones do.
         let (repeated, entries): (Vec<&IndexEntry<L>>, Vec<_>) = index.entries.iter().partition(|it| {
             is_wide_gap(it)
