@@ -197,6 +197,16 @@ impl Masters {
         fs::read_to_string(self.master_dir(name).join("master.toml")).expect("the file is readable")
     }
 
+    /// Stops a master, and starts it with this configuration.
+    ///
+    /// # Panics
+    /// If its configuration cannot be written.
+    pub fn restart_with(&mut self, name: &str, config: &str) {
+        self.terminate(name);
+        fs::write(self.master_dir(name).join("master.toml"), config).expect("the file is written");
+        self.start(name);
+    }
+
     /// Configures a stopped master with a new loopback address, and with these masters in `join`.
     ///
     /// # Panics

@@ -54,10 +54,7 @@ fn leader_switches_a_part_off_for_a_follower(masters: &mut Masters) {
     let follower = if leader == "m2" { "m3" } else { "m2" };
     let config = masters.read_config(follower);
     for (list, expected) in [("['local-path']", ""), ("[]", "local-path")] {
-        masters.terminate(follower);
-        let changed = format!("{config}[cluster]\ndisable = {list}\n");
-        fs::write(masters.master_dir(follower).join("master.toml"), changed).expect("the file is written");
-        masters.start(follower);
+        masters.restart_with(follower, &format!("{config}[cluster]\ndisable = {list}\n"));
         masters.eventually("the storage classes", || {
             let classes =
                 masters.xctl().run(&["get", "storageclasses", "-o=jsonpath={.items[*].metadata.name}"])?;

@@ -97,12 +97,6 @@ fn await_everywhere(masters: &Masters, object: &str, expected: &Value) {
     }
 }
 
-fn restart_with(masters: &mut Masters, name: &str, config: &str) {
-    masters.terminate(name);
-    fs::write(masters.master_dir(name).join("master.toml"), config).expect("the file is written");
-    masters.start(name);
-}
-
 fn history_outlives_kills_damage_and_encryption(masters: &mut Masters) {
     xctl(masters, "create configmap sail --from-literal cloth=lateen");
     xctl(masters, "delete configmap sail");
@@ -120,11 +114,8 @@ fn history_outlives_kills_damage_and_encryption(masters: &mut Masters) {
 
     let keys = masters.dir().join("keys.yaml");
     write_private(&keys, KEYS);
-    restart_with(
-        masters,
-        "m2",
-        &format!("encryption_provider_config = {keys:?}\n{}", masters.read_config("m2")),
-    );
+    masters
+        .restart_with("m2", &format!("encryption_provider_config = {keys:?}\n{}", masters.read_config("m2")));
     await_everywhere(masters, "cm/sail", &expected);
     masters.terminate("m2");
     assert!(!contains(&masters.data_dir("m2"), "lateen"));
@@ -151,7 +142,7 @@ fn busy_object_leaves_the_others_their_history(masters: &mut Masters) {
 }
 
 fn history_can_be_switched_off(masters: &mut Masters) {
-    restart_with(masters, "m3", &format!("{}[cluster]\nhistory_days = 0\n", masters.read_config("m3")));
+    masters.restart_with("m3", &format!("{}[cluster]\nhistory_days = 0\n", masters.read_config("m3")));
     masters.eventually("a write", || {
         masters.xctl_for("m3").run(&["annotate", "namespace", "default", "a=b", "--overwrite"])
     });
