@@ -81,9 +81,13 @@ fn cluster_id(dir: &Path) -> String {
 
 /// Polls until the condition holds. Panics after [`TIMEOUT`].
 async fn eventually(what: &str, condition: impl Fn() -> bool) {
-    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    eventually_within(TIMEOUT, what, condition).await;
+}
+
+async fn eventually_within(timeout: Duration, what: &str, condition: impl Fn() -> bool) {
+    let deadline = tokio::time::Instant::now() + timeout;
     while !condition() {
-        assert!(tokio::time::Instant::now() < deadline, "{what}: not within {TIMEOUT:?}");
+        assert!(tokio::time::Instant::now() < deadline, "{what}: not within {timeout:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
