@@ -27,13 +27,22 @@ impl WorkspaceDirs {
     }
 }
 
+/// A call of cargo without the variables by which `cargo run` describes this package. Build scripts watch them, so
+/// a build from here and one from a shell would each make the other start over.
+pub(crate) fn cargo_command() -> Command {
+    let mut cargo = Command::new("cargo");
+    let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+        cargo.env_remove(name);
+    }
+    cargo
+}
+
 /// Builds packages with the release profile, and returns the folder of their binaries.
 pub(crate) fn build_release(target_dir: &Path, arch: Architecture, packages: &[&str]) -> Result<PathBuf> {
     let packages = packages.iter().map(|name| format!("--package={name}"));
     run_checked(
-        Command::new("cargo")
-            .args(["build", "--release", "--locked", "--target", arch.triple()])
-            .args(packages),
+        cargo_command().args(["build", "--release", "--locked", "--target", arch.triple()]).args(packages),
     )?;
     Ok(target_dir.join(arch.triple()).join("release"))
 }

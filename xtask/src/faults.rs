@@ -1,13 +1,12 @@
 //! `cargo xtask faults` and `cargo xtask simulate`: the seeded tests of CI, with many more seeds.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::Result;
 use clap::Args;
 
 use crate::checklist::Checklist;
-use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
+use crate::commands::{WorkspaceDirs, cargo_command, named_or_release_binary, run_checked};
 use crate::release_check::{cargo_test, previous_release};
 
 /// Arguments of `faults`.
@@ -58,7 +57,7 @@ pub(crate) fn run_schedules(
 }
 
 pub(crate) fn simulate(args: &SimulateArgs) -> Result<()> {
-    let mut test = Command::new("cargo");
+    let mut test = cargo_command();
     test.args([
         "test",
         "--profile=simulation",

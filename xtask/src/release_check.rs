@@ -12,7 +12,7 @@ use clap::{Args, ValueEnum};
 
 pub(crate) use self::released_data::previous_release;
 use crate::checklist::Checklist;
-use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
+use crate::commands::{WorkspaceDirs, cargo_command, named_or_release_binary, run_checked};
 use crate::{conformance, faults, package};
 
 /// Arguments of `release-check`.
@@ -75,7 +75,7 @@ fn test_faults(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
 }
 
 pub(crate) fn cargo_test(binary: &Path) -> Command {
-    let mut cargo = Command::new("cargo");
+    let mut cargo = cargo_command();
     cargo.args(["test", "--workspace", "--locked"]);
     cargo.env("XEBEC_TEST_BINARY", binary).env("XEBEC_TEST_NO_SKIPS", "1");
     cargo

@@ -9,12 +9,11 @@ mod source_files;
 mod string_paths;
 mod unused_dependencies;
 
-use std::process::Command;
-
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{Metadata, MetadataCommand};
 
 use crate::checklist::Checklist;
+use crate::commands::cargo_command;
 
 type Check = fn(&Metadata) -> Result<()>;
 
@@ -43,7 +42,7 @@ pub(crate) fn run() -> Result<()> {
         checklist.run(name, || check(&metadata));
     }
     // It is slow to install, and `licenses` covers its most important check.
-    if Command::new("cargo").args(["deny", "--version"]).output()?.status.success() {
+    if cargo_command().args(["deny", "--version"]).output()?.status.success() {
         checklist.run("cargo-deny", || cargo(&["deny", "check", "licenses", "bans", "sources"], &[]));
     } else {
         println!("verify: cargo-deny: NOT RUN; install it with `cargo install cargo-deny`");
@@ -57,7 +56,7 @@ fn fail_if_any(violations: Vec<String>) -> Result<()> {
 }
 
 fn cargo(args: &[&str], env: &[(&str, &str)]) -> Result<()> {
-    let status = Command::new("cargo")
+    let status = cargo_command()
         .args(args)
         .envs(env.iter().copied())
         .status()
