@@ -1,7 +1,7 @@
 //! This master's copy of the history of changes, in the folder `history/` beside the state's database.
 //!
 //! ```text
-//! state::machine ─► store (a queue) ─► folder ─► compaction ─► segments
+//! state::machine ─► store (a queue) ─► folder ─► segments ◄─ compaction: moves what stays
 //!                                        ▲
 //!             upkeep: forgets, and copies what is missing from other masters
 //! ```
