@@ -134,8 +134,7 @@ impl Masters {
     fn add_master(&mut self, index: usize, settings: &str) {
         let name = self.masters[index].name.clone();
         fs::create_dir_all(self.master_dir(&name)).expect("the directory is accessible");
-        fs::write(self.master_dir(&name).join("master.toml"), self.config(index) + settings)
-            .expect("the file is written");
+        self.write_config(&name, &(self.config(index) + settings));
         if index > 0 {
             self.write_token(&name);
         }
@@ -188,13 +187,27 @@ impl Masters {
         text
     }
 
+    /// The path of a master's configuration.
+    #[must_use]
+    pub fn config_path(&self, name: &str) -> PathBuf {
+        self.master_dir(name).join("master.toml")
+    }
+
     /// Returns a master's configuration.
     ///
     /// # Panics
     /// If it cannot be read.
     #[must_use]
     pub fn read_config(&self, name: &str) -> String {
-        fs::read_to_string(self.master_dir(name).join("master.toml")).expect("the file is readable")
+        fs::read_to_string(self.config_path(name)).expect("the file is readable")
+    }
+
+    /// Replaces a master's configuration, for its next start.
+    ///
+    /// # Panics
+    /// If it cannot be written.
+    pub fn write_config(&self, name: &str, config: &str) {
+        fs::write(self.config_path(name), config).expect("the file is written");
     }
 
     /// Stops a master, and starts it with this configuration.
@@ -203,7 +216,7 @@ impl Masters {
     /// If its configuration cannot be written.
     pub fn restart_with(&mut self, name: &str, config: &str) {
         self.terminate(name);
-        fs::write(self.master_dir(name).join("master.toml"), config).expect("the file is written");
+        self.write_config(name, config);
         self.start(name);
     }
 
@@ -217,8 +230,7 @@ impl Masters {
         let join: Vec<String> = join.iter().map(|other| self.client_address(other)).collect();
         let text = self.read_config(name).replace(&format!("{old}:"), &format!("{new}:"));
         let kept: Vec<&str> = text.lines().filter(|line| !line.starts_with("join = ")).collect();
-        let text = format!("join = {join:?}\n{}\n", kept.join("\n"));
-        fs::write(self.master_dir(name).join("master.toml"), text).expect("the file is written");
+        self.write_config(name, &format!("join = {join:?}\n{}\n", kept.join("\n")));
     }
 
     /// The path of the admin kubeconfig that this master writes.
@@ -237,11 +249,7 @@ impl Masters {
     #[must_use]
     pub fn command(&self, name: &str, words: &[&str]) -> Command {
         let mut command = Command::new(programs::xebec());
-        command
-            .args(words)
-            .arg("--config")
-            .arg(self.master_dir(name).join("master.toml"))
-            .current_dir(self.dir());
+        command.args(words).arg("--config").arg(self.config_path(name)).current_dir(self.dir());
         command
     }
 

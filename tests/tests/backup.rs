@@ -227,7 +227,7 @@ fn interrupted_restore_is_repeated_at_later_revisions(masters: &mut Masters) {
     let data = restore_into(masters, "twice", "m1");
     // Like that of `xebec up`, this master knows the others only from the backup.
     let config = masters.read_config("m1").replace("join = ", "# join = ");
-    fs::write(masters.master_dir("m1").join("master.toml"), config).expect("the file is written");
+    masters.write_config("m1", &config);
     expect_refused_start(masters, "m1", "the restore would found a second cluster");
     masters.kill("m2");
     masters.kill("m3");

@@ -61,8 +61,9 @@ fn leader_switches_a_part_off_for_a_follower(masters: &mut Masters) {
             ensure!(classes.trim() == expected, "{classes}");
             Ok(())
         });
+        assert_ne!(masters.eventually("a leader", || masters.xctl().leader()), follower);
     }
-    fs::write(masters.master_dir(follower).join("master.toml"), config).expect("the file is written");
+    masters.write_config(follower, &config);
     wait_for_members(masters, &ALL);
 }
 

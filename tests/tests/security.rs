@@ -214,8 +214,7 @@ fn peer_port_admits_only_masters() {
 #[test]
 fn running_master_issues_a_new_admin_kubeconfig() {
     let mut masters = Masters::one();
-    let (config, next) =
-        (masters.master_dir("m1").join("master.toml"), masters.dir().join("next.kubeconfig"));
+    let (config, next) = (masters.config_path("m1"), masters.dir().join("next.kubeconfig"));
     let kubeconfig_command = || {
         let mut command = Command::new(programs::xebec());
         command.args(["kubeconfig", "--config"]).arg(&config).arg("--output").arg(&next);

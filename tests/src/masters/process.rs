@@ -23,7 +23,7 @@ impl Masters {
             Some(hosts) => hosts.command(self.index(name), program),
             None => Command::new(program),
         };
-        command.args(["master", "--config"]).arg(self.master_dir(name).join("master.toml"));
+        command.args(["master", "--config"]).arg(self.config_path(name));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         let index = self.index(name);
         assert!(self.masters[index].child.is_none(), "{name} is already running");
