@@ -103,6 +103,13 @@ fn passthrough_bypasses_no_login_and_no_older_namespace() {
     );
 }
 
+fn make_hosts_exclusive(cluster: &mut TestCluster) {
+    let annotations = json!({"ingress.xebec.io/exclusive-hosts": "true"});
+    cluster.services.push(object(
+        json!({"metadata": {"namespace": "kube-system", "name": "ingress", "annotations": annotations}}),
+    ));
+}
+
 #[test]
 fn an_exclusive_host_belongs_to_the_oldest_namespace() {
     let younger = ["x.com/login", "a.y.com/login", "*.com/", "/"]
@@ -125,10 +132,7 @@ fn an_exclusive_host_belongs_to_the_oldest_namespace() {
         })
     };
     assert_eq!(logins(&cluster), ["younger"; 3]);
-    let annotations = json!({"ingress.xebec.io/exclusive-hosts": "true"});
-    cluster.services.push(object(
-        json!({"metadata": {"namespace": "kube-system", "name": "ingress", "annotations": annotations}}),
-    ));
+    make_hosts_exclusive(&mut cluster);
     assert_eq!(logins(&cluster), ["404", "owner", "younger"]);
     assert!(cluster.problems().contains("younger Conflict: host \"x.com\" belongs to namespace default"));
 }
@@ -146,10 +150,7 @@ fn a_wildcard_certificate_covers_no_exclusive_host_of_another_namespace() {
             .map(|host| table.find_certificate(&table.certificates, host).is_some())
     };
     assert_eq!(covered(cluster.table()), [true; 3]);
-    let annotations = json!({"ingress.xebec.io/exclusive-hosts": "true"});
-    cluster.services.push(object(
-        json!({"metadata": {"namespace": "kube-system", "name": "ingress", "annotations": annotations}}),
-    ));
+    make_hosts_exclusive(&mut cluster);
     assert_eq!(covered(cluster.table()), [false, true, true]);
 }
 
