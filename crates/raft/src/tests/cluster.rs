@@ -65,12 +65,26 @@ impl TestMember {
     }
 
     /// Stops the member as a crash would, without notifying its peers.
-    async fn stop(self) {
+    async fn stop(self) -> StoppedMember {
         self.server.abort();
         self.stop.cancel();
         // Open connections hold the services, which keep the log open.
         let _ = self.server.await;
         self.node.shutdown().await;
+        StoppedMember { id: self.id, address: self.member.peer_address }
+    }
+}
+
+struct StoppedMember {
+    id: u64,
+    address: String,
+}
+
+impl StoppedMember {
+    /// Starts the member again, at the address that its peers know.
+    async fn restart(&self, dir: &TempDir) -> TestMember {
+        let listener = TcpListener::bind(&self.address).await.expect("previous port is free");
+        TestMember::start(dir.path(), self.id, listener, true).await.expect("starts again")
     }
 }
 

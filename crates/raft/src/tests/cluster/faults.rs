@@ -154,7 +154,7 @@ async fn writes_continue_during_a_leader_change() {
         }
         acknowledged
     };
-    let (acknowledged, ()) = tokio::join!(futures::future::join_all((0..8).map(write)), killed.stop());
+    let (acknowledged, _) = tokio::join!(futures::future::join_all((0..8).map(write)), killed.stop());
     let acknowledged: Vec<String> = acknowledged.into_iter().flatten().collect();
     assert!(acknowledged.len() > 8 * 30, "{}", acknowledged.len());
     for reader in &members {

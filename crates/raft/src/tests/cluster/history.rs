@@ -37,12 +37,9 @@ async fn a_lost_history_is_copied_from_the_member_that_has_most() {
     let gap = xebec_history::HistoryRecord::cluster_gap(2, 0);
     members[0].node.handle.history.import(vec![gap], 2).expect("stored");
 
-    let third = members.remove(2);
-    let address = third.member.peer_address.clone();
-    third.stop().await;
+    let third = members.remove(2).stop().await;
     std::fs::remove_dir_all(dir.path().join("m3/state/history")).expect("removed");
-    let listener = TcpListener::bind(address).await.expect("the port is free");
-    let third = TestMember::start(dir.path(), 3, listener, true).await.expect("starts");
+    let third = third.restart(&dir).await;
     third
         .node
         .set_history_limits(Some(HistoryLimits { age: jiff::SignedDuration::MAX, bytes: 1 << 20 }))

@@ -54,9 +54,7 @@ async fn offline_member_catches_up_from_a_snapshot() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let mut members = start_three(&dir).await;
     let leader = wait_for_leader(&members).await;
-    let offline = members.remove((leader + 1) % 3);
-    let (id, address) = (offline.id, offline.member.peer_address.clone());
-    offline.stop().await;
+    let offline = members.remove((leader + 1) % 3).stop().await;
     let leader = wait_for_leader(&members).await;
     // More than the log keeps, and larger than a chunk.
     for _ in 0..30 {
@@ -71,8 +69,7 @@ async fn offline_member_catches_up_from_a_snapshot() {
         });
         futures::future::join_all(writes).await;
     }
-    let listener = TcpListener::bind(&address).await.expect("previous port is free");
-    let restarted = TestMember::start(dir.path(), id, listener, true).await.expect("starts again");
+    let restarted = offline.restart(&dir).await;
     let expected = members[leader].node.state().revision();
     let seen = expected - 100;
     let mut revisions = restarted.node.revisions();
@@ -105,10 +102,7 @@ async fn restart_restores_the_state() {
         single.node.propose(&create(&format!("w-{i}"), 100_000)).await.expect("accepted");
     }
     let before = single.node.state();
-    let address = single.member.peer_address.clone();
-    single.stop().await;
-    let listener = TcpListener::bind(&address).await.expect("previous port is free");
-    let again = TestMember::start(dir.path(), 1, listener, true).await.expect("starts again");
+    let again = single.stop().await.restart(&dir).await;
     wait_for_leader(std::slice::from_ref(&again)).await;
     let after = again.node.state();
     assert_eq!((after.revision(), after.hash()), (before.revision(), before.hash()));

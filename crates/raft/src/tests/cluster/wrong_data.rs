@@ -7,18 +7,6 @@ use super::partition::Isolation;
 use super::*;
 use crate::{MemberAnswer, MemberProblem};
 
-/// Stops a member. Returns what [`restart`] needs.
-async fn stop(member: TestMember) -> (u64, String) {
-    let stopped = (member.id, member.member.peer_address.clone());
-    member.stop().await;
-    stopped
-}
-
-async fn restart(dir: &TempDir, (id, address): &(u64, String)) -> TestMember {
-    let listener = TcpListener::bind(address).await.expect("previous port is free");
-    TestMember::start(dir.path(), *id, listener, true).await.expect("starts again")
-}
-
 /// Three members that know that they are not alone: the leader, then its followers.
 async fn start_replicated(dir: &TempDir) -> [TestMember; 3] {
     let mut members = start_three(dir).await;
@@ -33,15 +21,15 @@ async fn start_replicated(dir: &TempDir) -> [TestMember; 3] {
 
 /// Copies the folder of a member while it is stopped.
 async fn take_copy(dir: &TempDir, member: TestMember) -> TestMember {
-    let stopped = stop(member).await;
+    let stopped = member.stop().await;
     let copied = Command::new("cp")
         .arg("-a")
-        .arg(format!("m{}", stopped.0))
+        .arg(format!("m{}", stopped.id))
         .arg("copy")
         .current_dir(dir.path())
         .status();
     assert!(copied.expect("cp runs").success());
-    restart(dir, &stopped).await
+    stopped.restart(dir).await
 }
 
 fn set_back(dir: &TempDir, id: u64) {
@@ -80,9 +68,9 @@ async fn follower_that_was_set_back_catches_up() {
     let [leader, follower, third] = start_replicated(&dir).await;
     let follower = take_copy(&dir, follower).await;
     write_through(&follower, "later").await;
-    let stopped = stop(follower).await;
-    set_back(&dir, stopped.0);
-    assert_healed([leader, restart(&dir, &stopped).await, third], &["later"]).await;
+    let stopped = follower.stop().await;
+    set_back(&dir, stopped.id);
+    assert_healed([leader, stopped.restart(&dir).await, third], &["later"]).await;
 }
 
 /// For all it knows, only the absent leader has what it has forgotten.
@@ -92,11 +80,11 @@ async fn follower_that_was_set_back_elects_nobody() {
     let [leader, follower, third] = start_replicated(&dir).await;
     let follower = take_copy(&dir, follower).await;
     write_through(&follower, "later").await;
-    let (follower, leader) = (stop(follower).await, stop(leader).await);
-    set_back(&dir, follower.0);
+    let (follower, leader) = (follower.stop().await, leader.stop().await);
+    set_back(&dir, follower.id);
     // Its network comes up after its first round of reports.
-    let isolation = Isolation::new(cluster_id(dir.path()), follower.0);
-    let follower = restart(&dir, &follower).await;
+    let isolation = Isolation::new(cluster_id(dir.path()), follower.id);
+    let follower = follower.restart(&dir).await;
     follower.node.ask_members().await;
     assert!(follower.node.handle.check_may_vote(third.id).is_err());
     drop(isolation);
@@ -105,7 +93,7 @@ async fn follower_that_was_set_back_elects_nobody() {
     let problems =
         third.node.ask_members().await.into_iter().filter_map(|(_, answer)| MemberAnswer::problem(&answer));
     assert_eq!(problems.filter(|problem| *problem == MemberProblem::Rebuilding).count(), 1);
-    assert_healed([restart(&dir, &leader).await, follower, third], &["later"]).await;
+    assert_healed([leader.restart(&dir).await, follower, third], &["later"]).await;
 }
 
 /// Nobody who is left knows that the follower had the write.
@@ -113,22 +101,22 @@ async fn follower_that_was_set_back_elects_nobody() {
 async fn leader_with_entries_that_a_majority_lost_rebuilds() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let [leader, follower, third] = start_replicated(&dir).await;
-    let (follower, third) = (take_copy(&dir, follower).await, stop(third).await);
+    let (follower, third) = (take_copy(&dir, follower).await, third.stop().await);
     for name in ["lost-1", "lost-2", "lost-3"] {
         write_through(&follower, name).await;
     }
-    let (leader, follower) = (stop(leader).await, stop(follower).await);
-    set_back(&dir, follower.0);
-    let (follower, third) = (restart(&dir, &follower).await, restart(&dir, &third).await);
+    let (leader, follower) = (leader.stop().await, follower.stop().await);
+    set_back(&dir, follower.id);
+    let (follower, third) = (follower.restart(&dir).await, third.restart(&dir).await);
     wait_for_leader(&[&follower, &third]).await;
     write_through(&third, "new").await;
-    let returned = restart(&dir, &leader).await;
+    let returned = leader.restart(&dir).await;
     assert!(returned.node.barrier().await.is_err(), "it serves no read");
     assert_eq!(returned.node.stopped().await, "it has applied entries that the leader does not have");
     assert!(returned.node.needs_rebuild());
     returned.stop().await;
-    assert_healed([restart(&dir, &leader).await, follower, third], &["new"]).await;
-    assert!(dir.path().join(format!("m{}/state/aside/db", leader.0)).exists());
+    assert_healed([leader.restart(&dir).await, follower, third], &["new"]).await;
+    assert!(dir.path().join(format!("m{}/state/aside/db", leader.id)).exists());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -136,15 +124,15 @@ async fn member_with_other_objects_is_found_under_load() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let [leader, follower, third] = start_replicated(&dir).await;
     write_through(&follower, "busy").await;
-    let stopped = stop(follower).await;
+    let stopped = follower.stop().await;
     {
-        let (folder, cipher) = (dir.path().join(format!("m{}", stopped.0)), RecordCipher::default());
+        let (folder, cipher) = (dir.path().join(format!("m{}", stopped.id)), RecordCipher::default());
         let mut stores = crate::node::stores::OpenStores::open(&folder, "m", &cipher, true).expect("opens");
         stores.applied.state.apply(&create("invented", 10), 1).expect("applies");
         stores.store.replace(stores.applied);
     }
-    let isolation = Isolation::new(cluster_id(dir.path()), stopped.0);
-    let wrong = restart(&dir, &stopped).await;
+    let isolation = Isolation::new(cluster_id(dir.path()), stopped.id);
+    let wrong = stopped.restart(&dir).await;
     drop(isolation);
     let load = async { while leader.node.propose(&overwrite("busy", 10)).await.is_ok() {} };
     tokio::select! {
@@ -152,7 +140,7 @@ async fn member_with_other_objects_is_found_under_load() {
         _ = tokio::time::timeout(TIMEOUT, load) => panic!("the difference was not found"),
     }
     wrong.stop().await;
-    assert_healed([leader, restart(&dir, &stopped).await, third], &["busy"]).await;
+    assert_healed([leader, stopped.restart(&dir).await, third], &["busy"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -166,9 +154,9 @@ async fn damaged_member_rebuilds_and_a_single_one_says_so() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let [leader, follower, third] = start_replicated(&dir).await;
     write_through(&follower, "kept").await;
-    let stopped = stop(follower).await;
-    flip_bit(&dir.path().join(format!("m{}", stopped.0)));
-    assert_healed([leader, restart(&dir, &stopped).await, third], &["kept"]).await;
+    let stopped = follower.stop().await;
+    flip_bit(&dir.path().join(format!("m{}", stopped.id)));
+    assert_healed([leader, stopped.restart(&dir).await, third], &["kept"]).await;
 
     let single = start_single(dir.path(), 9).await;
     write_through(&single, "kept").await;
