@@ -20,7 +20,7 @@ const KEPT_BYTES: u64 = 2 * SEGMENT_BYTES;
 /// The bytes that may stay for a member that is catching up, in addition to the size of the state.
 const CATCH_UP_BYTES: u64 = 64 << 20;
 /// A member whose log has not grown for this long is not catching up.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 10 });
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The last entry that each member is known to have, and since when.

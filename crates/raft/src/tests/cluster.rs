@@ -95,13 +95,9 @@ fn cluster_id(dir: &Path) -> String {
 
 /// Polls until the condition holds. Panics after [`TIMEOUT`].
 async fn eventually(what: &str, condition: impl Fn() -> bool) {
-    eventually_within(TIMEOUT, what, condition).await;
-}
-
-async fn eventually_within(timeout: Duration, what: &str, condition: impl Fn() -> bool) {
-    let deadline = tokio::time::Instant::now() + timeout;
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     while !condition() {
-        assert!(tokio::time::Instant::now() < deadline, "{what}: not within {timeout:?}");
+        assert!(tokio::time::Instant::now() < deadline, "{what}: not within {TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

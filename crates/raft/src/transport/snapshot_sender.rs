@@ -21,7 +21,7 @@ use crate::transport::channels::Channel;
 /// The size of a part, in bytes.
 const PART_BYTES: usize = 1 << 20;
 /// How long the receiver may take for one part.
-const PART_TIMEOUT: Duration = Duration::from_secs(30);
+const PART_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 30 });
 /// The slowest disk that the sender waits for after the last part.
 const MIN_INSTALLED_BYTES_PER_SECOND: u64 = 2 << 20;
 /// How many attempts in a row may bring no part to the receiver, and the pause before each.

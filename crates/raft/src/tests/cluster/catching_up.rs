@@ -87,8 +87,7 @@ async fn hanging_disk_of_a_follower_does_not_hold_the_log() {
     for _ in 0..60 {
         leader.node.propose(&overwrite("busy", 1 << 20)).await.expect("two are a quorum");
     }
-    // The leader waits 10 seconds for the follower's progress, and 30 more if it has begun to send it a snapshot.
-    eventually_within(3 * TIMEOUT, "the leader purges", || log_bytes(dir.path(), leader) < 41 * MIB).await;
+    eventually("the leader purges", || log_bytes(dir.path(), leader) < 41 * MIB).await;
     drop(hanging);
     wait_until_equal(follower, leader).await;
     for member in members {
