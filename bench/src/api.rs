@@ -51,7 +51,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 }
 
 async fn measure_members(options: &BenchOptions, report: &mut Report, members: usize) -> Result<()> {
-    let (objects, versions) = (options.objects, options.kubernetes.versions()?);
+    let objects = options.objects;
+    let versions = options.kubernetes.versions()?;
     let mut rounds = Vec::new();
     for _ in 0..options.rounds {
         rounds.push(run_round(options, members).await?);
@@ -111,7 +112,8 @@ impl<'a> MeasuredServer<'a> {
     async fn run(&self, workload: ApiWorkload, options: &BenchOptions) -> Result<WorkloadStats> {
         let connections = self.endpoint.connect_many(workload.connections()).await?;
         let cpu = || self.processes.iter().map(|process| process.cpu_time()).sum::<Duration>();
-        let (before, start) = (cpu(), Instant::now());
+        let before = cpu();
+        let start = Instant::now();
         let deadline = start + Duration::from_secs(options.seconds);
         let mut outcome = workload.run(connections, options.objects, deadline).await?;
         let count = outcome.count as f64;

@@ -73,7 +73,8 @@ async fn send(master: &MasterGroup, count: usize, request: fn(usize) -> ApiReque
 
 async fn add_row(master: &MasterGroup, report: &mut Report, after: String) -> Result<()> {
     tokio::time::sleep(REST).await;
-    let (peak, resident) = (master.processes[0].peak_mib()?, master.processes[0].rss_mib()?);
+    let peak = master.processes[0].peak_mib()?;
+    let resident = master.processes[0].rss_mib()?;
     let stored = master.metric(OBJECT_BYTES_METRIC).await? / f64::from(1 << 20);
     let goal = 2.0 * stored + 40.0;
     let figures = [stored, peak, resident, goal].map(|mib| format!("{mib:.0}"));

@@ -23,7 +23,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let columns = [["cores", "per second", "CPU µs each"].as_slice(), &SERIAL_THREADS].concat();
     report.start_table(&format!("One master by its cores: {CREATES}"), &columns);
     // All cores come last, so that this program ends with them.
-    let (counts, mut rounds) = ([1, std::thread::available_parallelism()?.get()], Vec::new());
+    let counts = [1, std::thread::available_parallelism()?.get()];
+    let mut rounds = Vec::new();
     for _ in 0..options.rounds {
         rounds.push([run_on_cores(options, counts[0]).await?, run_on_cores(options, counts[1]).await?]);
     }
@@ -38,15 +39,18 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 /// The rate, then the microseconds for each create: of the process, and of each serial thread.
 async fn run_on_cores(options: &BenchOptions, cores: usize) -> Result<Vec<f64>> {
     // The master inherits them.
-    let (cpus, own_id) = (format!("0-{}", cores - 1), std::process::id().to_string());
+    let cpus = format!("0-{}", cores - 1);
+    let own_id = std::process::id().to_string();
     run_to_completion(Command::new("taskset").args(["--all-tasks", "--cpu-list", "--pid", &cpus, &own_id]))?;
     let masters = MasterGroup::boot(&options.xebec, 1).await?;
-    let (master, endpoint) = (&masters.processes[0], masters.endpoint(0)?);
+    let master = &masters.processes[0];
+    let endpoint = masters.endpoint(0)?;
     workload::fill(&endpoint, 0).await?;
     let connections = endpoint.connect_many(CREATES.connections()).await?;
     let cpu_times =
         || std::iter::once(master.cpu_time()).chain(SERIAL_THREADS.map(|name| master.thread_cpu_time(name)));
-    let (before, started_at) = (cpu_times(), Instant::now());
+    let before = cpu_times();
+    let started_at = Instant::now();
     let count =
         CREATES.run(connections, 0, started_at + Duration::from_secs(options.seconds)).await?.count as f64;
     let each = cpu_times()

@@ -109,7 +109,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 }
 
 fn add_row(report: &mut Report, server: &DnsServer, knot_rate: f64) -> Result<()> {
-    let (rate, cpu) = (server.median(|run| run.per_second), server.median(|run| run.cpu_us));
+    let rate = server.median(|run| run.per_second);
+    let cpu = server.median(|run| run.cpu_us);
     let rss = server.process.rss_mib()?;
     report.add_row([
         server.name.to_owned(),
@@ -246,7 +247,8 @@ fn run_dnsperf(server: &DnsServer, queries: &Path, duration: Duration) -> Result
         word.and_then(|word| word.parse::<f64>().ok())
             .with_context(|| format!("no {label:?} in the output of dnsperf: {text}"))
     };
-    let (completed, per_second) = (metric("Queries completed:")?, metric("Queries per second:")?);
+    let completed = metric("Queries completed:")?;
+    let per_second = metric("Queries per second:")?;
     let response_codes = text.lines().find(|line| line.contains("Response codes:")).unwrap_or_default();
     ensure!(
         response_codes.contains("NOERROR") && !response_codes.contains(','),

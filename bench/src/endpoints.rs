@@ -33,7 +33,8 @@ struct PropagationTimes {
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     let cluster = EndpointCluster::start(options).await?;
-    let (mut ready, mut not_ready) = (PropagationTimes::new(), PropagationTimes::new());
+    let mut ready = PropagationTimes::new();
+    let mut not_ready = PropagationTimes::new();
     // Warm up the caches.
     cluster.measure_change(true, &mut PropagationTimes::new()).await?;
     for _ in 0..CHANGES {

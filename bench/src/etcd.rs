@@ -26,7 +26,8 @@ impl EtcdCluster {
             (0..members).map(|i| format!("e{i}=http://127.0.0.1:{}", 2400 + i)).collect();
         let mut processes = Vec::new();
         for index in 0..members {
-            let (client, peer) = (client_url(index), format!("http://127.0.0.1:{}", 2400 + index));
+            let client = client_url(index);
+            let peer = format!("http://127.0.0.1:{}", 2400 + index);
             let mut command = Command::new(program);
             command
                 .args(["--name", &format!("e{index}"), "--initial-cluster", &peers.join(",")])

@@ -25,7 +25,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         &["p50 ms", "max ms", "machine CPU s", "goal ms", ""],
     );
     let mut masters = MasterGroup::boot(&options.xebec, 3).await?;
-    let (mut times, mut cpu_time) = (Vec::new(), Duration::ZERO);
+    let mut times = Vec::new();
+    let mut cpu_time = Duration::ZERO;
     for kill in 0..KILLS * options.rounds {
         let leader = masters.leader((kill as usize) % 3).await?;
         let cpu = machine_cpu_time();
@@ -34,7 +35,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         masters.processes[leader] = masters.start(leader)?;
         masters.wait_for_voters(3).await?;
     }
-    let (p50, max) = (median(&mut times), percentile(&mut times, 100));
+    let p50 = median(&mut times);
+    let max = percentile(&mut times, 100);
     report.add_row([
         format!("{p50:.0}"),
         format!("{max:.0}"),

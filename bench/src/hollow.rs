@@ -68,7 +68,8 @@ impl HollowNodes {
         let resource = resource_table::find("", "nodes").expect("the resource is built in");
         let takes_pods = |node: &&Object| condition::is_true(node, "Ready") && taints(node).is_empty();
         let fields = vec![node::spec::TAINTS.to_string(), node::status::CONDITIONS.to_string()];
-        let (params, deadline) = (ListParams { fields, ..ListParams::default() }, Instant::now() + TIMEOUT);
+        let params = ListParams { fields, ..ListParams::default() };
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let nodes = retry_overload(|| client.list(resource, "", &params)).await?.items;
             let ready = nodes.iter().filter(takes_pods).count();
@@ -89,7 +90,9 @@ pub(crate) fn node_name(index: usize) -> String {
 
 /// Nothing listens on a hollow node's address.
 fn node_config(dir: &Path, index: usize, masters: usize) -> String {
-    let (dir, master, zone) = (dir.display(), client_address(index % masters), index % ZONES);
+    let dir = dir.display();
+    let master = client_address(index % masters);
+    let zone = index % ZONES;
     let name = node_name(index);
     let address = format!("10.97.{}.{}", index / 250, index % 250 + 1);
     format!(

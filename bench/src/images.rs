@@ -38,13 +38,15 @@ pub(crate) fn measure(options: &BenchOptions, report: &mut Report) -> Result<()>
     for (title, shape) in IMAGES {
         let registry = Registry::start(Ipv4Addr::LOCALHOST.into(), RegistryOptions::default())?;
         let image = fixture::push(&registry, &shape, &options.xebec)?;
-        let (mut xebec, mut containerd) = (Vec::new(), Vec::new());
+        let mut xebec = Vec::new();
+        let mut containerd = Vec::new();
         for _ in 0..options.rounds {
             xebec.push(pull_with_xebec(&options.xebec, &image)?);
             containerd.push(pull_with_containerd(&image)?);
         }
         let mut add_row = |unit: &str, metric: fn(&PullCost) -> f64| {
-            let (own, baseline) = (median_by(&xebec, metric), median_by(&containerd, metric));
+            let own = median_by(&xebec, metric);
+            let baseline = median_by(&containerd, metric);
             report.add_row([
                 format!("{title}, {unit}"),
                 format!("{own:.0}"),
@@ -93,7 +95,8 @@ fn pull_with_containerd(image: &str) -> Result<PullCost> {
 fn time_command(command: &mut Command) -> Result<PullCost> {
     // No run pays for the unwritten pages of the one before.
     nix::unistd::sync();
-    let (start, cpu_before) = (Instant::now(), exited_children_cpu_time());
+    let start = Instant::now();
+    let cpu_before = exited_children_cpu_time();
     run_to_completion(command)?;
     Ok(PullCost { elapsed: start.elapsed(), cpu: exited_children_cpu_time() - cpu_before })
 }

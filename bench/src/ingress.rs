@@ -178,7 +178,8 @@ fn add_row(
         true => "≤ 1: missed",
         false => "",
     };
-    let (cpu, p99) = (medians.cpu_us / nginx.cpu_us, medians.p99_us / nginx.p99_us);
+    let cpu = medians.cpu_us / nginx.cpu_us;
+    let p99 = medians.p99_us / nginx.p99_us;
     report.add_row([
         transport.to_owned(),
         name.to_owned(),

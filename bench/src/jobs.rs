@@ -30,10 +30,12 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
     let _node = NodeAgent::join(&options.xebec, &masters).await?;
     let client = masters.client(1)?;
-    let (start, cpu_before) = (Instant::now(), machine_cpu_time());
+    let start = Instant::now();
+    let cpu_before = machine_cpu_time();
     create_many(&client, options.jobs, job).await?;
     wait_until_complete(&client).await?;
-    let (seconds, goal) = (start.elapsed().as_secs_f64(), options.jobs as f64 * GOAL_SECONDS_PER_JOB);
+    let seconds = start.elapsed().as_secs_f64();
+    let goal = options.jobs as f64 * GOAL_SECONDS_PER_JOB;
     report.add_row([
         options.jobs.to_string(),
         format!("{seconds:.1}"),

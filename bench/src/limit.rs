@@ -62,7 +62,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     );
 
     let observer = ClusterObserver::start(&client).await?;
-    let (started_at, cpu_before) = (Instant::now(), masters.cpu_time());
+    let started_at = Instant::now();
+    let cpu_before = masters.cpu_time();
     let mut calls = time_calls_during(&client, workload.create_pods(&client, &observer)).await?;
     let pods = workload.pods() as f64;
     add_row(
@@ -126,8 +127,8 @@ fn largest(masters: &MasterGroup, metric: fn(&ChildProcess) -> Result<f64>) -> R
 
 /// The master reads every pod. The client decodes only their names, which spares the cores.
 async fn time_list(client: &Client) -> Result<f64> {
-    let (params, started_at) =
-        (ListParams { fields: vec!["kind".to_owned()], ..ListParams::default() }, Instant::now());
+    let params = ListParams { fields: vec!["kind".to_owned()], ..ListParams::default() };
+    let started_at = Instant::now();
     retry_overload(|| client.list(pod::KIND, "", &params)).await?;
     Ok(started_at.elapsed().as_secs_f64())
 }

@@ -86,7 +86,8 @@ impl MasterGroup {
     }
 
     fn config(&self, index: usize) -> String {
-        let (name, dir) = (name(index), self.dir.path().display());
+        let name = name(index);
+        let dir = self.dir.path().display();
         let mut text = format!(
             "name = \"{name}\"\ndata_dir = \"{dir}/{name}\"\nclient_address = \"{}\"\npeer_address = \"{HOST_ADDRESS}:{}\"\n",
             client_address(self.port_offset + index),

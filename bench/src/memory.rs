@@ -85,8 +85,8 @@ fn add_row(report: &mut Report, name: &str, processes: &[&ChildProcess], goal: O
 }
 
 async fn run_pods(masters: &MasterGroup) -> Result<()> {
-    let (client, resource) =
-        (masters.client(0)?, resource_table::find("", "pods").expect("the resource is built in"));
+    let client = masters.client(0)?;
+    let resource = resource_table::find("", "pods").expect("the resource is built in");
     for index in 0..PODS {
         let pod = json!({"apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": format!("idle-{index}"), "namespace": "default"}, "spec": pod_spec()});

@@ -56,7 +56,8 @@ impl NodeAgent {
 
 /// Packs an image with busybox and returns the directory of its archive.
 fn pack_image(xebec: &Path, dir: &Path) -> Result<PathBuf> {
-    let (root, images) = (dir.join("root"), dir.join("images"));
+    let root = dir.join("root");
+    let images = dir.join("images");
     fs::create_dir_all(root.join("bin"))?;
     fs::create_dir_all(&images)?;
     fs::copy("/bin/busybox", root.join("bin/busybox"))

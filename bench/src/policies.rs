@@ -33,7 +33,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
-    let (_node, client) = (NodeAgent::join(&options.xebec, &masters).await?, masters.client(1)?);
+    let _node = NodeAgent::join(&options.xebec, &masters).await?;
+    let client = masters.client(1)?;
     create(&client, &pod_object("client", pod_spec())).await?;
     let probe = DatagramProbe::open()?;
     fill(&client).await?;

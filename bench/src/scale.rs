@@ -105,7 +105,8 @@ impl<'a> MasterStopwatch<'a> {
     }
 
     fn row(&self, case: &str, pods: usize) -> Result<[String; 7]> {
-        let (time, cpu_time) = (self.started_at.elapsed(), self.master.cpu_time() - self.cpu_before);
+        let time = self.started_at.elapsed();
+        let cpu_time = self.master.cpu_time() - self.cpu_before;
         let [seconds, cpu_seconds] = [time, cpu_time].map(|time| format!("{:.1}", time.as_secs_f64()));
         let [memory, rate] =
             [self.master.rss_mib()?, pods as f64 / time.as_secs_f64()].map(|it| format!("{it:.0}"));
@@ -181,7 +182,8 @@ async fn wait_for_namespace(client: &Client, namespace: &str, milestone: &PodMil
 
 async fn wait_for_pod(client: &Client, namespace: &str, name: &str, milestone: &PodMilestone) -> Result<()> {
     let resource = resource_table::find("", "pods").expect("the resource is built in");
-    let (read, deadline) = (|| client.find(resource, namespace, name), Instant::now() + TIMEOUT);
+    let read = || client.find(resource, namespace, name);
+    let deadline = Instant::now() + TIMEOUT;
     while retry_overload(read).await?.is_some_and(|pod| !(milestone.is_reached)(&pod)) {
         ensure!(Instant::now() < deadline, "pod {name} still has {}", milestone.field_selector);
         tokio::time::sleep(POLL_INTERVAL).await;

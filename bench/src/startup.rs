@@ -24,7 +24,10 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     report.start_table("From exec to ready", &["case", "ms", "CPU ms", "goal ms", ""]);
-    let (mut restart_ms, mut up_ms, mut restart_cpu_ms, mut up_cpu_ms) = (vec![], vec![], vec![], vec![]);
+    let mut restart_ms = vec![];
+    let mut up_ms = vec![];
+    let mut restart_cpu_ms = vec![];
+    let mut up_cpu_ms = vec![];
     for _ in 0..options.rounds {
         let (elapsed, cpu) = time_master_restart(&options.xebec).await?;
         restart_ms.push(elapsed);
@@ -94,7 +97,8 @@ async fn time_xebec_up(xebec: &Path) -> Result<(f64, f64)> {
 
 /// Runs `xebec up` in an empty directory, and waits until its node is Ready.
 pub(crate) async fn start_host(xebec: &Path, dir: &Path) -> Result<(ChildProcess, Client)> {
-    let (kubeconfig, start) = (dir.join("data/admin.kubeconfig"), Instant::now());
+    let kubeconfig = dir.join("data/admin.kubeconfig");
+    let start = Instant::now();
     let process = ChildProcess::start(
         Command::new(xebec).arg("up").arg("--data-dir").arg(dir.join("data")),
         &dir.join("log"),

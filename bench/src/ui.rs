@@ -123,7 +123,8 @@ fn await_frame(browser: &HeadlessBrowser, condition: &str) -> Result<f64> {
 }
 
 fn deployment(number: usize) -> Value {
-    let (name, labels) = (format!("web-{number}"), json!({"app": format!("web-{number}")}));
+    let name = format!("web-{number}");
+    let labels = json!({"app": format!("web-{number}")});
     json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "namespace": "default"},
         "spec": {"replicas": REPLICAS, "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": IMAGE}]}}}})

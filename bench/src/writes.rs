@@ -37,7 +37,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let etcd = options.kubernetes.boot_etcd(3).await?;
     let duration = Duration::from_secs(options.seconds);
     for clients in CLIENTS {
-        let (mut xebec_runs, mut etcd_runs) = (Vec::new(), Vec::new());
+        let mut xebec_runs = Vec::new();
+        let mut etcd_runs = Vec::new();
         for round in 0..options.rounds {
             xebec_runs.push(
                 run_writers(&masters.processes, duration, xebec_writers(&masters, clients, round).await?)
@@ -78,7 +79,8 @@ async fn run_writers(
     writers: Vec<Writer>,
 ) -> Result<WriteStats> {
     let cpu = || processes.iter().map(ChildProcess::cpu_time).sum::<Duration>();
-    let (before, start) = (cpu(), Instant::now());
+    let before = cpu();
+    let start = Instant::now();
     let mut tasks = JoinSet::new();
     for writer in writers {
         tasks.spawn(writer(start + duration));
@@ -87,7 +89,8 @@ async fn run_writers(
     while let Some(done) = tasks.join_next().await {
         latencies.extend(done??);
     }
-    let (elapsed, cpu_time) = (start.elapsed(), cpu() - before);
+    let elapsed = start.elapsed();
+    let cpu_time = cpu() - before;
     let writes = latencies.len() as f64;
     Ok(WriteStats {
         per_second: writes / elapsed.as_secs_f64(),

@@ -62,7 +62,8 @@ pub fn check_json_path(input: &[u8]) {
 /// A layer changes nothing beside its own folder, whether it unpacks or not.
 pub fn check_layer(input: &[u8]) {
     let dir = tempfile::tempdir().expect("a folder");
-    let (root, neighbor) = (dir.path().join("root"), dir.path().join("neighbor"));
+    let root = dir.path().join("root");
+    let neighbor = dir.path().join("neighbor");
     fs::create_dir(&root).expect("created");
     fs::write(&neighbor, "untouched").expect("written");
     let _ = xebec_runtime::image::unpack_layer(input, &root);

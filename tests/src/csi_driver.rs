@@ -121,7 +121,8 @@ fn is_mount_point(path: &Path) -> std::io::Result<bool> {
 #[tonic::async_trait]
 impl Registration for TestDriver {
     async fn get_info(&self, _: Request<InfoRequest>) -> Answer<PluginInfo> {
-        let (name, endpoint) = (DRIVER.into(), ENDPOINT.into());
+        let name = DRIVER.into();
+        let endpoint = ENDPOINT.into();
         Ok(Response::new(PluginInfo {
             r#type: "CSIPlugin".into(),
             name,
@@ -186,7 +187,8 @@ impl Node for TestDriver {
             self.state().calls.push("publish");
             return std::future::pending().await;
         }
-        let (mut state, target) = (self.enter("publish")?, self.on_host(&request.get_ref().target_path));
+        let mut state = self.enter("publish")?;
+        let target = self.on_host(&request.get_ref().target_path);
         state.published = request.into_inner();
         fs::create_dir_all(&target)?;
         if !state.is_idle && !is_mount_point(&target)? {
@@ -199,7 +201,8 @@ impl Node for TestDriver {
         &self,
         request: Request<NodeUnpublishVolumeRequest>,
     ) -> Answer<NodeUnpublishVolumeResponse> {
-        let (state, target) = (self.enter("unpublish")?, self.on_host(&request.get_ref().target_path));
+        let state = self.enter("unpublish")?;
+        let target = self.on_host(&request.get_ref().target_path);
         if !state.is_idle && is_mount_point(&target)? {
             umount(&target).expect("unmounts");
         }

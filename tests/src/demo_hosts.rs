@@ -24,8 +24,8 @@ pub fn shell(host: &str, script: &str) -> String {
 /// The Service proxy of a node.
 #[must_use]
 pub fn proxy_of(node: &str) -> Option<Pid> {
-    let (proxies, on_node) =
-        (pids_with_command_line(b"/xebec\0proxy\0"), shell(node, &format!("ip netns pids xeb-{node}")));
+    let proxies = pids_with_command_line(b"/xebec\0proxy\0");
+    let on_node = shell(node, &format!("ip netns pids xeb-{node}"));
     on_node.lines().filter_map(|pid| pid.parse().ok()).find(|pid| proxies.contains(pid)).map(Pid::from_raw)
 }
 

@@ -29,7 +29,8 @@ impl HostNetwork {
         run_command_line(&format!("ip addr add {}/24 dev {bridge}", hosts.address(254)));
         run_command_line(&format!("ip link set {bridge} up"));
         for number in 1..=count {
-            let (ns, link) = (hosts.namespace(number), hosts.link(number));
+            let ns = hosts.namespace(number);
+            let link = hosts.link(number);
             run_command_line(&format!("ip netns add {ns}"));
             run_command_line(&format!("ip link add {link} type veth peer name eth0 netns {ns}"));
             run_command_line(&format!("ip link set {link} master {bridge} up"));

@@ -93,7 +93,8 @@ impl Masters {
     pub fn on_hosts_with_disks(count: u8, program: &Path) -> Option<Self> {
         let mut cluster = Self::plan(MachineLock::shared(), count, Some(HostNetwork::new(count)?));
         for master in &mut cluster.masters {
-            (master.program, master.disk) = (program.to_owned(), Some(SmallDisk::mount(DISK_MIB)));
+            master.program = program.to_owned();
+            master.disk = Some(SmallDisk::mount(DISK_MIB));
         }
         Some(cluster.add_all(""))
     }
@@ -225,7 +226,8 @@ impl Masters {
     /// # Panics
     /// If its configuration cannot be written.
     pub fn change_address(&mut self, name: &str, join: &[&str]) {
-        let (index, new) = (self.index(name), unique_loopback_addresses()(1));
+        let index = self.index(name);
+        let new = unique_loopback_addresses()(1);
         let old = std::mem::replace(&mut self.masters[index].address, new.clone());
         let join: Vec<String> = join.iter().map(|other| self.client_address(other)).collect();
         let text = self.read_config(name).replace(&format!("{old}:"), &format!("{new}:"));
@@ -295,7 +297,8 @@ impl Masters {
     /// If the admin kubeconfig does not contain them.
     pub fn write_admin_credentials(&self) {
         let config = self.admin_config();
-        let (cluster, user) = (&config["clusters"][0]["cluster"], &config["users"][0]["user"]);
+        let cluster = &config["clusters"][0]["cluster"];
+        let user = &config["users"][0]["user"];
         for (name, encoded) in [
             ("ca.crt", &cluster["certificate-authority-data"]),
             ("admin.crt", &user["client-certificate-data"]),

@@ -90,7 +90,8 @@ impl Xctl {
         let mut command = self.command(args);
         let mut child = command.stdout(Stdio::piped()).spawn().expect("xctl starts");
         let lines: Arc<Mutex<Vec<String>>> = Arc::default();
-        let (stdout, shared_lines) = (child.stdout.take().expect("the stream is piped"), Arc::clone(&lines));
+        let stdout = child.stdout.take().expect("the stream is piped");
+        let shared_lines = Arc::clone(&lines);
         // The thread ends when the child exits.
         std::thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {

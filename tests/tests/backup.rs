@@ -113,7 +113,8 @@ fn verify_reads_a_backup_without_a_cluster(masters: &Masters) {
 }
 
 fn refused_backup_changes_nothing(masters: &Masters) {
-    let (admin, account) = (masters.xctl(), service_account(masters));
+    let admin = masters.xctl();
+    let account = service_account(masters);
     let before = file_names(masters.dir());
     let errors = [
         (&account, "backup stolen"),

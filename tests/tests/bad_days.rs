@@ -24,7 +24,8 @@ struct RecordingWriter {
 impl RecordingWriter {
     fn try_write(&mut self, masters: &Masters, bytes: usize) -> Result<()> {
         self.attempts += 1;
-        let (name, file) = (format!("w-{}", self.attempts), masters.dir().join("value"));
+        let name = format!("w-{}", self.attempts);
+        let file = masters.dir().join("value");
         fs::write(&file, "x".repeat(bytes))?;
         masters.xctl().run(&["create", "configmap", &name, &format!("--from-file={}", file.display())])?;
         self.acknowledged.push(name);
@@ -83,7 +84,8 @@ fn wait_for_explanation(masters: &Masters, xctl: &Xctl, text: &str) {
 #[test]
 fn three_full_disks_stop_only_growth() {
     let Some(mut masters) = Masters::on_hosts_with_disks(3, &programs::xebec()) else { return };
-    let (names, mut writer) = (masters.names(), RecordingWriter::default());
+    let names = masters.names();
+    let mut writer = RecordingWriter::default();
     names.iter().for_each(|_| writer.write(&masters));
     writer.assert_healthy(&masters);
     names.iter().for_each(|name| masters.disk(name).fill(0));
@@ -108,8 +110,8 @@ fn three_full_disks_stop_only_growth() {
 
 #[test]
 fn quota_refuses_growth_until_objects_are_deleted() {
-    let (masters, mut writer) =
-        (Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n"), RecordingWriter::default());
+    let masters = Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n");
+    let mut writer = RecordingWriter::default();
     for _ in 0..16 {
         masters.eventually("a write", || writer.try_write(&masters, 1_000_000));
     }
@@ -134,8 +136,10 @@ fn quota_refuses_growth_until_objects_are_deleted() {
 
 #[test]
 fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
-    let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
-    let (data, copy) = (masters.data_dir("m2"), masters.dir().join("copy"));
+    let mut masters = Masters::three();
+    let mut writer = RecordingWriter::default();
+    let data = masters.data_dir("m2");
+    let copy = masters.dir().join("copy");
     masters.kill("m2");
     copy_folder(&data, &copy);
     wait_for_explanation(
@@ -163,7 +167,8 @@ fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
 
 #[test]
 fn last_master_goes_on_alone() {
-    let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
+    let mut masters = Masters::three();
+    let mut writer = RecordingWriter::default();
     writer.write(&masters);
     assert!(expect_failure(&mut masters.command("m3", &["recover"])).contains("locked by another process"));
     masters.kill("m3");
@@ -201,7 +206,8 @@ fn last_master_goes_on_alone() {
 
 #[test]
 fn master_converts_its_folder_back_and_forth() {
-    let (mut masters, mut writer) = (Masters::one(), RecordingWriter::default());
+    let mut masters = Masters::one();
+    let mut writer = RecordingWriter::default();
     let has_sled_log = |masters: &Masters| masters.master_dir("m1").join("data/log/db").exists();
     writer.write(&masters);
     assert!(expect_failure(&mut masters.command("m1", &["downgrade"])).contains("locked by another process"));
@@ -218,7 +224,8 @@ fn master_converts_its_folder_back_and_forth() {
 
 #[test]
 fn small_files_heal_from_the_others() {
-    let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
+    let mut masters = Masters::three();
+    let mut writer = RecordingWriter::default();
     for file in ["meta.json", "sealing.key", "ca.crt"] {
         let files = read_files(&masters.data_dir("m2"));
         let (path, content) = files.iter().find(|(path, _)| path.ends_with(file)).expect(file);

@@ -130,7 +130,8 @@ fn secret_leaves_the_disk_and_survives_every_change_of_keys() {
     };
     let [old, new] = ["A", "B"]
         .map(|name| format!("{{aesgcm: {{keys: [{{name: {name}, secret: {}}}]}}}}", name.repeat(32)));
-    let (identity, xctl) = ("{identity: {}}", master.xctl());
+    let identity = "{identity: {}}";
+    let xctl = master.xctl();
     let is_plain_with = |master: &mut StandaloneMaster, providers: &[&str]| {
         start(master, providers);
         let read = || xctl.run(&["get", "secret", "map", "-o", "yaml"]).with_context(|| master.log());

@@ -266,7 +266,8 @@ fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
             .and_then(|word| word.parse::<u32>().ok())
             .unwrap_or_else(|| panic!("{report}"))
     };
-    let (sent, lost) = (count("Queries sent:"), count("Queries lost:"));
+    let sent = count("Queries sent:");
+    let lost = count("Queries lost:");
     // Queries may be lost while in flight, and until every proxy has dropped the endpoint.
     assert!(sent > 500 && lost * 10 < sent, "{report}");
     assert!(report.contains("NOERROR") && !report.contains("SERVFAIL"), "{report}");
@@ -331,7 +332,8 @@ fn containers_restart_while_all_masters_are_down(demo: &Demo) {
 
 fn crash_and_wait_for_restarts() {
     let inode = |path: &str| fs::metadata(path).map(|metadata| metadata.ino()).ok();
-    let (network, of_node) = (|pid: i32| inode(&format!("/proc/{pid}/ns/net")), inode("/run/netns/xeb-n1"));
+    let network = |pid: i32| inode(&format!("/proc/{pid}/ns/net"));
+    let of_node = inode("/run/netns/xeb-n1");
     let proxies =
         || pids_with_command_line(b"/xebec\0proxy\0").into_iter().filter(|pid| network(*pid) == of_node);
     let find = || (proxies().next(), pids_with_command_line(KEEPER_COMMAND).first().copied());

@@ -74,7 +74,8 @@ fn run(masters: &Masters, commands: &str) -> String {
 /// Prints each JSON response on one line and redacts the fields that differ between runs.
 fn normalize(stdout: &str) -> String {
     let start = stdout.find("\n{\n").expect("JSON follows the descriptions") + 1;
-    let (mut text, answers) = (stdout[..start].to_owned(), &stdout[start..]);
+    let mut text = stdout[..start].to_owned();
+    let answers = &stdout[start..];
     for answer in serde_json::Deserializer::from_str(answers).into_iter::<Value>() {
         let mut answer = answer.expect("the JSON is valid");
         redact_volatile_fields(&mut answer);

@@ -178,8 +178,8 @@ fn restarted_agent_adopts_running_pods(demo: &Demo) {
 fn pods_move_when_their_node_loses_power(demo: &Demo) {
     let (lost, survivor) = if ready_pod_node(demo, "redis") == "n1" { ("n2", "n1") } else { ("n1", "n2") };
     let address = if survivor == "n1" { NODE_ADDRESSES[0] } else { NODE_ADDRESSES[1] };
-    let (nodes, pod_watch) =
-        (demo.watch(&["get", "nodes"]), demo.watch(&["get", "pods", "-l", "app=guestbook"]));
+    let nodes = demo.watch(&["get", "nodes"]);
+    let pod_watch = demo.watch(&["get", "pods", "-l", "app=guestbook"]);
     eventually("both watches", TIMEOUT, || {
         ensure!(
             nodes.lines().len() == 3 && pod_watch.lines().len() == 3,
@@ -315,7 +315,8 @@ fn is_serving(pod: &Value) -> bool {
 
 /// Reads the guestbook through `node` in a loop while `action` runs. Returns the times of failed reads.
 fn failed_reads_during(node: &str, action: impl FnOnce()) -> Vec<Duration> {
-    let (stop, start) = (AtomicBool::new(false), Instant::now());
+    let stop = AtomicBool::new(false);
+    let start = Instant::now();
     let mut failed = Vec::new();
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&stop);

@@ -133,7 +133,8 @@ fn deletion_cancels_a_stalled_pull(cluster: &RegistryDemo) {
 fn image_commands_pull_list_and_remove(cluster: &RegistryDemo) {
     let dir = tempfile::tempdir().expect("the directory is created");
     let run = |args: &str| xebec_image(&format!("{args} --data-dir {}", dir.path().display()));
-    let (file, registry) = (dir.path().join("registries.yaml"), &cluster.registry);
+    let file = dir.path().join("registries.yaml");
+    let registry = &cluster.registry;
     let yaml = format!(
         "configs:\n  '{}':\n    auth: {{username: {USERNAME}, password: {PASSWORD}}}\n    tls: {{ca_file: {:?}}}\n",
         registry.address(),
@@ -197,7 +198,8 @@ impl RegistryDemo {
 
     fn start_trusting_agent(&self) {
         let original = include_str!("../../cluster-configs/three-masters/n2.toml");
-        let (address, ca_file) = (self.registry.address(), self.registry.ca_file());
+        let address = self.registry.address();
+        let ca_file = self.registry.ca_file();
         let path = self.demo.dir().join("n2/registries.toml");
         let config = format!("{original}\n[registries.configs.'{address}'.tls]\nca_file = {ca_file:?}\n");
         fs::write(&path, config).expect("the file is written");
@@ -218,7 +220,8 @@ impl RegistryDemo {
         fs::copy("/bin/busybox", root.path().join("busybox")).expect("busybox is installed");
         fs::write(root.path().join("greeting"), format!("{greeting}\n")).expect("the file is written");
         let archive = self.demo.dir().join("greeter.tar");
-        let (root, output) = (root.path().display(), archive.display());
+        let root = root.path().display();
+        let output = archive.display();
         xebec_image(&format!(
             "pack {root} --name xebec.local/greeter:1 --output {output} --cmd /busybox tail -f /greeting"
         ))

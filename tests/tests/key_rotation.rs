@@ -45,7 +45,8 @@ fn expect_refusal_by_all(masters: &Masters, kubeconfig: &Path, text: &str) {
 #[test]
 fn revoked_certificate_is_refused_and_its_owner_gets_a_new_one() {
     let mut masters = Masters::three();
-    let (leaked, other) = (leak(&masters, "m2"), leak(&masters, "m3"));
+    let leaked = leak(&masters, "m2");
+    let other = leak(&masters, "m3");
     masters.xctl().run(&["certificate", "revoke", &leaked.to_string_lossy()]).expect("revoked");
     expect_refusal_by_all(&masters, &leaked, "revoked");
     Xctl::new(&other).run(&READ).expect("another certificate of the user stays valid");

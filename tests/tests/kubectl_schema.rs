@@ -253,7 +253,8 @@ spec:
 ";
 
 fn both_clients_use_a_custom_kind(masters: &Masters) {
-    let (xctl, kubectl) = (masters.xctl(), masters.kubectl());
+    let xctl = masters.xctl();
+    let kubectl = masters.kubectl();
     let run = |line: &str| xctl.run(&line.split(' ').collect::<Vec<_>>()).expect(line);
     let file = masters.dir().join("ferry.yaml");
     std::fs::write(&file, FERRY_SERVICE).expect("the file is written");

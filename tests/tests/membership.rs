@@ -155,7 +155,8 @@ fn assert_settings(masters: &Masters, name: &str) {
     assert!(message.contains("violates PodSecurity \"restricted"), "{message}");
 
     masters.write_admin_credentials();
-    let (ca, target) = (masters.dir().join("ca.crt"), format!("::{}", masters.client_address(name)));
+    let ca = masters.dir().join("ca.crt");
+    let target = format!("::{}", masters.client_address(name));
     curl(&[
         "--noproxy",
         "*",

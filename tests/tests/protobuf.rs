@@ -41,7 +41,8 @@ fn protobuf_and_json_are_the_same_object() {
             continue;
         }
         let mut expected: Value = read_json(&path.with_extension("json"));
-        let (version, kind) = (text(&expected, "apiVersion"), text(&expected, "kind"));
+        let version = text(&expected, "apiVersion");
+        let kind = text(&expected, "kind");
         let name = format!("{version} {kind}");
         if schema_table::for_kind(&version, &kind).is_none() && kind != "DeleteOptions" {
             let unstable = version.is_empty() || version.contains("alpha") || version.contains("beta");

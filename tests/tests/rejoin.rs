@@ -60,7 +60,8 @@ impl ClusterBaseline {
 }
 
 fn master_with_a_damaged_log_heals_by_itself(masters: &mut Masters) {
-    let (baseline, data) = (ClusterBaseline::capture(masters), masters.data_dir("m2"));
+    let baseline = ClusterBaseline::capture(masters);
+    let data = masters.data_dir("m2");
     masters.kill("m2");
     damage_the_log(&data);
     write_marker(masters, "damaged-log");
@@ -70,7 +71,8 @@ fn master_with_a_damaged_log_heals_by_itself(masters: &mut Masters) {
 }
 
 fn master_with_a_damaged_identity_keeps_its_raft_id(masters: &mut Masters) {
-    let (baseline, before) = (ClusterBaseline::capture(masters), raft_id(masters, "m2"));
+    let baseline = ClusterBaseline::capture(masters);
+    let before = raft_id(masters, "m2");
     masters.kill("m2");
     damage_the_identity(&masters.data_dir("m2"));
     write_marker(masters, "damaged-identity");
@@ -92,7 +94,9 @@ fn master_refuses_the_identity_of_another(masters: &mut Masters) {
 
 /// Follows the advice in the master's error.
 fn master_with_an_empty_log_rejoins(masters: &mut Masters) {
-    let (baseline, data, marker) = (ClusterBaseline::capture(masters), masters.data_dir("m2"), "empty-log");
+    let baseline = ClusterBaseline::capture(masters);
+    let data = masters.data_dir("m2");
+    let marker = "empty-log";
     let before = raft_id(masters, "m2");
     masters.kill("m2");
     empty_the_log(&data);
@@ -137,7 +141,8 @@ fn bootstrap_master_rejoins_without_creating_a_second_cluster(masters: &mut Mast
     fs::remove_dir_all(masters.data_dir("m1")).expect("the directory is removed");
     let message = startup_error(masters, "m1");
     assert!(message.contains("a cluster already exists (its admin_kubeconfig exists at "), "{message}");
-    let (kubeconfig, moved) = (masters.kubeconfig(), masters.dir().join("away.kubeconfig"));
+    let kubeconfig = masters.kubeconfig();
+    let moved = masters.dir().join("away.kubeconfig");
     fs::rename(&kubeconfig, &moved).expect("the rename succeeds");
     let without_kubeconfig = startup_error(masters, "m1");
     fs::rename(&moved, &kubeconfig).expect("the rename succeeds");

@@ -21,7 +21,8 @@ use xebec_tests::xctl::Xctl;
 
 #[test]
 fn join_without_a_valid_token_is_refused() {
-    let (masters, other) = (Masters::one(), Masters::one());
+    let masters = Masters::one();
+    let other = Masters::one();
     let token = |masters: &Masters, args: &[&str]| {
         let created = masters.xctl().run(&[&["token", "create"], args].concat()).expect("a token is issued");
         created.trim().to_owned()
@@ -85,7 +86,8 @@ fn with_another_secret(token: &str) -> String {
 /// Starts a master or a node that joins with this token, and returns its error.
 fn join_error(masters: &Masters, role: &str, token: &str) -> String {
     let dir = tempfile::tempdir().expect("the directory is accessible");
-    let (config, file) = (dir.path().join("config.toml"), dir.path().join("token"));
+    let config = dir.path().join("config.toml");
+    let file = dir.path().join("token");
     write_private(&file, token);
     let address = masters.client_address("m1");
     let role_config = match role {
@@ -111,7 +113,8 @@ fn membership(masters: &Masters) -> (Value, Value, Value) {
 
 #[test]
 fn unauthenticated_client_is_refused() {
-    let (masters, other) = (Masters::one(), Masters::one());
+    let masters = Masters::one();
+    let other = Masters::one();
     let strangers = [
         ("another CA's certificate", other.admin_config()["users"][0]["user"].clone()),
         ("no certificate", json!({})),
@@ -214,7 +217,8 @@ fn peer_port_admits_only_masters() {
 #[test]
 fn running_master_issues_a_new_admin_kubeconfig() {
     let mut masters = Masters::one();
-    let (config, next) = (masters.config_path("m1"), masters.dir().join("next.kubeconfig"));
+    let config = masters.config_path("m1");
+    let next = masters.dir().join("next.kubeconfig");
     let kubeconfig_command = || {
         let mut command = Command::new(programs::xebec());
         command.args(["kubeconfig", "--config"]).arg(&config).arg("--output").arg(&next);
@@ -226,7 +230,8 @@ fn running_master_issues_a_new_admin_kubeconfig() {
     assert_eq!(permission_bits(&next), 0o600);
     let text = fs::read_to_string(&next).expect("the file exists");
     let created: Value = serde_json::from_str(&text).expect("the JSON is valid");
-    let (old, new) = (masters.admin_config(), created);
+    let old = masters.admin_config();
+    let new = created;
     assert_eq!(new["clusters"], old["clusters"]);
     assert_ne!(new["users"][0]["user"]["client-key-data"], old["users"][0]["user"]["client-key-data"]);
     for xctl in [masters.xctl(), Xctl::new(&next)] {

@@ -65,7 +65,8 @@ fn starved_host_keeps_its_pods_and_endpoints(demo: &Demo) {
     demo.wait_for_all_pods();
     let before = process_and_pod_identities(demo);
     suspend(before.0, STALL);
-    let (quota, start) = (CpuQuota::new(before.0, 5), Instant::now());
+    let quota = CpuQuota::new(before.0, 5);
+    let start = Instant::now();
     while start.elapsed() < STALL {
         // The requests use up the quota, and may time out.
         let _ = demo.xctl(&["get", "pods", "-A", "-o", "json", "--request-timeout", "2s"]);
@@ -155,7 +156,8 @@ fn top_shows_node_and_container_usage(demo: &Demo) {
             let [pod, container, cpu, memory] = line.split_whitespace().collect::<Vec<_>>()[..] else {
                 anyhow::bail!("expected four columns: {line}")
             };
-            let (cpu, memory) = (cpu.strip_suffix('m'), memory.strip_suffix("Mi"));
+            let cpu = cpu.strip_suffix('m');
+            let memory = memory.strip_suffix("Mi");
             let _: u64 = cpu.context("CPU is not in millicores")?.parse()?;
             let memory_mib: u64 = memory.context("memory is not in MiB")?.parse()?;
             ensure!(pod.contains('-') && memory_mib < 64, "{line}");

@@ -231,7 +231,8 @@ fn followed_log_ends_with_its_pod(demo: &Demo) {
 }
 
 fn files_are_copied_both_ways(demo: &Demo) {
-    let (from, back) = (demo.dir().join("site"), demo.dir().join("back"));
+    let from = demo.dir().join("site");
+    let back = demo.dir().join("back");
     let bytes: Vec<u8> = (0..3_000_000_u32).map(|number| (number % 251) as u8).collect();
     fs::create_dir_all(from.join("deep")).expect("the demo's directory is writable");
     fs::write(from.join("many"), &bytes).expect("the write succeeds");
@@ -239,7 +240,8 @@ fn files_are_copied_both_ways(demo: &Demo) {
     fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755))
         .expect("the file is accessible");
     let cp = |from: &str, to: &str| demo.xctl(&["cp", "-c", "server", from, to]);
-    let (source, destination) = (from.display().to_string(), back.display().to_string());
+    let source = from.display().to_string();
+    let destination = back.display().to_string();
     cp(&source, "default/box:/tmp/copy").expect("the copy succeeds");
     // The destination now exists, so the directory is copied into it.
     cp(&source, "box:/tmp/copy").expect("the copy succeeds");

@@ -83,7 +83,8 @@ fn small_requests_that_multiply_cost_a_master_little_memory() {
     let subrequests: Value = (0..5_000).map(|n| json!({"name": format!("r{n}")})).collect();
     let requests = [json!({"name": "a".repeat(100_000), "firstAvailable": subrequests})];
     let claim = json!({"metadata": {"name": "a"}, "spec": {"devices": {"requests": requests}}});
-    let (yaml, reviews) = ("application/yaml", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews");
+    let yaml = "application/yaml";
+    let reviews = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
     let claims = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
 
     let before_kib = memory_kib(&masters, "VmHWM:");
@@ -143,10 +144,8 @@ fn large_workloads_under_a_quota_cost_the_leader_little_memory() {
         spec["selector"] = json!({"matchLabels": {"app": plural}});
         spec["template"] = json!({"metadata": {"labels": {"app": plural}},
             "spec": {"restartPolicy": policy, "containers": [container]}});
-        let (path, object) = (
-            format!("/apis/{group}/v1/namespaces/default/{plural}"),
-            json!({"metadata": {"name": plural}, "spec": spec}),
-        );
+        let path = format!("/apis/{group}/v1/namespaces/default/{plural}");
+        let object = json!({"metadata": {"name": plural}, "spec": spec});
         assert_eq!(send_as_tenant(&masters, "POST", &path, "application/json", &object.to_string()).0, "201");
         masters.eventually("the refusal of a pod", || {
             let selector = format!("--field-selector=involvedObject.name={plural}");
@@ -189,7 +188,8 @@ fn send_as_tenant(
     body: &str,
 ) -> (String, Value) {
     masters.write_admin_credentials();
-    let (cert, key) = (masters.dir().join("admin.crt"), masters.dir().join("admin.key"));
+    let cert = masters.dir().join("admin.crt");
+    let key = masters.dir().join("admin.key");
     let body_file = masters.dir().join("body");
     fs::write(&body_file, body).expect("the file is accessible");
     let mut curl = Command::new("curl");

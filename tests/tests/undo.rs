@@ -43,8 +43,8 @@ fn rest_names_the_user_and_the_client(masters: &Masters) {
         serde_json::from_str::<Value>(&kubectl(&format!("get --raw {path}{more}"))).expect("JSON")
     };
     let newest = ask("changes", "&limit=1");
-    let (change, creation) =
-        (&newest["items"][0], &ask("changes", &format!("&continue={}", newest["continue"]))["items"][0]);
+    let change = &newest["items"][0];
+    let creation = &ask("changes", &format!("&continue={}", newest["continue"]))["items"][0];
     let author = |it: &Value| {
         json!([it["user"], it["impersonator"], it["client"].as_str().and_then(|it| it.split('/').next())])
     };
@@ -68,8 +68,8 @@ fn deleted_namespace_comes_back_after_a_question(masters: &Masters) {
         xctl(masters, &format!("create -n shop {object}"));
     }
     let specs = || xctl(masters, "get deploy,svc -n shop -o jsonpath={.items[*].spec}");
-    let (before, revision) =
-        (specs(), xctl(masters, "get secret/db -n shop -o jsonpath={.metadata.resourceVersion}"));
+    let before = specs();
+    let revision = xctl(masters, "get secret/db -n shop -o jsonpath={.metadata.resourceVersion}");
     xctl(masters, "delete namespace shop");
     let mut undo = Command::new(programs::xebec());
     undo.args(["ctl", "undo", "-n", "shop", "--to", &revision, "--kubeconfig"]).arg(masters.kubeconfig());

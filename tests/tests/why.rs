@@ -146,8 +146,8 @@ fn documented_explanation(file: &Path) -> (String, String) {
 
 /// Compares word by word. `<anything>` in an expected word matches text that differs between runs.
 fn check_matches(expected: &str, actual: &str) -> Result<()> {
-    let (expected, actual): (Vec<&str>, Vec<&str>) =
-        (expected.split_whitespace().collect(), actual.split_whitespace().collect());
+    let expected: Vec<&str> = expected.split_whitespace().collect();
+    let actual: Vec<&str> = actual.split_whitespace().collect();
     let same = expected.len() == actual.len()
         && expected.iter().zip(&actual).all(|(expected, actual)| {
             match (expected.split_once('<'), expected.split_once('>')) {

@@ -69,7 +69,8 @@ impl ConformanceArgs {
 /// If a step fails, or a test has an unexpected result.
 pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
-    let (scripts, reports) = (dirs.root.join("scripts"), dirs.target.join("conformance"));
+    let scripts = dirs.root.join("scripts");
+    let reports = dirs.target.join("conformance");
     let suite = ConformanceSuite::build(&scripts)?;
     let mut all = if args.extended { suite.extended_names()? } else { suite.test_names()? };
     for api in API_SUITES.iter().filter(|_| !args.extended) {

@@ -46,7 +46,8 @@ pub(crate) fn run_schedules(
     binary: &Path,
     seeds: impl Iterator<Item = u64>,
 ) -> Result<()> {
-    let (mut checklist, previous) = (Checklist::new("faults"), previous_release(dirs)?);
+    let mut checklist = Checklist::new("faults");
+    let previous = previous_release(dirs)?;
     for seed in seeds {
         let mut test = cargo_test(binary);
         test.args(["--quiet", "--test=history", "histories_are_linearizable"]);

@@ -50,8 +50,8 @@ fn writes() -> impl Iterator<Item = ApiWorkload> {
 async fn run_round(options: &BenchOptions, members: usize, settings: &'static str) -> Result<[Vec<f64>; 2]> {
     let with = MasterGroup::boot_with(&options.xebec, members, settings).await?;
     let without = MasterGroup::boot_beside(&options.xebec, members, NO_HISTORY).await?;
-    let (with, without) =
-        (MeasuredServer::from_masters(&with).await?, MeasuredServer::from_masters(&without).await?);
+    let with = MeasuredServer::from_masters(&with).await?;
+    let without = MeasuredServer::from_masters(&without).await?;
     let objects = options.objects.max(MIN_OBJECTS);
     tokio::try_join!(with.fill(objects), without.fill(objects))?;
     let mut pairs = Vec::new();

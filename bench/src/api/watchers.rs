@@ -33,7 +33,8 @@ impl WatcherGroup {
         for mut connection in connections {
             let path = format!("{collection}?watch=1&resourceVersion=");
             let watch = move |version: &str| ApiRequest::get(format!("{path}{version}"));
-            let (mut body, delivered) = (connection.open(watch(&start)).await?, group.delivered.clone());
+            let mut body = connection.open(watch(&start)).await?;
+            let delivered = group.delivered.clone();
             group.tasks.spawn(async move {
                 loop {
                     let version = count_events(body, &delivered).await?;
@@ -46,7 +47,8 @@ impl WatcherGroup {
 
     /// Waits until every watcher has this many events, and returns their sum.
     pub(super) async fn wait_for(mut self, events: usize) -> Result<usize> {
-        let (expected, deadline) = (events * self.tasks.len(), Instant::now() + TIMEOUT);
+        let expected = events * self.tasks.len();
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             self.tasks.try_join_next().transpose()?.transpose()?;
             let delivered = self.delivered.load(Ordering::Relaxed);

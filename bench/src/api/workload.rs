@@ -113,7 +113,8 @@ impl ApiWorkload {
     }
 
     fn request(self, number: usize, objects: usize) -> ApiRequest {
-        let (config_map, filled) = (SampleKind::ConfigMap, || SampleKind::ConfigMap.collection(FILLED));
+        let config_map = SampleKind::ConfigMap;
+        let filled = || SampleKind::ConfigMap.collection(FILLED);
         let patch = |query: &str, content_type, body: Value| ApiRequest {
             method: Method::PATCH,
             content_type,
@@ -126,8 +127,8 @@ impl ApiWorkload {
                 patch("", "application/merge-patch+json", json!({"data": {"patch": number.to_string()}}))
             }
             Self::Apply => {
-                let (metadata, data) =
-                    (json!({"name": format!("c{}", number % objects)}), json!({"apply": number.to_string()}));
+                let metadata = json!({"name": format!("c{}", number % objects)});
+                let data = json!({"apply": number.to_string()});
                 let body =
                     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
                 patch("?fieldManager=applier", "application/apply-patch+yaml", body)
@@ -181,7 +182,8 @@ pub(crate) async fn send_all(
     connections: Vec<ApiConnection>,
     request: impl Fn(usize) -> Option<ApiRequest> + Copy + Send + 'static,
 ) -> Result<Vec<f64>> {
-    let (mut clients, count) = (JoinSet::new(), connections.len());
+    let mut clients = JoinSet::new();
+    let count = connections.len();
     for (index, mut connection) in connections.into_iter().enumerate() {
         clients.spawn(async move {
             let mut latencies = Vec::new();

@@ -123,7 +123,8 @@ impl EndpointCluster {
         &self,
         ready: bool,
     ) -> impl Future<Output = Result<Instant>> + Send + 'static {
-        let (slices, mut changes) = (Arc::clone(&self.slices), self.slices.changes());
+        let slices = Arc::clone(&self.slices);
+        let mut changes = self.slices.changes();
         let has_readiness = move |slice: &Arc<Object>| {
             slice.get(&["endpoints"]).and_then(|all| all.pointer("/0/conditions/ready"))
                 == Some(&Value::Bool(ready))

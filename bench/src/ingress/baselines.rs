@@ -141,7 +141,8 @@ fn traefik_config(certificate: &Certificate, folder: &Path) -> [Value; 2] {
         "accessLog": {"filePath": folder.join("traefik.log"), "bufferingSize": 1000},
         "providers": {"file": {"filename": folder.join("routes.yaml")}},
     });
-    let (rule, url) = (format!("Host(`{HOST}`)"), format!("http://{HOST_ADDRESS}:{BACKEND_PORT}"));
+    let rule = format!("Host(`{HOST}`)");
+    let url = format!("http://{HOST_ADDRESS}:{BACKEND_PORT}");
     let routes = json!({
         "http": {
             "routers": {"plain": {"rule": rule, "service": "s"}, "tls": {"rule": rule, "service": "s", "tls": {}}},

@@ -59,8 +59,8 @@ pub(super) async fn measure(cluster: &IngressCluster, report: &mut Report) -> Re
             times.push(as_millis(start.elapsed()));
         }
         created = total;
-        let ([p50, p99], memory) =
-            ([50, 99].map(|percent| percentile(&mut times, percent)), cluster.ingress.rss_mib()?);
+        let [p50, p99] = [50, 99].map(|percent| percentile(&mut times, percent));
+        let memory = cluster.ingress.rss_mib()?;
         report.add_row([
             total.to_string(),
             format!("{p50:.0}"),
@@ -122,7 +122,8 @@ fn object(kind: &str, name: &str, spec: &Value) -> Object {
 }
 
 fn get(number: usize) -> Result<()> {
-    let (mut stream, mut answer) = (TcpStream::connect(("127.0.0.1", HTTP_PORT))?, String::new());
+    let mut stream = TcpStream::connect(("127.0.0.1", HTTP_PORT))?;
+    let mut answer = String::new();
     stream.write_all(
         format!("GET / HTTP/1.1\r\nHost: r{number}.example\r\nConnection: close\r\n\r\n").as_bytes(),
     )?;

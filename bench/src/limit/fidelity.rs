@@ -36,7 +36,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 
 async fn count(options: &BenchOptions, kind: NodeKind) -> Result<BTreeMap<String, u64>> {
     let masters = MasterGroup::boot_with(&options.xebec, 1, CLUSTER_CONFIG).await?;
-    let (client, workload) = (masters.client(0)?, LimitWorkload::for_nodes(NODES));
+    let client = masters.client(0)?;
+    let workload = LimitWorkload::for_nodes(NODES);
     workload.create_services(&client).await?;
     let nodes = HollowNodes::join(options, &masters, NODES, kind).await?;
     workload.create_pods(&client, &ClusterObserver::start(&client).await?).await?;

@@ -62,7 +62,8 @@ impl ClusterObserver {
     pub(super) async fn start(client: &Client) -> Result<Self> {
         let params = ListParams::default();
         let revision = retry_overload(|| client.list(namespace::KIND, "", &params)).await?.resource_version;
-        let (seen, mut watches) = (Arc::new(watch::Sender::default()), JoinSet::new());
+        let seen = Arc::new(watch::Sender::default());
+        let mut watches = JoinSet::new();
         let from_now =
             |fields| WatchParams { fields, resource_version: revision.clone(), ..WatchParams::default() };
         let pods = from_now(vec![pod::status::PHASE.to_string(), DELETION_TIMESTAMP.to_string()]);
@@ -149,7 +150,8 @@ pub(super) async fn time_calls_during(
     let mut seconds = Vec::new();
     let calls = async {
         loop {
-            let (number, started_at) = (seconds.len(), Instant::now());
+            let number = seconds.len();
+            let started_at = Instant::now();
             if number % 2 == 0 {
                 retry_overload(|| client.get(node::KIND, "", "hollow-0")).await?;
             } else {

@@ -128,7 +128,8 @@ fn stream_config() -> String {
 
 fn dnat_rules() -> String {
     let rule = |port: &u16| {
-        let (from, to) = (port + DNAT_OFFSET, server_address(*port));
+        let from = port + DNAT_OFFSET;
+        let to = server_address(*port);
         format!("    tcp dport {from} dnat to {to}\n    udp dport {from} dnat to {to}\n")
     };
     let rules: String = PORTS.iter().map(rule).collect();

@@ -8,7 +8,8 @@ use crate::hosts;
 /// Runs iperf3 on the client and returns the rate that the server received, in Gbit/s.
 pub(crate) fn iperf(address: &str, streams: u32, seconds: u64) -> Result<f64> {
     let (host, port) = address.split_once(':').context("the address has no port")?;
-    let (streams, seconds) = (streams.to_string(), seconds.to_string());
+    let streams = streams.to_string();
+    let seconds = seconds.to_string();
     let arguments = ["-c", host, "-p", port, "-P", &streams, "-t", &seconds, "-O", "1", "-J"];
     let output = hosts::command("client", "iperf3").args(arguments).output()?;
     let summary: Value = serde_json::from_slice(&output.stdout)?;

@@ -106,7 +106,8 @@ pub(super) struct PathSamples {
 impl PathSamples {
     pub(super) fn record(&mut self, path: &TrafficPath<'_>, run: impl FnOnce() -> Result<f64>) -> Result<()> {
         let process_cpu = || path.process.map(crate::process::ChildProcess::cpu_time).unwrap_or_default();
-        let (before, machine_cpu) = (process_cpu(), machine_cpu_time());
+        let before = process_cpu();
+        let machine_cpu = machine_cpu_time();
         self.values.push(run()?);
         self.process_cpu += process_cpu().saturating_sub(before);
         self.machine_cpu += machine_cpu_time().saturating_sub(machine_cpu);

@@ -74,8 +74,10 @@ fn echo_rate(address: &str, size: usize, seconds: u64) -> Result<f64> {
     for socket in &sockets {
         batch.send_new(socket, size, WINDOW)?;
     }
-    let (start, duration) = (Instant::now(), Duration::from_secs(seconds));
-    let (mut echoes, mut last_echo) = (0_u64, Instant::now());
+    let start = Instant::now();
+    let duration = Duration::from_secs(seconds);
+    let mut echoes = 0_u64;
+    let mut last_echo = Instant::now();
     while start.elapsed() < duration {
         let mut poll_fds: Vec<PollFd<'_>> =
             sockets.iter().map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLIN)).collect();
@@ -161,7 +163,8 @@ impl EchoServer {
         let stopping = Arc::clone(&stop);
         let thread = std::thread::Builder::new().spawn(move || {
             hosts::enter("server")?;
-            let (socket, mut batch) = (UdpSocket::bind(("0.0.0.0", port))?, DatagramBatch::new());
+            let socket = UdpSocket::bind(("0.0.0.0", port))?;
+            let mut batch = DatagramBatch::new();
             while !stopping.load(Ordering::Relaxed) {
                 poll(&mut [PollFd::new(socket.as_fd(), PollFlags::POLLIN)], PollTimeout::from(100_u16))?;
                 batch.echo(&socket, true)?;

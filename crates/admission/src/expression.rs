@@ -124,7 +124,8 @@ impl MatchConditions {
 
     /// Whether all conditions are true. A false one outweighs the errors of the others.
     pub(crate) fn hold(&self, input: ExpressionInput<'_>) -> Result<bool, String> {
-        let (activation, mut budget) = (input.activation(), CostBudget::new(MATCH_CONDITIONS_BUDGET));
+        let activation = input.activation();
+        let mut budget = CostBudget::new(MATCH_CONDITIONS_BUDGET);
         let mut outcome = Ok(true);
         for condition in &self.0 {
             match condition.is_true(&activation, &mut budget) {

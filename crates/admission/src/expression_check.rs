@@ -49,7 +49,8 @@ fn built_in_type(api_version: &str, kind: &str) -> Type {
 /// The expressions of a webhook configuration or policy that do not compile.
 #[must_use]
 pub fn check_expressions(object: &Object) -> Vec<FieldError> {
-    let (webhooks, policy) = (Webhook::compile_all(object), Policy::compile(object));
+    let webhooks = Webhook::compile_all(object);
+    let policy = Policy::compile(object);
     let conditions = webhooks.iter().flat_map(|webhook| &webhook.conditions.0);
     conditions.chain(policy.expressions()).filter_map(field_error).collect()
 }

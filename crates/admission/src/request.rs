@@ -78,7 +78,8 @@ impl AdmissionRequest {
     /// The view with objects that are in `self.versions[version]`.
     #[must_use]
     pub fn view(&self, version: usize, object: Value, old_object: Value) -> RequestView {
-        let (requested, matched) = (&self.versions[0], &self.versions[version]);
+        let requested = &self.versions[0];
+        let matched = &self.versions[version];
         let body = if object.is_null() { &old_object } else { &object };
         let api_version = API_VERSION.in_json().get(body);
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));

@@ -101,7 +101,8 @@ fn check_v1(review: &AdmissionReview, uid: &str, is_mutating: bool) -> Result<()
     if response::UID.find(review) != Some(uid) {
         return Err(format!("expected response.uid={uid:?}, got {:?}", response::UID.get(review)));
     }
-    let (api_version, kind) = (admission_review::API_VERSION.get(review), admission_review::KIND.get(review));
+    let api_version = admission_review::API_VERSION.get(review);
+    let kind = admission_review::KIND.get(review);
     if (api_version, kind) != (ReviewVersion::V1.api_version(), "AdmissionReview") {
         return Err(format!(
             "expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got {api_version}, Kind={kind}"

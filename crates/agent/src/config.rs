@@ -224,7 +224,8 @@ mod tests {
         let text = std::fs::read_to_string(file).expect("text");
         let config =
             AgentConfig::parse(&text, &|_| Some("10.0.0.1".to_owned())).expect("a valid configuration");
-        let (example, defaults) = (&config.eviction, EvictionConfig::default());
+        let example = &config.eviction;
+        let defaults = EvictionConfig::default();
         assert_eq!(
             (example.thresholds(), example.transition_period()),
             (defaults.thresholds(), defaults.transition_period())

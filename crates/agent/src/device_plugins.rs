@@ -134,7 +134,8 @@ impl DeviceAllocator {
 
 /// The extended resources of a container, except those that the scheduler has turned into a ResourceClaim.
 fn device_requests(pod: &Object, container: &Container) -> Vec<DeviceRequest> {
-    let (name, limits) = (container::NAME.get(container), container::resources::LIMITS.get(container));
+    let name = container::NAME.get(container);
+    let limits = container::resources::LIMITS.get(container);
     let is_claimed = |resource: &str| {
         let mut mappings = pod::status::extended_resource_claim_status::REQUEST_MAPPINGS.get(pod);
         mappings

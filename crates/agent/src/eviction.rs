@@ -82,7 +82,8 @@ impl EvictionLoop {
         let initial = PressureMonitor::new(config).observe(&host.measure(), clock.now());
         let pressure = watch::Sender::new(initial.pressure);
         let monitor = PressureMonitor::new(config);
-        let (max_grace_seconds, ended) = (config.max_pod_grace_seconds(), BTreeSet::new());
+        let max_grace_seconds = config.max_pod_grace_seconds();
+        let ended = BTreeSet::new();
         Self { host, runtime, data_dir, clock, pods, monitor, max_grace_seconds, pressure, ended }
     }
 
@@ -113,7 +114,8 @@ impl EvictionLoop {
     /// Checks the node once, and evicts at most one pod.
     async fn evict_on_shortage(&mut self, victims: &mpsc::Sender<EvictionVictim>) {
         let Some(shortage) = self.remaining_shortage().await else { return };
-        let (resource, pods) = (shortage.signal.resource(), self.running_pods().await);
+        let resource = shortage.signal.resource();
+        let pods = self.running_pods().await;
         let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &pods).await;
         let usage = usage.unwrap_or_else(|error| {
             tracing::error!(%error, "failed to measure pod resource usage");

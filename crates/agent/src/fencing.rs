@@ -139,7 +139,8 @@ impl SelfFencing {
         clock: &Clock,
         is_announced: &mut bool,
     ) -> Result<(), AgentError> {
-        let (interval, delay) = (guard.config().interval(), Some(guard.config().fence_delay()));
+        let interval = guard.config().interval();
+        let delay = Some(guard.config().fence_delay());
         let mut changes = self.api.pods.changes();
         loop {
             let must_list = self.has_waiting_pod();

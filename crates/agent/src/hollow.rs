@@ -64,8 +64,8 @@ impl HollowNode {
     /// Runs the node and its pods.
     pub async fn run(self) {
         let Self { config, runtime, client, host, .. } = &self;
-        let (network, stop) =
-            (PodNetworkView::without_policies(&watch_services(client)), CancellationToken::new());
+        let network = PodNetworkView::without_policies(&watch_services(client));
+        let stop = CancellationToken::new();
         let PodTasks { mut tasks, mut health, volumes, .. } =
             spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &network, &stop);
         tasks.spawn(volumes.clone().report_to_node(health.own_node.clone()));
@@ -76,7 +76,8 @@ impl HollowNode {
 
     /// Only keeps the session and reports the node. The caller stands in for the rest.
     pub async fn run_without_pods(self) {
-        let (pressure, drain_orders) = (watch::channel(NodePressure::default()).1, watch::channel(None).1);
+        let pressure = watch::channel(NodePressure::default()).1;
+        let drain_orders = watch::channel(None).1;
         let own_node = watch_own_node(&self.client, &self.config.name);
         self.report(NodeHealth {
             own_node,
@@ -90,7 +91,8 @@ impl HollowNode {
 
     async fn report(self, health: NodeHealth) {
         let Self { config, runtime, pki, client, host } = self;
-        let (clock, stop) = (Clock::wall(), CancellationToken::new());
+        let clock = Clock::wall();
+        let stop = CancellationToken::new();
         let reporter = NodeReporter {
             check_interval: CHECK_INTERVAL,
             ..node_reporter(&config, &client, &clock, &host, health, None)

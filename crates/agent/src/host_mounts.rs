@@ -131,8 +131,10 @@ mod tests {
         let private = MsFlags::MS_PRIVATE | MsFlags::MS_REC;
         mount(None::<&str>, "/", None::<&str>, private, None::<&str>).expect("its own mounts");
         let dir = tempfile::tempdir().expect("a folder");
-        let (pod, disk) = (dir.path().join("pod"), dir.path().join("disk"));
-        let (target, data) = (pod.join("volume/nested"), disk.join("data"));
+        let pod = dir.path().join("pod");
+        let disk = dir.path().join("disk");
+        let target = pod.join("volume/nested");
+        let data = disk.join("data");
         fs::create_dir_all(&target).and(fs::create_dir_all(&data)).expect("mkdir");
         mount(Some(&disk), &target, None::<&str>, MsFlags::MS_BIND, None::<&str>).expect("mounts");
 

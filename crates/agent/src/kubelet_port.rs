@@ -61,7 +61,8 @@ impl KubeletServer {
         let Ok(stream) = acceptor.accept(stream).await else { return };
         let certificate =
             stream.get_ref().1.peer_certificates().and_then(|chain| Some(chain.first()?.to_vec()));
-        let (server, certificate) = (&*self, certificate.as_deref());
+        let server = &*self;
+        let certificate = certificate.as_deref();
         let respond = move |request| async move {
             let response = server.respond(&request, certificate).await;
             response.unwrap_or_else(|(status, reason)| text_response(status, &reason))

@@ -67,7 +67,8 @@ async fn follow(
 ) -> io::Result<()> {
     let mut log = LogReader::open(path)?;
     if options.tail.is_some() || options.since.is_some() {
-        let (tail, since) = (options.tail, options.since);
+        let tail = options.tail;
+        let since = options.since;
         // The search may read every file.
         let search = move || log.seek_to_first_match(tail, since).map(|()| log);
         log = tokio::task::spawn_blocking(search).await??;
@@ -177,8 +178,10 @@ impl LogReader {
 /// Finds up to `limit` of a file's last records that are not older than `since`. Returns the offset of the
 /// first one, or else of the end, and their number.
 fn find_last_matches(file: &File, limit: usize, since: Option<Timestamp>) -> io::Result<(u64, usize)> {
-    let (mut reader, mut line) = (BufReader::new(file), Vec::new());
-    let (mut offset, mut starts) = (0, VecDeque::new());
+    let mut reader = BufReader::new(file);
+    let mut line = Vec::new();
+    let mut offset = 0;
+    let mut starts = VecDeque::new();
     while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
         if is_since(&line, since) {
             starts.push_back(offset);

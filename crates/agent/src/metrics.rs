@@ -100,7 +100,8 @@ impl NodeMetrics {
     }
 
     async fn kubelet_page(&self, pods: &[Sandbox]) -> MetricsPage {
-        let (volumes, mut page) = (self.sample_volumes().await, running_page(&self.node_name, pods));
+        let volumes = self.sample_volumes().await;
+        let mut page = running_page(&self.node_name, pods);
         volume_stats::add_to_page(&mut page, &volumes);
         page.histograms(
             "kubelet_pod_start_duration_seconds",
@@ -142,7 +143,8 @@ fn running_page(node_name: &str, pods: &[Sandbox]) -> MetricsPage {
 
 /// What metrics-server reads.
 fn resource_page(containers: &[ContainerSample<'_>]) -> MetricsPage {
-    let (mut page, node) = (MetricsPage::default(), node_usage());
+    let mut page = MetricsPage::default();
+    let node = node_usage();
     page.number("node_cpu_usage_seconds_total", "CPU time", node.cpu_ns as f64 / 1e9);
     page.number("node_memory_working_set_bytes", "Memory in use", node.working_set_bytes as f64);
     for (name, help, value) in RESOURCE_METRICS {

@@ -65,8 +65,18 @@ impl PolicyEnforcer {
         events: EventRecorder,
     ) -> Self {
         let GateRequests { client, policies, cluster, requests } = gate;
-        let (waiting, sandboxes, warned) = Default::default();
-        Self { client, runtime, own_pods, events, policies, cluster, requests, waiting, sandboxes, warned }
+        Self {
+            client,
+            runtime,
+            own_pods,
+            events,
+            policies,
+            cluster,
+            requests,
+            waiting: Default::default(),
+            sandboxes: Default::default(),
+            warned: Default::default(),
+        }
     }
 
     /// Never returns.
@@ -98,7 +108,8 @@ impl PolicyEnforcer {
     }
 
     async fn wait_for_a_policy(&mut self) {
-        let (mut changes, mut list_state) = (self.policies.changes(), self.policies.list_state());
+        let mut changes = self.policies.changes();
+        let mut list_state = self.policies.list_state();
         let mut is_removed = false;
         loop {
             let is_synced = self.policies.is_synced();
@@ -131,9 +142,12 @@ impl PolicyEnforcer {
     /// is left.
     async fn follow_changes(&mut self, pods: &Cache<PodIdentity>, namespaces: &Cache<NamespaceIdentity>) {
         let is_known = |namespace: &str| namespaces.get("", namespace).is_some();
-        let (mut pods, mut namespaces) = (ChangeFeed::new(pods), ChangeFeed::new(namespaces));
-        let (mut policies, mut host) = (ChangeFeed::new(&self.policies), NetworkWatch::start());
-        let (mut state, mut must_check) = (None, false);
+        let mut pods = ChangeFeed::new(pods);
+        let mut namespaces = ChangeFeed::new(namespaces);
+        let mut policies = ChangeFeed::new(&self.policies);
+        let mut host = NetworkWatch::start();
+        let mut state = None;
+        let mut must_check = false;
         while self.has_policies() {
             // In this order, the pass covers all that was known when a request was made.
             self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
@@ -143,7 +157,8 @@ impl PolicyEnforcer {
                 .extract_if(.., |request| !is_known(&request.namespace))
                 .filter(StartRequest::is_awaited)
                 .collect();
-            let (mut own_changes, mut runtime_events) = (self.own_pods.changes(), self.runtime.events());
+            let mut own_changes = self.own_pods.changes();
+            let mut runtime_events = self.runtime.events();
             let local_pods = self.local_pods().await;
             let (Some(new_pods), Some(new_namespaces), Some(new_policies)) =
                 (pods.take(), namespaces.take(), policies.take())
@@ -164,7 +179,8 @@ impl PolicyEnforcer {
             let ((rules, outcome), tables) =
                 run_blocking(move || (tables.sync(&changes, must_check), tables)).await;
             let failure = outcome.err().map(|error| error.to_string());
-            (state, must_check) = (Some(tables), false);
+            state = Some(tables);
+            must_check = false;
             self.report(&rules, failure.as_deref());
             self.waiting = early;
             if failure.is_some() {

@@ -76,7 +76,8 @@ mod tests {
         let private = MsFlags::MS_PRIVATE | MsFlags::MS_REC;
         mount(None::<&str>, "/", None::<&str>, private, None::<&str>).expect("its own mounts");
         let dir = tempfile::tempdir().expect("a folder");
-        let (data_dir, outside) = (dir.path().join("my node"), dir.path().join("outside"));
+        let data_dir = dir.path().join("my node");
+        let outside = dir.path().join("outside");
         fs::create_dir_all(outside.join("kept")).expect("mkdir");
         for name in
             ["images", "volumes/u1/a", "volumes/u1/a", "volumes/u1/a/kept", "run/u1/v", "kubelet/pods/u1"]

@@ -51,7 +51,8 @@ mod tests {
     #[test]
     fn own_file_wins_and_only_its_errors_are_fatal() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (own, k3s) = (dir.path().join("own"), dir.path().join("k3s"));
+        let own = dir.path().join("own");
+        let k3s = dir.path().join("k3s");
         let load = |own_text: &str, k3s_text: &str| {
             fs::write(&own, own_text).and_then(|()| fs::write(&k3s, k3s_text)).expect("written");
             load_default_files(&own, &k3s).ok()

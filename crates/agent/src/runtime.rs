@@ -35,8 +35,8 @@ pub(crate) fn check_host(config: &AgentConfig) -> Result<NodeLimits, AgentError>
 
 /// Measures this host. With reserved memory, the pods can run short before the host does.
 pub(crate) fn monitor_host(config: &AgentConfig, limits: NodeLimits) -> HostMonitor {
-    let (mut host, pods) =
-        (HostMonitor::for_data_dir(&config.data_dir), NodeCgroup::new(&node_cgroup(config)));
+    let mut host = HostMonitor::for_data_dir(&config.data_dir);
+    let pods = NodeCgroup::new(&node_cgroup(config));
     host.cpuset = pods.cpuset().map(Arc::from);
     if !config.system_reserved.has_memory() {
         return host;

@@ -124,7 +124,9 @@ impl MasterSession {
                 }
             }
             Message::OpenTunnel(open) => {
-                let (tunnels, channel, stop) = (self.tunnels.clone(), channel.clone(), self.stop.clone());
+                let tunnels = self.tunnels.clone();
+                let channel = channel.clone();
+                let stop = self.stop.clone();
                 // Ends with the stream that the master opened the tunnel for, or with the agent.
                 tokio::spawn(async move {
                     let tunnel = tunnels.serve(channel, open.tunnel_id);

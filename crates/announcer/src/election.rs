@@ -94,7 +94,8 @@ mod tests {
 
     /// Each phase has a bit for each host that runs, and a number of ticks. A frozen host hears nothing.
     fn check_phases(phases: &[(u8, u32)]) {
-        let (mut hosts, mut now) = ([ElectionState::new(Duration::ZERO); 3], Duration::ZERO);
+        let mut hosts = [ElectionState::new(Duration::ZERO); 3];
+        let mut now = Duration::ZERO;
         for &(bits, ticks) in phases {
             let running = || (0..3).filter(move |host| bits >> host & 1 == 1);
             for tick in 0..ticks {

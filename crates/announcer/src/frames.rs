@@ -33,7 +33,8 @@ pub(crate) struct NeighborMessage {
 
 impl NeighborMessage {
     pub(crate) fn parse(frame: &[u8]) -> Option<Self> {
-        let (packet, sender) = (SlicedPacket::from_ethernet(frame).ok()?, *frame.get(6..)?.first_chunk()?);
+        let packet = SlicedPacket::from_ethernet(frame).ok()?;
+        let sender = *frame.get(6..)?.first_chunk()?;
         let (claimed, asked) = match (packet.net?, packet.transport) {
             (NetSlice::Arp(arp), _) => {
                 let is_request = arp.operation().0 == u16::from(ARP_REQUEST);
@@ -118,7 +119,8 @@ fn discovery(
     from: (MacAddress, Ipv6Addr),
     to: (MacAddress, Ipv6Addr),
 ) -> Vec<u8> {
-    let (mut payload, mut frame) = (target.octets().to_vec(), Vec::new());
+    let mut payload = target.octets().to_vec();
+    let mut frame = Vec::new();
     if kind == ADVERTISEMENT {
         // The option "target link-layer address".
         payload.extend([2, 1].into_iter().chain(from.0));

@@ -40,8 +40,8 @@ impl AddressAnnouncer {
 
     /// Goes on where another announcer of this host has paused. An address whose lease still runs needs no election.
     pub fn resume(leases: AddressLeases) -> Self {
-        let ((addresses, changes), leases) =
-            (watch::channel(AddressSet::new()), Arc::new(Mutex::new(leases)));
+        let (addresses, changes) = watch::channel(AddressSet::new());
+        let leases = Arc::new(Mutex::new(leases));
         let task = tokio::spawn(assign_to_links(changes, leases.clone()));
         Self { addresses, leases, _task: AbortOnDropHandle::new(task) }
     }
@@ -61,10 +61,12 @@ impl AddressAnnouncer {
 
 /// Runs a task for each interface and family whose network has one of the addresses.
 async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>, leases: SharedLeases) {
-    let (mut links, mut unplaced) = (BTreeMap::new(), AddressSet::new());
+    let mut links = BTreeMap::new();
+    let mut unplaced = AddressSet::new();
     loop {
         let wanted = addresses.borrow_and_update().clone();
-        let (mut by_link, warned) = (BTreeMap::<_, AddressSet>::new(), std::mem::take(&mut unplaced));
+        let mut by_link = BTreeMap::<_, AddressSet>::new();
+        let warned = std::mem::take(&mut unplaced);
         let own = list_host_addresses().unwrap_or_default();
         for &address in &wanted {
             match own

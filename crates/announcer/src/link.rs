@@ -191,8 +191,9 @@ fn link_address(interface: u32, ether_type: u16) -> SockAddr {
     // SAFETY: `sockaddr_ll` is a socket address for which zero is valid, and family and length say that it is one.
     unsafe {
         let link = storage.view_as::<libc::sockaddr_ll>();
-        (link.sll_family, link.sll_protocol, link.sll_ifindex) =
-            (libc::AF_PACKET as u16, ether_type.to_be(), interface.cast_signed());
+        link.sll_family = libc::AF_PACKET as u16;
+        link.sll_protocol = ether_type.to_be();
+        link.sll_ifindex = interface.cast_signed();
         SockAddr::new(storage, size_of::<libc::sockaddr_ll>() as libc::socklen_t)
     }
 }

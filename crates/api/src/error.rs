@@ -176,8 +176,8 @@ impl FieldError {
 
     /// An error with any Kubernetes cause type as its reason.
     pub fn new(reason: &str, field: impl Into<String>, message: impl Into<String>) -> Self {
-        let (field, message) =
-            (shorten(field.into(), MAX_NAME_BYTES), shorten(message.into(), MAX_CAUSE_BYTES));
+        let field = shorten(field.into(), MAX_NAME_BYTES);
+        let message = shorten(message.into(), MAX_CAUSE_BYTES);
         Self { field, reason: reason.into(), message }
     }
 }

@@ -9,8 +9,8 @@ pub fn shorten(text: String, max_bytes: usize) -> String {
         return text;
     }
     let room = max_bytes.saturating_sub(ELLIPSIS.len_utf8());
-    let (start, end) =
-        (text.floor_char_boundary(room.div_ceil(2)), text.ceil_char_boundary(text.len() - room / 2));
+    let start = text.floor_char_boundary(room.div_ceil(2));
+    let end = text.ceil_char_boundary(text.len() - room / 2);
     format!("{}{ELLIPSIS}{}", &text[..start], &text[end..])
 }
 

@@ -211,7 +211,8 @@ impl FromStr for DualStackCidr {
         let mut ranges = text
             .splitn(2, ',')
             .map(|part| Ok(part.trim().parse::<IpNet>().map_err(|_| InvalidCidr)?.trunc()));
-        let (primary, secondary) = (ranges.next().ok_or(InvalidCidr)??, ranges.next().transpose()?);
+        let primary = ranges.next().ok_or(InvalidCidr)??;
+        let secondary = ranges.next().transpose()?;
         match secondary.is_some_and(|other| other.addr().is_ipv4() == primary.addr().is_ipv4()) {
             true => Err(InvalidCidr),
             false => Ok(Self { primary, secondary }),

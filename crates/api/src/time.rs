@@ -30,7 +30,8 @@ pub fn age(then: &str, now: i64) -> String {
 /// A duration as Kubernetes' `duration.HumanDuration` prints it: two to three digits.
 #[must_use]
 pub fn human_duration(seconds: i64) -> String {
-    let (minutes, hours) = (seconds / 60, seconds / 3600);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
     let days = hours / 24;
     match seconds {
         // Clocks differ slightly: a time up to a second in the future counts as now.

@@ -58,8 +58,7 @@ struct RemoteCaller {
 
 impl ApiAggregator {
     pub(crate) fn new(store: Arc<dyn Store>, outbound: Arc<Outbound>) -> Self {
-        let (caller, sweeps) = Default::default();
-        Self { store, outbound, caller, sweeps }
+        Self { store, outbound, caller: Default::default(), sweeps: Default::default() }
     }
 
     /// Sets the identity of this master toward aggregated API servers, for all later requests.
@@ -71,7 +70,8 @@ impl ApiAggregator {
     /// The remote API that serves a path: `/apis/GROUP/VERSION` and everything below it.
     pub(crate) fn remote_api(&self, path: &str) -> Option<Arc<RemoteApi>> {
         let mut segments = path.strip_prefix("/apis/")?.split('/');
-        let (group, version) = (segments.next()?, segments.next()?);
+        let group = segments.next()?;
+        let version = segments.next()?;
         let remotes = self.remote_apis(&self.store.state());
         remotes
             .values()

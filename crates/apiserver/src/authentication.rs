@@ -171,7 +171,8 @@ pub(crate) fn account_name(user: &str) -> Option<(&str, &str)> {
 
 /// The [`User::extra`] fields of a token.
 fn extra(claims: &TokenClaims) -> BTreeMap<String, Vec<String>> {
-    let (pod, node) = (claims.objects.pod.as_ref(), claims.objects.node.as_ref());
+    let pod = claims.objects.pod.as_ref();
+    let node = claims.objects.node.as_ref();
     let fields = [
         ("credential-id", Some(format!("JTI={}", claims.jti))),
         (POD_NAME, pod.map(|pod| pod.name.clone())),

@@ -245,7 +245,8 @@ pub struct FakeApiServer {
 impl FakeApiServer {
     /// A fixture with the system objects.
     pub async fn new() -> Self {
-        let (store, clock) = (Arc::new(MemoryStore::default()), Arc::new(FixedClock::default()));
+        let store = Arc::new(MemoryStore::default());
+        let clock = Arc::new(FixedClock::default());
         let ids = Arc::new(SequentialIds::default());
         let settings = ApiServerSettings { clock: clock.clone(), ids, ..ApiServerSettings::default() };
         let server = Arc::new(ApiServer::new(store.clone(), settings));

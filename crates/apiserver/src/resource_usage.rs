@@ -128,7 +128,8 @@ pub async fn pod_metrics(
         match result {
             Ok(result) => {
                 for it in &result.containers {
-                    let (name, usage) = (it.container.clone(), it.usage);
+                    let name = it.container.clone();
+                    let usage = it.usage;
                     let containers = used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
                     containers.push(pod_metrics_response::Container { name, usage });
                 }
@@ -138,7 +139,8 @@ pub async fn pod_metrics(
     }
     let measured = running.filter_map(|pod| {
         let containers = used.remove(&(node_name(pod)?, pod.namespace(), pod.name()))?;
-        let (namespace, name) = (pod.namespace().to_owned(), pod.name().to_owned());
+        let namespace = pod.namespace().to_owned();
+        let name = pod.name().to_owned();
         Some(pod_metrics_response::Pod { namespace, name, containers })
     });
     Ok((measured.collect(), errors))
@@ -247,7 +249,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn concurrent_requests_share_a_measurement() {
-        let (agents, usage_cache) = (CountingAgents::default(), UsageCache::default());
+        let agents = CountingAgents::default();
+        let usage_cache = UsageCache::default();
         let measure = async |node: &str| usage_cache.nodes_usage(&agents, &[node], true).await;
         let measured = || agents.0.swap(0, Ordering::Relaxed);
         timeout(Duration::from_millis(10), measure("n1")).await.expect_err("the first caller times out");

@@ -46,8 +46,11 @@ pub(crate) struct WatchHub {
 impl WatchHub {
     /// Starts the dispatcher, which ends with the hub.
     pub(crate) fn start(store: Arc<dyn Store>) -> Self {
-        let (history, subscribers) = Default::default();
-        let feed = SharedFeed(Arc::new(Mutex::new(EventFeed { state: store.state(), history, subscribers })));
+        let feed = SharedFeed(Arc::new(Mutex::new(EventFeed {
+            state: store.state(),
+            history: Default::default(),
+            subscribers: Default::default(),
+        })));
         let dispatcher = AbortOnDropHandle::new(tokio::spawn(dispatch(
             Arc::downgrade(&store),
             store.revisions(),

@@ -27,10 +27,12 @@ fn compare_values(old: &TypedValue<'_>, new: &TypedValue<'_>) -> FieldChanges {
     if matches!(old.content, Content::Duplicates(_)) != matches!(new.content, Content::Duplicates(_)) {
         return FieldChanges { written: new.all_paths(), removed: old.all_paths() };
     }
-    let (old_parts, new_parts) = (old.parts(), new.parts());
+    let old_parts = old.parts();
+    let new_parts = new.parts();
     let has_leaf = (old_parts.is_none() && !is_empty_form(old, new))
         || (new_parts.is_none() && !is_empty_form(new, old));
-    let (mut old_parts, new_parts) = (old_parts.unwrap_or_default(), new_parts.unwrap_or_default());
+    let mut old_parts = old_parts.unwrap_or_default();
+    let new_parts = new_parts.unwrap_or_default();
     changes.written.is_member = has_leaf || (old_parts.is_empty() && new_parts.is_empty());
     for (step, new) in new_parts {
         let below = match old_parts.remove(&step) {

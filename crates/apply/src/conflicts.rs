@@ -15,7 +15,8 @@ pub(crate) type Conflicts = BTreeMap<ManagerId, FieldSet>;
 
 /// Fails if there is a conflict.
 pub(crate) fn refuse(conflicts: &Conflicts) -> Result<(), ApiError> {
-    let (mut causes, mut lines) = (Vec::new(), Vec::new());
+    let mut causes = Vec::new();
+    let mut lines = Vec::new();
     for (manager, fields) in conflicts {
         let paths = fields.describe(MAX_LISTED_FIELDS - causes.len());
         if !paths.is_empty() {

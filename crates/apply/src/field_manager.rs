@@ -129,7 +129,9 @@ fn check_configuration(write: &ManagedWrite<'_>, configuration: &Object) -> Resu
         return Err(bad_request(message));
     }
     validation::check(&write.schema, configuration.as_map(), AtomicValues::Allowed).map_err(|problems| {
-        let (namespace, name, kind) = (configuration.namespace(), configuration.name(), configuration.kind());
+        let namespace = configuration.namespace();
+        let name = configuration.name();
+        let kind = configuration.kind();
         let object = format!("{namespace}/{name}; {}, Kind={kind}", write.version);
         ApiError::new(
             Reason::BadRequest,

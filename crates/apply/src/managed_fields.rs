@@ -121,7 +121,8 @@ pub(crate) fn limit_update_entries(owners: &mut Owners) {
         let oldest = owners.remove(&manager).expect("each manager is removed once");
         let heir = ManagerId { name: ANCIENT_CHANGES.to_owned(), subresource: String::new(), ..manager };
         let heir = owners.entry(heir).or_default();
-        (heir.version, heir.time) = (oldest.version, oldest.time);
+        heir.version = oldest.version;
+        heir.time = oldest.time;
         heir.fields.add(oldest.fields);
     }
 }

@@ -51,7 +51,8 @@ fn merge_values(cursor: TypeCursor<'_>, live: Value, patch: &Value) -> Value {
 /// The items of the patch come in its order. The other items keep their places between them.
 /// Returns `None` for a list that is replaced.
 fn merge_items(cursor: TypeCursor<'_>, live: Vec<Value>, patch: &[Value]) -> Option<Vec<Value>> {
-    let (live_steps, patch_steps) = (item_steps(cursor, &live)?, item_steps(cursor, patch)?);
+    let live_steps = item_steps(cursor, &live)?;
+    let patch_steps = item_steps(cursor, patch)?;
     let positions: BTreeMap<&String, usize> = patch_steps.iter().zip(0..).collect();
     let mut unplaced: BTreeSet<usize> =
         live_steps.iter().filter_map(|step| positions.get(step).copied()).collect();

@@ -54,7 +54,8 @@ async fn restore_owned(
         trial = in_version(kind, trial, current, next).await?;
         let mut missing = missing_paths(&schema, &whole, &trial);
         missing.remove(&with_declared_parents(fields, schema.root()));
-        (trial, current) = (without(&schema, whole.clone(), &missing), next);
+        trial = without(&schema, whole.clone(), &missing);
+        current = next;
     }
     in_version(kind, trial, current, version).await
 }

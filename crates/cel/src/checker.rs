@@ -97,7 +97,8 @@ impl<'e> TypeChecker<'e> {
         key: &'e Expr,
         mode: AccessMode,
     ) -> CheckResult {
-        let (operand, key) = (self.check(operand)?, self.check(key)?);
+        let operand = self.check(operand)?;
+        let key = self.check(key)?;
         let collection = without_optional(&operand);
         if matches!(collection, Type::List(_) | Type::Map(_) | Type::Dyn)
             && collection.key().unify(&key).is_some()
@@ -167,7 +168,8 @@ impl<'e> TypeChecker<'e> {
         type_name: Option<&str>,
         entries: &'e [(Expr, LiteralItem)],
     ) -> CheckResult {
-        let (mut keys, mut values) = (Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut values = Vec::new();
         for (key, item) in entries {
             keys.push(self.check(key)?);
             values.push(self.check_item(item)?);

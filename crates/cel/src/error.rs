@@ -13,7 +13,8 @@ impl CompileError {
     pub(crate) fn new(source: &str, offset: usize, message: &str) -> Self {
         let before = &source[..source.floor_char_boundary(offset)];
         let start = before.rfind('\n').map_or(0, |newline| newline + 1);
-        let (row, column) = (before.matches('\n').count(), before[start..].chars().count());
+        let row = before.matches('\n').count();
+        let column = before[start..].chars().count();
         let mut text = format!("ERROR: <input>:{}:{}: {}", row + 1, column + 1, excerpt(message));
         if let Some(line) = source[start..].lines().next().filter(|line| line.len() <= MAX_EXCERPT_BYTES) {
             text.push_str(&format!("\n | {line}\n | {}^", ".".repeat(column)));

@@ -178,7 +178,8 @@ pub(crate) fn unescape(name: &str) -> Cow<'_, str> {
     if !name.contains("__") {
         return name.into();
     }
-    let (mut plain, mut rest) = (String::new(), name);
+    let mut plain = String::new();
+    let mut rest = name;
     while let Some(start) = rest.find("__") {
         let (escape, text) =
             ESCAPES.into_iter().find(|(escape, _)| rest[start..].starts_with(escape)).unwrap_or(("_", "_"));

@@ -51,8 +51,13 @@ pub struct CacheSelection {
 impl CacheSelection {
     /// The whole collection, in all namespaces.
     pub fn all(resource: impl Into<ResourceName>) -> Self {
-        let (namespace, label_selector, field_selector, fields) = Default::default();
-        Self { resource: resource.into(), namespace, label_selector, field_selector, fields }
+        Self {
+            resource: resource.into(),
+            namespace: Default::default(),
+            label_selector: Default::default(),
+            field_selector: Default::default(),
+            fields: Default::default(),
+        }
     }
 
     /// Asks only for these fields.

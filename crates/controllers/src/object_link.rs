@@ -111,8 +111,8 @@ pub(crate) fn is_settled_node(view: &dyn ClusterView, name: &str) -> bool {
 
 /// The set of the slices in the same pool as this one.
 pub(crate) fn pool_link(slice: &Object) -> ObjectLink {
-    let (driver, pool) =
-        (resource_slice::spec::DRIVER.get(slice), resource_slice::spec::pool::NAME.get(slice));
+    let driver = resource_slice::spec::DRIVER.get(slice);
+    let pool = resource_slice::spec::pool::NAME.get(slice);
     ObjectLink::SlicesOfPool(driver.into(), pool.into())
 }
 
@@ -140,7 +140,8 @@ fn daemon_pod_link(pod: &Object) -> Option<ObjectLink> {
 }
 
 fn node_links(node: &Object) -> Vec<ObjectLink> {
-    let (cidrs, mut links) = (pod_cidrs(node), Vec::new());
+    let cidrs = pod_cidrs(node);
+    let mut links = Vec::new();
     let is_unreachable = taints(node).iter().any(|taint| taint.key == UNREACHABLE);
     links.extend((!node_health::is_ready(node)).then_some(ObjectLink::UnreadyNodes));
     links.extend(node_lifecycle::is_settled(node).then(|| ObjectLink::SettledNode(node.name().into())));

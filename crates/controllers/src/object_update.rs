@@ -11,7 +11,8 @@ pub(crate) struct ObjectUpdate(Option<(Object, Object)>);
 impl ObjectUpdate {
     /// Reads the versions of an object that [`crate::Controller::keys`] was called with.
     pub(crate) fn read(view: &dyn ClusterView, resource: &str, object: &Object) -> Self {
-        let (namespace, name) = (object.namespace(), object.name());
+        let namespace = object.namespace();
+        let name = object.name();
         let before = view.previous(resource, namespace, name);
         let versions = before.and_then(|before| Some((before, view.get(resource, namespace, name)?)));
         Self(versions.filter(|(before, after)| before.uid() == after.uid()))

@@ -203,7 +203,8 @@ impl Plan {
     /// Creates objects while they fit, and returns those. Builds no further one, and leaves the plan open for
     /// events and updates.
     pub(crate) fn create_while_room(&mut self, objects: impl IntoIterator<Item = Object>) -> Vec<Object> {
-        let (mut objects, mut created) = (objects.into_iter(), Vec::new());
+        let mut objects = objects.into_iter();
+        let mut created = Vec::new();
         while self.budget.admits_create() {
             let Some(object) = objects.next() else { return created };
             self.create(object.clone());

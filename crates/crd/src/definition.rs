@@ -38,7 +38,8 @@ pub fn check_schema(schema: &Value, path: &str) -> Vec<FieldError> {
         occurrences: Some(1),
         root_field: None,
     };
-    let (root, schema) = (SchemaNode::compile_root(schema), JsonSchema::from_json(schema));
+    let root = SchemaNode::compile_root(schema);
+    let schema = JsonSchema::from_json(schema);
     checker.check_root(schema, &path);
     checker.visit(schema, &root, scope, &path);
     checker.check_total_cost(&path);

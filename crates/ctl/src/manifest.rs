@@ -50,7 +50,8 @@ pub(crate) async fn read_documents(session: &Session, files: &ManifestArgs) -> R
     if sources.is_empty() {
         bail!("specify manifests with -f: a file, a directory, a URL, or - for standard input");
     }
-    let (mut parsed, mut downloader) = (Vec::new(), Downloader::default());
+    let mut parsed = Vec::new();
+    let mut downloader = Downloader::default();
     let mut add =
         |name: &str, bytes: Result<Vec<u8>>| match bytes.and_then(|bytes| Ok(text_file::decode(bytes)?)) {
             Ok(text) => {
@@ -125,7 +126,8 @@ async fn resolve_document(session: &Session, parsed: ParsedDocument) -> Manifest
     session.custom_kinds.add_defined_by(&object);
     let found = session.find_kind(object.api_version(), object.kind()).await;
     let resource = found.map_err(|error| format!("{position}: {error}"))?.ok_or_else(|| {
-        let (version, kind) = (object.api_version(), object.kind());
+        let version = object.api_version();
+        let kind = object.kind();
         format!("{position}: unknown kind {kind:?} in {version:?}: {}", suggest_kind(version, kind))
     })?;
     set_namespace(session, resource, &mut object).map_err(|message| format!("{position}: {message}"))?;

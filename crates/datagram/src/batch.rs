@@ -123,7 +123,8 @@ impl DatagramBatch {
         for index in indices.clone() {
             payloads[index] = IoSlice::new(self.payload(index));
         }
-        let (socket, payloads) = (socket.as_fd(), &payloads[indices]);
+        let socket = socket.as_fd();
+        let payloads = &payloads[indices];
         if let Some(segment_bytes) = segment_size(payloads) {
             match syscalls::send_segmented(socket, payloads, segment_bytes, receiver) {
                 Err(error) if is_segmentation_unsupported(&error) => {}

@@ -24,7 +24,9 @@ fn receive(socket: &UdpSocket) -> Vec<u8> {
 #[test]
 fn flows_are_separated_and_forwarded_intact() {
     let (proxy, address) = bind();
-    let (one, two, receiver) = (bind(), bind(), bind());
+    let one = bind();
+    let two = bind();
+    let receiver = bind();
     for lengths in [vec![64, 64, 64, 20], vec![1, 900, 3], vec![1400, 1400], vec![0, 5], vec![7]] {
         let sent: Vec<Vec<u8>> = lengths
             .iter()
@@ -38,7 +40,8 @@ fn flows_are_separated_and_forwarded_intact() {
         let mut batch = DatagramBatch::new(2048);
         assert_eq!(batch.try_receive(&proxy).expect("received"), sent.len() + 1);
         assert_eq!(batch.addresses(0), DatagramAddresses { source: one.1, destination: None });
-        let (run, rest) = (batch.same_flow(0), batch.same_flow(sent.len()));
+        let run = batch.same_flow(0);
+        let rest = batch.same_flow(sent.len());
         assert_eq!((run.clone(), rest.clone()), (0..sent.len(), sent.len()..sent.len() + 1));
         batch.forward(&proxy, run, Some(receiver.1)).expect("forwarded");
         batch.forward(&proxy, rest, Some(receiver.1)).expect("forwarded");
@@ -84,7 +87,8 @@ fn replies_skip_empty_and_unsendable_responses() {
 
 #[test]
 fn an_oversized_datagram_has_an_empty_payload() {
-    let ((server, address), (client, _)) = (bind(), bind());
+    let (server, address) = bind();
+    let (client, _) = bind();
     for payload in ["12345", "1234"] {
         client.send_to(payload.as_bytes(), address).expect("sent");
     }

@@ -33,7 +33,8 @@ impl HostPortRoute {
     #[must_use]
     pub fn for_pod(pod: &Object) -> Vec<Self> {
         let route = |port: &HostPort, address: IpAddr| {
-            let (family, host) = (IpFamily::of(address), port.address.parse::<IpAddr>().ok()?);
+            let family = IpFamily::of(address);
+            let host = port.address.parse::<IpAddr>().ok()?;
             let host = if host == IpFamily::V4.unspecified() { family.unspecified() } else { host };
             family.has(host).then_some(Self {
                 protocol: Protocol::from_name(&port.protocol)?,

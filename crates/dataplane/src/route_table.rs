@@ -110,8 +110,9 @@ pub fn build_route_table<O: Borrow<Object>>(
             continue;
         }
         let pods = ServicePods(by_service.for_service(service.namespace(), service.name()));
-        let (slices, preferred, terminating) =
-            (SlicesByPort::new(pods.0), pods.preferred_by(node), pods.terminating());
+        let slices = SlicesByPort::new(pods.0);
+        let preferred = pods.preferred_by(node);
+        let terminating = pods.terminating();
         ports.extend(compile_health_check(service, &pods, &node.name));
         let is_of_pool = !pool_addresses(service).is_empty();
         let open_on_node = ports_on_node(service, &granted);
@@ -150,7 +151,9 @@ fn ports_on_node(service: &Object, granted: &BTreeSet<TransportPort>) -> BTreeSe
 }
 
 fn compile_health_check(service: &Object, pods: &ServicePods<'_>, node: &str) -> Option<ServicePort> {
-    let (port, namespace, name) = (health_check_port(service)?, service.namespace(), service.name());
+    let port = health_check_port(service)?;
+    let namespace = service.namespace();
+    let name = service.name();
     Some(ServicePort {
         name: format!("{namespace}/{name} health"),
         node_port: Some(port),

@@ -25,7 +25,8 @@ impl ServicePods<'_> {
 
     /// The pods whose hints name the node, or else its zone. Hints count only if every ready pod has them. Empty without a preference.
     pub(crate) fn preferred_by(&self, node: &ProxyNode) -> BTreeSet<IpAddr> {
-        let (nodes, zones) = (endpoint::hints::FOR_NODES, endpoint::hints::FOR_ZONES);
+        let nodes = endpoint::hints::FOR_NODES;
+        let zones = endpoint::hints::FOR_ZONES;
         let mut preferred = BTreeSet::new();
         if self.ready().all(|it| !nodes.get(it).is_empty()) {
             preferred = addresses(

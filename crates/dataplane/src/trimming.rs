@@ -104,7 +104,8 @@ mod tests {
             {"addresses": ["10.42.0.2"], "conditions": {"ready": false}}]}));
         let own_addresses = [[10, 99, 0, 22].into()].into();
         let node = ProxyNode { name: "n1".to_owned(), own_addresses, ..ProxyNode::default() };
-        let (services, slices) = ([trim_service(service.clone())], [trim_slice(slice.clone())]);
+        let services = [trim_service(service.clone())];
+        let slices = [trim_slice(slice.clone())];
         assert!(services[0].to_json().len() + slices[0].to_json().len() < 1000);
         assert_eq!(
             build_route_table(&services, &slices, &node),

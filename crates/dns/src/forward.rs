@@ -179,7 +179,8 @@ impl Forwarder {
 
 /// The resolvers, with those that responded last time first.
 fn in_order(upstreams: &[UpstreamResolver]) -> Vec<&UpstreamResolver> {
-    let (now, mut upstreams) = (Instant::now(), Vec::from_iter(upstreams));
+    let now = Instant::now();
+    let mut upstreams = Vec::from_iter(upstreams);
     upstreams.sort_by_key(|upstream| upstream.is_avoided(now));
     upstreams
 }

@@ -40,7 +40,8 @@ pub(crate) async fn serve(
     stop: CancellationToken,
 ) -> io::Result<()> {
     let listener = TcpListener::bind(address).await?;
-    let (alive, ready) = (Arc::clone(&health), health);
+    let alive = Arc::clone(&health);
+    let ready = health;
     let alive = move || std::future::ready(HealthState::status(!alive.failed.load(Ordering::Relaxed)));
     let ready = move || std::future::ready(HealthState::status(ready.ready.load(Ordering::Relaxed)));
     let router = Router::new().route("/healthz", get(alive)).route("/readyz", get(ready));

@@ -89,8 +89,8 @@ mod tests {
 
     #[test]
     fn responses_count_by_transport_type_and_code() {
-        let (metrics, response) =
-            (QueryMetrics::default(), b"id\x81\x83\0\x01\0\0\0\0\0\0\x03a\0b\0\0\x1c\0\x01");
+        let metrics = QueryMetrics::default();
+        let response = b"id\x81\x83\0\x01\0\0\0\0\0\0\x03a\0b\0\0\x1c\0\x01";
         metrics.record(Transport::Tcp, response, Duration::ZERO);
         metrics.record(Transport::Udp, &response[..14], Duration::ZERO);
         metrics.record(Transport::Udp, &[], Duration::ZERO);

@@ -165,7 +165,8 @@ impl<'a> MessageReader<'a> {
         name[..wire.len()].copy_from_slice(wire);
         // Length bytes are below 64 and therefore not letters: they stay unchanged.
         name[..wire.len()].make_ascii_lowercase();
-        let (kind, class) = (self.read_u16()?, self.read_u16()?);
+        let kind = self.read_u16()?;
+        let class = self.read_u16()?;
         Some((self.message.get(start..self.offset)?, wire.len(), kind, class))
     }
 
@@ -192,8 +193,11 @@ impl<'a> MessageReader<'a> {
             let start = self.offset;
             self.skip_name()?;
             let is_root = self.offset == start + 1;
-            let (kind, class) = (self.read_u16()?, self.read_u16()?);
-            let (extended, flags, length) = (self.read_u16()?, self.read_u16()?, self.read_u16()?);
+            let kind = self.read_u16()?;
+            let class = self.read_u16()?;
+            let extended = self.read_u16()?;
+            let flags = self.read_u16()?;
+            let length = self.read_u16()?;
             self.take(usize::from(length))?;
             if kind == TYPE_OPT {
                 if options.is_some() || !is_root {

@@ -97,7 +97,8 @@ impl Resolver {
     /// Answers a query, through upstream resolvers if necessary. Returns `None` if it gets no
     /// response.
     pub(crate) async fn answer(&self, message: &[u8], transport: Transport) -> Option<Vec<u8>> {
-        let (mut out, started) = (Vec::new(), Instant::now());
+        let mut out = Vec::new();
+        let started = Instant::now();
         let outcome = self.answer_from_memory(&self.table(), message, transport, &mut out);
         match outcome {
             AnswerOutcome::Answered => {}

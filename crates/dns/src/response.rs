@@ -181,7 +181,8 @@ impl<'b> ResponseWriter<'b> {
 
     /// Rotates the addresses by `offset`, so that clients use different ones first.
     fn add_addresses(&mut self, addresses: &Addresses, family: AddressFamily, offset: u16) {
-        let (v4, v6) = (&addresses.v4, &addresses.v6);
+        let v4 = &addresses.v4;
+        let v6 = &addresses.v6;
         if family != AddressFamily::V6 {
             for index in 0..v4.len() {
                 let address = v4[(index + usize::from(offset)) % v4.len()];

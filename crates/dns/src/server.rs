@@ -63,7 +63,8 @@ pub(crate) async fn serve(
     config: DnsConfig,
     stop: CancellationToken,
 ) -> Result<(), DnsError> {
-    let (health, stop_requested) = (Arc::new(HealthState::default()), stop);
+    let health = Arc::new(HealthState::default());
+    let stop_requested = stop;
     let stop = CancellationToken::new();
     let draining = tokio::spawn(drain(stop_requested, stop.clone(), Arc::clone(&health), config.drain));
     let health_server = health::serve(config.health, Arc::clone(&health), stop.clone());
@@ -120,7 +121,8 @@ async fn serve_queries(
         UdpServers::start(config.listen, config.workers, &resolver, &pending, stop).map_err(listen_error)?;
     let listener = tcp::listen(servers.address).await.map_err(listen_error)?;
     drop(pending);
-    let (metrics_address, measured) = ((config.health.ip(), METRICS_PORT).into(), Arc::clone(&resolver));
+    let metrics_address = (config.health.ip(), METRICS_PORT).into();
+    let measured = Arc::clone(&resolver);
     let _metrics_server = xebec_metrics::server::spawn(metrics_address, move || measured.metrics.scrape());
     health.ready.store(true, Ordering::Relaxed);
     tokio::join!(

@@ -40,7 +40,8 @@ pub(crate) async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 
 /// Serves until `stop`, then closes all connections.
 pub(crate) async fn serve(listener: TcpListener, resolver: Arc<Resolver>, stop: CancellationToken) {
-    let (slots, connections) = (Arc::new(Semaphore::new(MAX_CONNECTIONS)), TaskTracker::new());
+    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let connections = TaskTracker::new();
     let next = async || {
         let slot = Arc::clone(&slots).acquire_owned().await.map_err(io::Error::other)?;
         Ok::<_, io::Error>((listener.accept().await?.0, slot))

@@ -120,7 +120,8 @@ impl UdpServer {
     }
 
     fn answer(&self, batch: &DatagramBatch, responses: &mut [Vec<u8>]) {
-        let (table, started) = (self.resolver.table(), Instant::now());
+        let table = self.resolver.table();
+        let started = Instant::now();
         for (index, response) in responses.iter_mut().enumerate() {
             let query = batch.payload(index);
             match self.resolver.answer_from_memory(&table, query, Transport::Udp, response) {

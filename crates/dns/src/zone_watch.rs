@@ -174,7 +174,8 @@ fn apply_change(zone: &mut ClusterZone, change: &Change<WatchedObject>) {
         Change::Applied(object) => (object, true),
         Change::Deleted(object) => (object, false),
     };
-    let (namespace, name) = (&object.namespace, &object.name);
+    let namespace = &object.namespace;
+    let name = &object.name;
     match &object.part {
         ObjectData::Namespace => zone.set_namespace(name, exists),
         ObjectData::Service(service) | ObjectData::OwnService(service, _) => {

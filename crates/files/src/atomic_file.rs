@@ -139,7 +139,8 @@ mod tests {
     #[test]
     fn leftover_does_not_redirect_or_expose_the_content() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (key, public) = (dir.path().join("node.key"), dir.path().join("public"));
+        let key = dir.path().join("node.key");
+        let public = dir.path().join("public");
         fs::write(&public, "a longer text").expect("written");
         symlink(&public, dir.path().join("node.key.part")).expect("linked");
 

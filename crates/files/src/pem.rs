@@ -122,7 +122,8 @@ mod tests {
 
     #[test]
     fn blocks_that_the_tls_library_rejects_are_rejected() {
-        let (certificate, key) = (block("CERTIFICATE", EMPTY), block("PRIVATE KEY", EMPTY));
+        let certificate = block("CERTIFICATE", EMPTY);
+        let key = block("PRIVATE KEY", EMPTY);
         let cases = [
             (String::new(), PemError::NoBlock),
             ("text".to_owned(), PemError::NoBlock),

@@ -132,7 +132,8 @@ pub struct ObjectChange {
 
 impl From<HistoryRecord> for ObjectChange {
     fn from(record: HistoryRecord) -> Self {
-        let (key, time) = (record.key(), record.time());
+        let key = record.key();
+        let time = record.time();
         let [before, after] = [record.before, record.after].map(|json| Object::from_json(&json?).ok());
         let target = ObjectName::new(&key, after.as_ref().or(before.as_ref()).map_or("", Object::kind));
         let (action, diff) = match (before, after) {
@@ -140,8 +141,9 @@ impl From<HistoryRecord> for ObjectChange {
             (None, _) => (WriteAction::Create, ObjectDiff::default()),
             (_, None) => (WriteAction::Delete, ObjectDiff::default()),
         };
-        let (user, impersonator, client) =
-            (record.author.user, record.author.impersonator, record.author.client);
+        let user = record.author.user;
+        let impersonator = record.author.impersonator;
+        let client = record.author.client;
         Self { revision: record.revision, time, user, impersonator, client, action, target, diff }
     }
 }

@@ -45,7 +45,8 @@ impl AppliedChange {
             NAMESPACES => before.clone().or_else(|| after.clone()),
             _ => stored_namespace(state, &key.namespace).cloned(),
         };
-        let (revision, scope) = (state.revision() + 1, RecordScope::Change);
+        let revision = state.revision() + 1;
+        let scope = RecordScope::Change;
         Some(Self { revision, scope, author, key, stored_namespace, before, after })
     }
 
@@ -57,13 +58,16 @@ impl AppliedChange {
 
     /// Frees the objects. The record will be a gap.
     pub fn forget_content(&mut self) {
-        (self.scope, self.before, self.after) = (RecordScope::Object, None, None);
+        self.scope = RecordScope::Object;
+        self.before = None;
+        self.after = None;
     }
 
     /// Leaves out the changes that only report progress.
     pub fn into_records(changes: impl IntoIterator<Item = Self>) -> impl Iterator<Item = HistoryRecord> {
         // Changes come in runs of one namespace, and reading it costs as much as reading a small object.
-        let (mut namespace, mut namespace_uid) = (None, String::new());
+        let mut namespace = None;
+        let mut namespace_uid = String::new();
         changes.into_iter().filter_map(move |mut change| {
             if change.stored_namespace != namespace {
                 namespace = change.stored_namespace.take();

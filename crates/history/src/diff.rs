@@ -38,7 +38,8 @@ impl ObjectDiff {
         if before == after {
             return;
         }
-        let (path, known) = (shorten(path, MAX_TEXT_BYTES), self.count());
+        let path = shorten(path, MAX_TEXT_BYTES);
+        let known = self.count();
         let dot = if path.is_empty() { "" } else { "." };
         if let [Some(before), Some(after)] = [before, after].map(fields) {
             self.add_members(&before, &after, &|key| format!("{path}{dot}{key}"));
@@ -59,7 +60,9 @@ impl ObjectDiff {
 
     fn add_members(&mut self, before: &Members<'_>, after: &Members<'_>, path: &dyn Fn(&str) -> String) {
         for key in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-            let (path, before, after) = (path(key), before.get(key).copied(), after.get(key).copied());
+            let path = path(key);
+            let before = before.get(key).copied();
+            let after = after.get(key).copied();
             if path.ends_with(']') && before.is_some() != after.is_some() {
                 self.add_whole(shorten(path, MAX_TEXT_BYTES), before, after);
             } else {
@@ -74,7 +77,8 @@ impl ObjectDiff {
             return;
         }
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let (old, new) = (before.map(text), after.map(text));
+        let old = before.map(text);
+        let new = after.map(text);
         let [before, after] = [(&old, &new), (&new, &old)]
             .map(|(own, other)| Some(excerpt(own.as_ref()?, other.as_deref().unwrap_or_default())));
         self.fields.push(FieldChange { path, before, after });

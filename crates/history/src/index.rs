@@ -60,7 +60,9 @@ impl<L> HistoryIndex<L> {
     pub fn entry(&self, record: &HistoryRecord, bytes: u32, location: L) -> IndexEntry<L> {
         let [resource, namespace, name] =
             [&record.resource, &record.namespace, &record.name].map(|text| self.hash(text));
-        let (revision, scope, time_ms) = (record.revision, record.scope(), record.author.time_ms);
+        let revision = record.revision;
+        let scope = record.scope();
+        let time_ms = record.author.time_ms;
         IndexEntry { revision, scope, time_ms, resource, namespace, name, bytes, location }
     }
 
@@ -114,12 +116,14 @@ impl<L> HistoryIndex<L> {
     /// The entries of one page, and the query for the next.
     #[must_use]
     pub fn select(&self, query: &HistoryQuery) -> (Vec<&IndexEntry<L>>, Option<HistoryQuery>) {
-        let (start, end) = (query.revisions.start, query.revisions.end);
+        let start = query.revisions.start;
+        let end = query.revisions.end;
         let position = |revision| self.entries.partition_point(|entry| entry.revision < revision);
         let mut matches =
             self.entries[position(start.min(end))..position(end)].iter().filter(self.matcher(query));
         let is_forward = query.selection == RecordSelection::Copy;
-        let (mut page, mut bytes) = (Vec::<&IndexEntry<L>>::new(), 0);
+        let mut page = Vec::<&IndexEntry<L>>::new();
+        let mut bytes = 0;
         while let Some(entry) = if is_forward { matches.next() } else { matches.next_back() } {
             if let Some(last) =
                 page.last().filter(|last| bytes >= PAGE_BYTES && last.revision != entry.revision)

@@ -16,7 +16,8 @@ const MARKS: [&str; 2] = ["(old value)", "(new value)"];
 pub(crate) fn hide(versions: [Option<Bytes>; 2]) -> [Option<Bytes>; 2] {
     let secrets = versions.map(|json| json.map(|json| Object::from_json(&json).unwrap_or_default()));
     [0, 1].map(|side| {
-        let (own, other) = (secrets[side].as_ref()?, secrets[1 - side].as_ref());
+        let own = secrets[side].as_ref()?;
+        let other = secrets[1 - side].as_ref();
         let metadata = json!({"name": own.name(), "namespace": own.namespace(), "uid": own.uid()});
         let mut hidden = Object::from_typed(&json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": secret::IMMUTABLE.get(own),

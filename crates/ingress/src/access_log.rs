@@ -53,7 +53,8 @@ impl AccessRecord {
     pub(crate) fn new(log: &Arc<AccessLog>, request_line: &RequestLine<'_>) -> Self {
         let mut line = String::with_capacity(160);
         write_request_line(&mut line, request_line);
-        let (log, started) = (Arc::clone(log), Instant::now());
+        let log = Arc::clone(log);
+        let started = Instant::now();
         Self {
             log,
             line,
@@ -221,7 +222,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn lines_are_batched_and_all_are_written() {
-        let (log, stop, mut out) = (Arc::new(AccessLog::default()), CancellationToken::new(), Vec::new());
+        let log = Arc::new(AccessLog::default());
+        let stop = CancellationToken::new();
+        let mut out = Vec::new();
         let mut answered = record(&log, "a.com", "/x?y=\"1\"");
         answered.set_status(200);
         answered.add_bytes(12);
@@ -244,7 +247,9 @@ mod tests {
 
     #[tokio::test]
     async fn clients_cannot_inject_lines_and_the_buffer_is_bounded() {
-        let (log, stop, mut out) = (Arc::new(AccessLog::default()), CancellationToken::new(), Vec::new());
+        let log = Arc::new(AccessLog::default());
+        let stop = CancellationToken::new();
+        let mut out = Vec::new();
         drop(record(&log, "a\nb\u{e9}", &"/".repeat(100_000)));
         stop.cancel();
         log.run(&mut out, stop.clone()).await;

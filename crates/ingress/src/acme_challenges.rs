@@ -29,8 +29,8 @@ pub(crate) fn certificate_for_hello(
 ) -> Option<Arc<CertifiedKey>> {
     let challenge = challenges.iter().find(|it| it.is_tls && hello.server_name() == Some(&it.host))?;
     hello.alpn()?.find(|protocol| *protocol == ACME_PROTOCOL)?;
-    let (mut params, key) =
-        (CertificateParams::new([challenge.host.clone()]).ok()?, KeyPair::generate().ok()?);
+    let mut params = CertificateParams::new([challenge.host.clone()]).ok()?;
+    let key = KeyPair::generate().ok()?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(
         digest(&SHA256, challenge.key_authorization.as_bytes()).as_ref(),
     ));

@@ -130,7 +130,9 @@ impl RequestGuard {
     pub(crate) fn pass_everything(&mut self, before: &[u8]) {
         let mut inbox = BytesMut::from(before);
         inbox.extend_from_slice(&self.inbox);
-        (self.inbox, self.verified, self.state) = (inbox, 0, FramingState::Passthrough);
+        self.inbox = inbox;
+        self.verified = 0;
+        self.state = FramingState::Passthrough;
     }
 
     /// Waits for the first head, and returns whether it is the HTTP/2 preface. A client that

@@ -49,7 +49,8 @@ impl LeaderInputs {
 }
 
 fn selection(resource: impl Into<ResourceName>) -> CacheSelection {
-    let (namespace, label_selector) = (INPUT_NAMESPACE.to_owned(), INPUT_LABEL.to_owned());
+    let namespace = INPUT_NAMESPACE.to_owned();
+    let label_selector = INPUT_LABEL.to_owned();
     CacheSelection { namespace, label_selector, ..CacheSelection::all(resource) }
 }
 

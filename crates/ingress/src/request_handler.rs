@@ -79,7 +79,8 @@ impl RequestHandler {
     ) -> Response<ResponseBody> {
         let client = self.identify_client(&request, client);
         let mut record = Box::new(AccessRecord::new(&self.log, &request_line(&request, &client)));
-        let (version, is_head) = (request.version(), request.method() == Method::HEAD);
+        let version = request.version();
+        let is_head = request.method() == Method::HEAD;
         if let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH).filter(|_| !is_head)
             && let Some(answer) = answer_for_token(&self.table.load().acme_challenges, token)
         {
@@ -149,10 +150,10 @@ impl RequestHandler {
         mut record: Box<AccessRecord>,
         upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
-        let (origin, is_head) =
-            (request.headers().get(header::ORIGIN).cloned(), request.method() == Method::HEAD);
-        let (gzip, mut effects) =
-            (self.table.load().compresses.then(|| accepts_gzip(request.headers())), AccessEffects::default());
+        let origin = request.headers().get(header::ORIGIN).cloned();
+        let is_head = request.method() == Method::HEAD;
+        let gzip = self.table.load().compresses.then(|| accepts_gzip(request.headers()));
+        let mut effects = AccessEffects::default();
         let mut response = match self.apply_rule(rule, request, client, &mut record, &mut effects).await {
             Ok(RuleResponse::FromEndpoint(mut response, lease)) => {
                 if response.status() == StatusCode::SWITCHING_PROTOCOLS {

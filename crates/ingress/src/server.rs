@@ -188,7 +188,8 @@ impl IngressServer {
 
     /// A function that reads the current metrics.
     pub(crate) fn scraper(&self) -> impl Fn() -> MetricsPage + use<> {
-        let (handler, connections) = (Arc::clone(&self.context.handler), self.connections.clone());
+        let handler = Arc::clone(&self.context.handler);
+        let connections = self.connections.clone();
         move || handler.metrics.scrape(connections.len())
     }
 

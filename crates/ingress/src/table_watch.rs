@@ -86,8 +86,8 @@ async fn serve(
         }
         let started = Instant::now();
         gateways.refresh(group);
-        let (table, deadline) =
-            (caches.build_table(&gateways), held_until.take().unwrap_or(started + CERTIFICATE_WAIT));
+        let table = caches.build_table(&gateways);
+        let deadline = held_until.take().unwrap_or(started + CERTIFICATE_WAIT);
         if started < deadline && table.breaks_handshakes_of(&server.table()) {
             held_until = Some(deadline);
         } else {
@@ -132,7 +132,8 @@ impl IngressCaches {
     fn build_table(&self, gateways: &GatewayWatch) -> IngressTable {
         let key = |secret: &Arc<Object>| (secret.namespace().to_owned(), secret.name().to_owned());
         let secrets: Vec<SecretName> = self.secrets.list().iter().map(key).collect();
-        let (services, slices) = (self.services.list(), self.slices.list());
+        let services = self.services.list();
+        let slices = self.slices.list();
         let mut table = build_ingress_table(&IngressSources {
             ingresses: &self.ingresses.list(),
             classes: &self.classes.list(),

@@ -75,7 +75,8 @@ impl CustomKind {
         let current =
             versions.iter().find(|version| version::SERVED.get(version) && !version::DEPRECATED.get(version));
         let successor = current.map(|version| version::NAME.get(version));
-        let (mut served, mut storage) = (Vec::new(), None);
+        let mut served = Vec::new();
+        let mut storage = None;
         for version in versions {
             let row = Arc::new(version_row(object, &definition, version, successor)?);
             if row.version() == definition.storage_version {

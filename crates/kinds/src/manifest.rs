@@ -90,7 +90,9 @@ fn is_web_page(text: &str) -> bool {
 /// Splits the text at `---` lines. Returns each document with the number of its first line.
 fn split_documents(text: &str) -> Vec<(usize, &str)> {
     let mut documents = Vec::new();
-    let (mut start, mut first_line, mut offset) = (0, 1, 0);
+    let mut start = 0;
+    let mut first_line = 1;
+    let mut offset = 0;
     for (index, line) in text.split_inclusive('\n').enumerate() {
         let end = offset + line.len();
         let rest = without_byte_order_mark(line).strip_prefix("---");
@@ -130,7 +132,8 @@ impl ManifestReader<'_> {
             return false;
         }
         let first_line = first_line + count_lines(&document[..skipped]);
-        let (mut line, mut counted) = (first_line, 0);
+        let mut line = first_line;
+        let mut counted = 0;
         for (offset, parsed) in json::parse_stream(text) {
             let start = text.len() - text[offset..].trim_start().len();
             line += count_lines(&text[counted..start]);
@@ -231,7 +234,8 @@ fn value_type_name(value: &Value) -> &'static str {
 /// Returns the items of a `List`, or of a typed list such as `ConfigMapList`, whose items may omit their
 /// kind.
 fn flatten_list(mut object: Object) -> Vec<Result<Object, String>> {
-    let (api_version, kind) = (object.api_version().to_owned(), object.kind().to_owned());
+    let api_version = object.api_version().to_owned();
+    let kind = object.kind().to_owned();
     let Some(item_kind) = kind.strip_suffix("List") else { return vec![Ok(object)] };
     let has_items = list::ITEMS.find(&object).is_some();
     if !item_kind.is_empty() && !has_items && resource_table::by_kind(&api_version, item_kind).is_none() {

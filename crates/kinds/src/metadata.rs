@@ -50,15 +50,16 @@ pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
 #[must_use]
 pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new_meta, old_meta) =
-        (FieldRef::in_object(new, object::METADATA), FieldRef::in_object(old, object::METADATA));
+    let new_meta = FieldRef::in_object(new, object::METADATA);
+    let old_meta = FieldRef::in_object(old, object::METADATA);
     for field in [
         meta::NAME.untyped(),
         meta::NAMESPACE.untyped(),
         meta::UID.untyped(),
         meta::CREATION_TIMESTAMP.untyped(),
     ] {
-        let (new, old) = (new_meta.at(field), old_meta.at(field));
+        let new = new_meta.at(field);
+        let old = old_meta.at(field);
         // The server restores missing fields.
         if new.is_set() {
             new.validate_immutable(&old, &mut errors);
@@ -118,7 +119,8 @@ fn validate_changed_annotations(
     stored: &ObjectMeta,
     errors: &mut Vec<FieldError>,
 ) {
-    let (entries, stored) = (annotations.entries(), meta::ANNOTATIONS.get(stored));
+    let entries = annotations.entries();
+    let stored = meta::ANNOTATIONS.get(stored);
     for (key, _) in entries.iter().filter(|(key, _)| stored.untyped().get(key).is_none()) {
         // Unlike label keys, annotation keys may have upper-case prefixes.
         let rule = name::qualified(&key.to_lowercase());
@@ -136,7 +138,8 @@ fn invalid_entry(map: &FieldRef<'_, Map<Text>>, key: &str, why: &str) -> FieldEr
 }
 
 fn validate_name(row: &Resource, metadata: &FieldRef<'_, ObjectMeta>, errors: &mut Vec<FieldError>) {
-    let (name, base) = (metadata.at(meta::NAME), metadata.at(meta::GENERATE_NAME));
+    let name = metadata.at(meta::NAME);
+    let base = metadata.at(meta::GENERATE_NAME);
     if !base.text().is_empty() {
         let example = name::generated(base.text(), "aaaaa");
         errors.extend(row.strategy.validate_name(&example).err().map(|why| base.invalid(&why)));

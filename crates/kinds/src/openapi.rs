@@ -76,7 +76,8 @@ pub fn v2<T>(
         let schemas: BTreeMap<_, _> = schemas.filter(|(_, schema)| schema.is_object()).collect();
         json!({"components": {"schemas": schemas}})
     });
-    let (mut paths, mut definitions) = (BTreeMap::new(), BTreeMap::new());
+    let mut paths = BTreeMap::new();
+    let mut definitions = BTreeMap::new();
     for part in own.chain(remote).map(v2_document::convert) {
         for (key, encoded, encode) in
             [("paths", &mut paths, encode_path), ("definitions", &mut definitions, encode_schema)]

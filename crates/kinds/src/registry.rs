@@ -94,7 +94,8 @@ impl KindRegistry {
 
     /// All served versions with the group and plural of `row`.
     pub fn versions_of<'a>(&'a self, row: &Resource) -> impl Iterator<Item = &'a Arc<Resource>> {
-        let (group, plural) = (row.group(), row.plural());
+        let group = row.group();
+        let plural = row.plural();
         let built_in = resource_table::all().iter().chain(resource_table::other_versions());
         let custom = self.custom_kind(group, plural).into_iter().flat_map(CustomKind::served);
         built_in.filter(move |other| other.group() == group && other.plural() == plural).chain(custom)

@@ -176,7 +176,8 @@ impl Resource {
     /// Whether two versions of an object differ in fields that controllers react to.
     #[must_use]
     pub fn has_new_content(&self, new: &Object, old: &Object) -> bool {
-        let (before, after) = (old.as_map(), new.as_map());
+        let before = old.as_map();
+        let after = new.as_map();
         let fields = before.keys().chain(after.keys());
         fields
             .filter(|field| self.strategy.counts_for_generation(field))
@@ -230,7 +231,8 @@ impl Resource {
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "callers walk all fields of any kind")]
     pub fn is_same_field(&self, name: &str, one: &Object, other: &Object) -> bool {
-        let (one, other) = (one.get(&[name]), other.get(&[name]));
+        let one = one.get(&[name]);
+        let other = other.get(&[name]);
         one == other
             || self.schema().is_some_and(|schema| equality::is_same_field(schema.field(name), one, other))
     }

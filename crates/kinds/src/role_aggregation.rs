@@ -53,7 +53,8 @@ pub fn reached_roles(roles: &[&RoleSelection]) -> impl Iterator<Item = BTreeSet<
     };
     let selected: Vec<Vec<usize>> = roles.iter().map(selected_by).collect();
     (0..selected.len()).map(move |start| {
-        let (mut reached, mut pending) = (BTreeSet::from([start]), vec![start]);
+        let mut reached = BTreeSet::from([start]);
+        let mut pending = vec![start];
         while let Some(index) = pending.pop() {
             pending.extend(selected[index].iter().filter(|next| reached.insert(**next)));
         }

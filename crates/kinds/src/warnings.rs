@@ -62,8 +62,8 @@ pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
 
 fn pod_parts<'a>(kind: &str, object: &'a Object) -> Option<PodParts<'a>> {
     if kind == pod::KIND.name {
-        let (metadata, spec) =
-            (FieldRef::in_object(object, object::METADATA), FieldRef::in_object(object, pod::SPEC));
+        let metadata = FieldRef::in_object(object, object::METADATA);
+        let spec = FieldRef::in_object(object, pod::SPEC);
         return Some(PodParts { metadata, spec });
     }
     let template = FieldRef::in_object(object, pod::template_field(kind)?);

@@ -61,8 +61,8 @@ pub(crate) fn refresh_kubeconfig(
     state: &State,
 ) -> Result<(), MasterError> {
     let path = kubeconfig_path(config);
-    let (old, known) =
-        (std::fs::read_to_string(&path).unwrap_or_default(), keys.port_bundle(MasterPort::Client));
+    let old = std::fs::read_to_string(&path).unwrap_or_default();
+    let known = keys.port_bundle(MasterPort::Client);
     let is_own = |file: &AdminKubeconfig| pem_certificates(&file.ca()).iter().any(|ca| known.contains(ca));
     let Some(mut file) = AdminKubeconfig::parse(&old).filter(is_own) else { return Ok(()) };
     file.set_cluster(&config.kubeconfig_servers(servers), &keys.client_bundle());
@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn only_a_kubeconfig_of_this_cluster_is_refreshed() {
-        let (root, now) = (tempfile::tempdir().expect("temporary folder"), SystemClock.now());
+        let root = tempfile::tempdir().expect("temporary folder");
+        let now = SystemClock.now();
         let config = founder_config(root.path(), "");
         let [own, other] = ["own", "other"].map(|id| ClusterKeys::create(id, now).expect("keys"));
         for (writer, expected) in [(&own, "https://new:1"), (&other, "https://old:1")] {

@@ -47,7 +47,8 @@ impl EventRecorder {
     }
 
     async fn write(&self, context: &RequestContext, event: &EventRecord) -> Result<(), ApiError> {
-        let (api, now) = (&self.api, self.api.settings().clock.now());
+        let api = &self.api;
+        let now = self.api.settings().clock.now();
         let row = resource_table::stored_kind(xebec_model::event::KIND);
         let namespace =
             if event.involved.namespace.is_empty() { "default" } else { &event.involved.namespace };

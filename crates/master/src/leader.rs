@@ -112,7 +112,8 @@ pub(crate) struct LeaderTerm {
 
 /// Runs the loops whenever this master leads, until the master stops.
 pub(crate) async fn run(shared: Arc<MasterContext>, threads: OwnThreads) {
-    let (leadership, stop) = (shared.node.leadership(), shared.stop.clone());
+    let leadership = shared.node.leadership();
+    let stop = shared.stop.clone();
     let (sender, revisions) = watch::channel(0);
     let context = Arc::new(LeaderContext::from_master(&shared, revisions));
     let mut loops = pin!(run_on(&threads.handle, lead(context, leadership, stop)));
@@ -144,8 +145,11 @@ impl LeaderContext {
             eviction_timeout,
             ..ClusterSettings::default()
         };
-        let (for_peers, for_parts) = (shared.clone(), shared.clone());
-        let (for_liveness, for_reception, members) = (shared.clone(), shared.clone(), shared.clone());
+        let for_peers = shared.clone();
+        let for_parts = shared.clone();
+        let for_liveness = shared.clone();
+        let for_reception = shared.clone();
+        let members = shared.clone();
         Self {
             api: shared.api.clone(),
             revisions,
@@ -241,7 +245,8 @@ pub(crate) async fn lead(
 }
 
 fn start(term: &LeaderTerm) -> JoinSet<()> {
-    let (mut loops, stop) = (JoinSet::new(), &term.cancellation);
+    let mut loops = JoinSet::new();
+    let stop = &term.cancellation;
     // The driver stops by itself, because it must wait until its plans have ended.
     loops.spawn(driver::run(term.clone(), xebec_controllers::all()));
     loops.spawn(until_stopped(stop, scheduling::run(term.clone())));

@@ -33,11 +33,13 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(30 * 60);
 
 /// Runs until it is dropped.
 pub(crate) async fn run(api: Arc<ApiServer>, master: String, dir: PathBuf) {
-    let (mut folder, mut due) = (ManifestFolder::new(dir), BTreeMap::new());
+    let mut folder = ManifestFolder::new(dir);
+    let mut due = BTreeMap::new();
     let applier = ManifestApplier { events: EventRecorder::new(api.clone()), api, master };
     while let Ok(current) = tokio::task::spawn_blocking(|| folder.refresh()).await {
         folder = current;
-        let (problems, now) = (applier.apply_all(&mut folder).await, Instant::now());
+        let problems = applier.apply_all(&mut folder).await;
+        let now = Instant::now();
         due.retain(|problem, _| problems.contains(problem));
         for problem in problems {
             // The first pass may fail for a namespace or a definition that comes later in it.
@@ -60,7 +62,8 @@ struct ManifestApplier {
 impl ManifestApplier {
     /// Returns what is wrong. One document's problem does not hold up the others.
     async fn apply_all(&self, folder: &mut ManifestFolder) -> BTreeSet<String> {
-        let (mut problems, mut seen) = (folder.problems().cloned().collect::<BTreeSet<_>>(), BTreeSet::new());
+        let mut problems = folder.problems().cloned().collect::<BTreeSet<_>>();
+        let mut seen = BTreeSet::new();
         for document in folder.documents() {
             let applied = match self.find_target(document) {
                 Ok(target) if seen.insert(target.key()) => self.apply_if_due(&target, document).await,

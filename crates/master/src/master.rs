@@ -212,7 +212,8 @@ async fn start(
     let client_port = PortTls::new(MasterPort::Client);
     let renewed =
         unless_disk_is_full(client_port.renew(&config, &keys, &membership.files, SystemClock.now()))?;
-    let (keys, tls) = (Arc::new(keys), listen::server_config(&client_port)?);
+    let keys = Arc::new(keys);
+    let tls = listen::server_config(&client_port)?;
     let saved = (is_saved && renewed.is_some()).then(|| SavedKeys::new(keys.clone(), now));
     let shared = Arc::new(MasterContext {
         raft_id: own_id,

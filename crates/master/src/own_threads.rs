@@ -96,7 +96,8 @@ mod tests {
 
     #[tokio::test]
     async fn busy_loop_leaves_the_callers_thread_free() {
-        let ((started, has_started), (release, is_released)) = (oneshot::channel(), mpsc::channel());
+        let (started, has_started) = oneshot::channel();
+        let (release, is_released) = mpsc::channel();
         let threads = OwnThreads::start("test", 1).expect("starts");
         let busy = run_on(&threads.handle, async move {
             started.send(()).expect("the caller waits");

@@ -62,7 +62,8 @@ impl JoinToken {
     /// Generates a random token.
     #[must_use]
     pub(crate) fn generate(ca_hash: &str) -> Self {
-        let (id, secret) = (rand::random::<[u8; 4]>(), rand::random::<[u8; 16]>());
+        let id = rand::random::<[u8; 4]>();
+        let secret = rand::random::<[u8; 16]>();
         Self { ca_hash: ca_hash.to_owned(), id: hex::encode(id), secret: hex::encode(secret) }
     }
 
@@ -95,7 +96,8 @@ impl JoinToken {
         uses: Option<u32>,
         description: &str,
     ) -> TokenRecord {
-        let (hash, description) = (hash(&self.secret), description.to_owned());
+        let hash = hash(&self.secret);
+        let description = description.to_owned();
         TokenRecord { hash, r#use, expires, description, uses, used_by: Vec::new() }
     }
 
@@ -155,7 +157,8 @@ impl JoinToken {
             return Err("the token has expired: create a new one with `xctl token create`".to_owned());
         }
         if record.r#use != r#use {
-            let (actual, expected) = (record.r#use, r#use);
+            let actual = record.r#use;
+            let expected = r#use;
             return Err(
                 format!("this is a {actual:?} token, but a {expected:?} token is needed").to_lowercase()
             );

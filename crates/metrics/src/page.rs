@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn buckets_are_cumulative_and_include_their_bound() {
-        let (mut page, histogram) = (MetricsPage::default(), LatencyHistogram::default());
+        let mut page = MetricsPage::default();
+        let histogram = LatencyHistogram::default();
         for millis in [500, 501, 60_000] {
             histogram.observe(Duration::from_millis(millis));
         }

@@ -15,7 +15,8 @@ pub fn register_process(registry: &mut Registry) {
 
 fn try_register(registry: &mut Registry) -> ProcResult<()> {
     let process = Process::myself()?;
-    let (stat, ticks) = (process.stat()?, procfs::ticks_per_second());
+    let stat = process.stat()?;
+    let ticks = procfs::ticks_per_second();
     let cpu_seconds = (stat.utime + stat.stime) as f64 / ticks as f64;
     registry.register("process_cpu_seconds", "User and system CPU time", ConstCounter::new(cpu_seconds));
     let mut gauge =

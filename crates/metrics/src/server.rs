@@ -132,7 +132,8 @@ mod tests {
     }
 
     async fn get(address: SocketAddr, path: &str) -> String {
-        let (mut stream, mut text) = (TcpStream::connect(address).await.expect("listens"), String::new());
+        let mut stream = TcpStream::connect(address).await.expect("listens");
+        let mut text = String::new();
         stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.expect("sent");
         stream.read_to_string(&mut text).await.expect("answered");
         text
@@ -140,7 +141,8 @@ mod tests {
 
     #[tokio::test]
     async fn idle_connections_make_room_for_a_scrape() {
-        let (address, mut idle) = (start().await, Vec::new());
+        let address = start().await;
+        let mut idle = Vec::new();
         for _ in 0..MAX_CONNECTIONS {
             idle.push(TcpStream::connect(address).await.expect("listens"));
         }

@@ -70,7 +70,8 @@ pub fn sum_containers<T: Clone + Default>(
     add: impl Fn(&mut T, &T),
     raise_to: impl Fn(&mut T, &T),
 ) -> T {
-    let (mut running, mut starting) = (T::default(), T::default());
+    let mut running = T::default();
+    let mut starting = T::default();
     for container in pod::spec::INIT_CONTAINERS.get(pod) {
         let mut peak = running.clone();
         add(&mut peak, &amounts(container));
@@ -112,7 +113,8 @@ fn requests_without_overhead(pod: &Object) -> Resources {
 #[must_use]
 pub fn limits(pod: &Object) -> Resources {
     let total = sum_containers(pod, container_limits, Resources::add, Resources::raise_to);
-    let (pod_level, overhead) = (pod::spec::resources::LIMITS.get(pod).collect(), overhead(pod));
+    let pod_level = pod::spec::resources::LIMITS.get(pod).collect();
+    let overhead = overhead(pod);
     let limit = |amount: fn(&Resources) -> i128| {
         let mut containers = pod::regular_containers(pod);
         let container_sum = if containers.all(|container| amount(&container_limits(container)) > 0) {

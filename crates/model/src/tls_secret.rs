@@ -89,7 +89,8 @@ mod tests {
 
     #[test]
     fn errors_name_the_field() {
-        let (certificate, key) = (block("CERTIFICATE"), block("PRIVATE KEY"));
+        let certificate = block("CERTIFICATE");
+        let key = block("PRIVATE KEY");
         assert_eq!(read_error(&certificate, &key), "");
         assert_eq!(read_error("", &key), "tls.crt is missing or empty");
         assert_eq!(read_error("text", &key), "tls.crt has no PEM block \"CERTIFICATE\"");

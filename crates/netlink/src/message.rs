@@ -121,7 +121,8 @@ impl MessageBatch {
         let _ = setsockopt(socket, sockopt::SndBufForce, &buffer_bytes);
         socket.send(&self.bytes, 0)?;
         let expected = self.actions.iter().filter(|(_, acknowledged)| *acknowledged).count();
-        let (mut received, mut overflow) = (0, None);
+        let mut received = 0;
+        let mut overflow = None;
         loop {
             match socket.recv_from_full() {
                 Ok((datagram, _)) => received += self.count_acknowledgments(&datagram)?,

@@ -34,7 +34,8 @@ impl PacketLog {
     /// # Errors
     /// The kernel lacks `nfnetlink_log`, or the group has a reader.
     pub fn bind(group: u16) -> Result<OwnedFd, NetlinkError> {
-        let (socket, mut request) = (connect(NETLINK_NETFILTER)?, MessageBatch::default());
+        let socket = connect(NETLINK_NETFILTER)?;
+        let mut request = MessageBatch::default();
         let settings = Attributes::default().bytes(COMMAND, &BIND).bytes(MODE, &COPY_WHOLE_PACKETS);
         request.add(
             "bind a log group",

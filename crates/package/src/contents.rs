@@ -51,7 +51,9 @@ impl PackageContents {
 }
 
 fn read_deb(file: impl Read) -> Result<PackageContents> {
-    let (mut members, mut control, mut binary_sha256) = (ar::Archive::new(file), String::new(), None);
+    let mut members = ar::Archive::new(file);
+    let mut control = String::new();
+    let mut binary_sha256 = None;
     while let Some(member) = members.next_entry().transpose()? {
         match member.header().identifier() {
             b"control.tar.gz" => {
@@ -92,7 +94,8 @@ fn read_file(
     path: &str,
     read: fn(&mut dyn Read) -> io::Result<String>,
 ) -> Result<(String, String)> {
-    let (mut archive, mut found) = (tar::Archive::new(GzDecoder::new(packed).take(MAX_UNPACKED_BYTES)), None);
+    let mut archive = tar::Archive::new(GzDecoder::new(packed).take(MAX_UNPACKED_BYTES));
+    let mut found = None;
     // Raw, so that no long name is kept in memory. Ours are short.
     for entry in archive.entries()?.raw(true) {
         let mut entry = entry?;

@@ -129,7 +129,8 @@ fn create_staging_folder(size_bytes: u64) -> Result<TempDir> {
         MAX_PACKAGE_BYTES >> 20
     );
     let disk = nix::sys::statvfs::statvfs(STAGING_PARENT)?;
-    let (needed, free) = (size_bytes * MIN_SPACE_FACTOR, disk.blocks_available() * disk.fragment_size());
+    let needed = size_bytes * MIN_SPACE_FACTOR;
+    let free = disk.blocks_available() * disk.fragment_size();
     ensure!(
         needed <= free,
         "the upgrade needs {} MiB in {STAGING_PARENT}, and {} are free: make room",

@@ -70,7 +70,8 @@ mod tests {
     #[test]
     fn a_client_keeps_its_endpoint_until_the_timeout() {
         let endpoint = "10.42.0.2:80".parse().expect("an address");
-        let (mut affinities, timeout) = (AffinityTable::default(), Duration::from_secs(3));
+        let mut affinities = AffinityTable::default();
+        let timeout = Duration::from_secs(3);
         assert_eq!(affinities.endpoint_for(&client(1), timeout, 0), None);
         affinities.assign(client(1), endpoint, 1000);
         assert_eq!(affinities.endpoint_for(&client(1), timeout, 3999), Some(endpoint));

@@ -56,8 +56,8 @@ impl ProxyConfig {
     /// [`ConfigError`] names the variable.
     pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let api = InClusterConfig::from_environment(&lookup)?;
-        let (services, pods) =
-            (service_cidr(&lookup)?, parse_network(&lookup, "XEBEC_POD_CIDR", "10.42.0.0/16")?);
+        let services = service_cidr(&lookup)?;
+        let pods = parse_network(&lookup, "XEBEC_POD_CIDR", "10.42.0.0/16")?;
         if services.ranges().any(|range| pods.overlaps(range)) {
             return Err(ConfigError::Overlap { services, pods });
         }

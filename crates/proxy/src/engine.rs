@@ -109,7 +109,8 @@ impl Engine {
             forwarder.affinities().assign(client, endpoint, at_ms);
         }
         let listeners = state.tcp_listeners.iter().map(TcpListener::try_clone).collect::<Result<_, _>>()?;
-        let (for_workers, connections) = (forwarder.clone(), take(&mut state.connections));
+        let for_workers = forwarder.clone();
+        let connections = take(&mut state.connections);
         let workers =
             tokio::task::spawn_blocking(move || Workers::start(listeners, for_workers, limit, connections))
                 .await??;
@@ -172,12 +173,14 @@ impl Engine {
             Vec::from_iter(port.pool_addresses.iter().map(|address| (port.protocol, *address)))
         };
         let pool = ports.iter().filter(|port| !port.inside_endpoints.is_empty()).flat_map(of_pool).collect();
-        let (old, new) = (self.elements.take(), SetElements { further, pool, ..routes.elements() });
+        let old = self.elements.take();
+        let new = SetElements { further, pool, ..routes.elements() };
         // Routes come first, so that the sets never redirect a packet that has no route.
         self.forwarder.set_routes(Arc::clone(&routes));
         self.udp_worker.wake();
         previous.update_backends(&routes);
-        let (new_elements, settings) = (new.clone(), self.settings);
+        let new_elements = new.clone();
+        let settings = self.settings;
         let table = self.table;
         self.table = run_blocking(move || {
             if old.as_ref().is_none_or(|old| old.further != new.further) {
@@ -213,7 +216,8 @@ impl Engine {
     /// [`Engine::apply`] rebuilds everything.
     pub(crate) async fn restore_kernel_state(&mut self) -> Result<(), EngineError> {
         let Some(elements) = self.elements.take() else { return Ok(()) };
-        let (new_elements, settings) = (elements.clone(), self.settings);
+        let new_elements = elements.clone();
+        let settings = self.settings;
         let table = self.table;
         self.table = run_blocking(move || {
             policy_routing::install_routes(settings.services)?;

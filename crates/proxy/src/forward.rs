@@ -152,7 +152,8 @@ impl Forwarder {
         destination: SocketAddr,
     ) -> Option<(TcpStream, BackendConnection)> {
         let origin = self.origin(client, destination);
-        let (mut tried, mut failed) = (Vec::new(), Vec::<Arc<Backend>>::new());
+        let mut tried = Vec::new();
+        let mut failed = Vec::<Arc<Backend>>::new();
         while tried.len() < MAX_ATTEMPTS {
             // The routes may have changed since the last attempt.
             let route = self.routes().find(Protocol::Tcp, destination, origin).cloned()?;

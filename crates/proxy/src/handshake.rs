@@ -105,8 +105,10 @@ async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
     if forwarder.routes().health_report(destination).is_some() {
         return;
     }
-    let (held, key) = (&forwarder.handshakes, (client, destination));
-    let ((connected, upstream), (_waiting, taken)) = (oneshot::channel(), oneshot::channel());
+    let held = &forwarder.handshakes;
+    let key = (client, destination);
+    let (connected, upstream) = oneshot::channel();
+    let (_waiting, taken) = oneshot::channel();
     match held.lock().entry(key) {
         // The client has repeated its SYN.
         Entry::Occupied(_) => return syn.packet = None,

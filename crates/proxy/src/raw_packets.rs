@@ -71,8 +71,9 @@ impl RawSender {
 
     /// Answers a datagram as a closed port does.
     pub(crate) fn refuse_datagram(&self, client: SocketAddr, destination: SocketAddr) -> io::Result<()> {
-        let (header, refused, mut packet) =
-            (ip_header(destination, client), udp_packet(client, destination), Vec::new());
+        let header = ip_header(destination, client);
+        let refused = udp_packet(client, destination);
+        let mut packet = Vec::new();
         let written = match client {
             SocketAddr::V4(_) => header
                 .icmpv4(Icmpv4Type::DestinationUnreachable(DestUnreachableHeader::Port))
@@ -104,7 +105,8 @@ impl RawSender {
 }
 
 fn ip_header(source: SocketAddr, destination: SocketAddr) -> PacketBuilderStep<IpHeaders> {
-    let (from, to) = (to_bits(source.ip()), to_bits(destination.ip()));
+    let from = to_bits(source.ip());
+    let to = to_bits(destination.ip());
     match destination {
         SocketAddr::V4(_) => {
             PacketBuilder::ipv4((from as u32).to_be_bytes(), (to as u32).to_be_bytes(), TIME_TO_LIVE)

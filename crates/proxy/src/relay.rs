@@ -46,8 +46,10 @@ pub(crate) async fn relay(
     unsent: &mut [UnsentBytes; 2],
     pipes: &PipePool,
 ) -> io::Result<()> {
-    let ((from_client, to_client), (from_endpoint, to_endpoint)) = (client.split(), endpoint.split());
-    let ([for_endpoint, for_client], ended) = (unsent, AtomicBool::new(false));
+    let (from_client, to_client) = client.split();
+    let (from_endpoint, to_endpoint) = endpoint.split();
+    let [for_endpoint, for_client] = unsent;
+    let ended = AtomicBool::new(false);
     let counters = Default::default();
     let [uploaded, downloaded] = UnansweredBytes::for_both_directions(&counters);
     let requests =
@@ -225,7 +227,8 @@ mod tests {
     }
 
     async fn check_relay(pipes: PipePool) {
-        let ((client, mut a), (mut b, server)) = (pair().await, pair().await);
+        let (client, mut a) = pair().await;
+        let (mut b, server) = pair().await;
         let relayed =
             tokio::spawn(async move { relay(&mut a, &mut b, &mut Default::default(), &pipes).await });
         let data: Vec<u8> = (0..3 << 20).map(|i: u32| i.to_le_bytes()[1]).collect();

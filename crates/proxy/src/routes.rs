@@ -151,13 +151,16 @@ impl Routes {
             self.addresses
                 .extend(addresses.map(|address| (address, AddressRoute::Cluster(Arc::clone(&route)))));
         }
-        let (inside, outside) = (route(&port.inside_endpoints), route(&port.outside_endpoints));
+        let inside = route(&port.inside_endpoints);
+        let outside = route(&port.outside_endpoints);
         if inside.is_some() || outside.is_some() {
             let external = |sources: &[IpNet]| {
-                let (inside, outside) = (inside.clone(), outside.clone());
+                let inside = inside.clone();
+                let outside = outside.clone();
                 Arc::new(ExternalRoute { inside, outside, sources: sources.to_vec() })
             };
-            let (unrestricted, restricted) = (external(&[]), external(&port.source_ranges));
+            let unrestricted = external(&[]);
+            let restricted = external(&port.source_ranges);
             let node_port = port.node_port.map(|number| (port.protocol, number));
             self.node_ports.extend(node_port.map(|number| (number, Arc::clone(&unrestricted))));
             for (addresses, route) in

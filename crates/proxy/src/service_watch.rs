@@ -86,8 +86,8 @@ async fn serve(
         let connections: usize = inherited.iter().map(|state| state.connections.len()).sum();
         let mut engines = start_engines(source, config, inherited).await?;
         tracing::info!(node = %config.node_name, connections, "serving Services");
-        let (metrics_server, stop) =
-            (metrics.clone().serve(config.pod_cidr, source.nodes.clone()), cancel.child_token());
+        let metrics_server = metrics.clone().serve(config.pod_cidr, source.nodes.clone());
+        let stop = cancel.child_token();
         let successor = async {
             let _stop = stop.drop_guard_ref();
             cancel.run_until_cancelled(handover::wait_for_successor()).await
@@ -110,7 +110,8 @@ async fn start_engines(
     config: &ProxyConfig,
     mut inherited: Vec<EngineState>,
 ) -> Result<Vec<Engine>, EngineError> {
-    let (mut engines, limit) = (Vec::new(), connection_limit() / config.networks().count().max(1));
+    let mut engines = Vec::new();
+    let limit = connection_limit() / config.networks().count().max(1);
     for (services, pods) in config.networks() {
         let family = IpFamily::of(services.addr());
         let state = inherited.extract_if(.., |state| family.has(state.address.ip())).next();
@@ -170,7 +171,8 @@ async fn apply_until_changed(
     metrics: &SyncMetrics,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let (started, addresses) = (Instant::now(), own_addresses());
+    let started = Instant::now();
+    let addresses = own_addresses();
     for engine in &mut *engines {
         let node = proxy_node(config, engine.family(), &addresses, &source.nodes);
         engine.apply(&source.compile(&node), &node).await?;

@@ -125,8 +125,8 @@ impl Workers {
         mut inherited: Vec<DetachedConnection>,
     ) -> io::Result<Self> {
         let (worker_inboxes, inboxes): (Vec<_>, Vec<_>) = listeners.iter().map(|_| worker_inbox()).unzip();
-        let (cancel, slots) =
-            (CancellationToken::new(), Arc::new(Semaphore::new(limit.max(inherited.len()))));
+        let cancel = CancellationToken::new();
+        let slots = Arc::new(Semaphore::new(limit.max(inherited.len())));
         let share = inherited.len().div_ceil(listeners.len().max(1));
         let shared =
             Arc::new(WorkerContext { forwarder, cancel: cancel.clone(), slots, workers: worker_inboxes });
@@ -267,7 +267,8 @@ fn spawn_connection(
 ) {
     let forwarder = Arc::clone(&shared.forwarder);
     tokio::spawn(async move {
-        let (_slot, counted) = (slot, counted);
+        let _slot = slot;
+        let counted = counted;
         tokio::select! {
             biased;
             () = forwarder.serve(&mut connection) => return,
@@ -311,7 +312,8 @@ mod tests {
         assert_eq!(inboxes.iter().map(mpsc::Receiver::len).collect::<Vec<_>>(), [0, 0, 1]);
         assert_eq!(connections(&shared), [9, 5, 5]);
         let receiving = {
-            let (inbox, shared) = (inboxes.pop().expect("the third"), Arc::clone(&shared));
+            let inbox = inboxes.pop().expect("the third");
+            let shared = Arc::clone(&shared);
             tokio::spawn(async move { serve_handed_over(inbox, &shared).await })
         };
         let error = stream.read(&mut [0]).await.expect_err("there is no route");
@@ -327,7 +329,8 @@ mod tests {
     async fn a_burst_spreads_over_several_workers() {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| worker_inbox()).unzip();
         let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
-        let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(9)));
+        let cancel = CancellationToken::new();
+        let slots = Arc::new(Semaphore::new(9));
         let shared = WorkerContext { forwarder, cancel, slots, workers };
         shared.workers[0].connections.store(9, Ordering::Relaxed);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
@@ -349,7 +352,8 @@ mod tests {
     async fn a_worker_without_a_lead_keeps_its_connections() {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..2).map(|_| worker_inbox()).unzip();
         let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
-        let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(9)));
+        let cancel = CancellationToken::new();
+        let slots = Arc::new(Semaphore::new(9));
         let shared = Arc::new(WorkerContext { forwarder, cancel, slots, workers });
         shared.workers[0].connections.store(MAX_IMBALANCE, Ordering::Relaxed);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");

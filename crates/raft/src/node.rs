@@ -83,7 +83,8 @@ impl RaftNode {
     /// # Errors
     /// [`StartError`].
     pub async fn start(options: RaftNodeOptions) -> Result<Self, StartError> {
-        let (dir, name) = (&options.dir, &options.member.name);
+        let dir = &options.dir;
+        let name = &options.member.name;
         let raft_error = |error: String| match DataDirError::find(dir) {
             Some(fault) => StartError::DataDir(fault),
             None => StartError::Raft(error),
@@ -93,7 +94,8 @@ impl RaftNode {
         generation::remove_others(dir, &options.cipher)?;
         let published = PublishedState::new(&applied);
         let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
-        let (state_writer, history) = (store.observer(), store.history.clone());
+        let state_writer = store.observer();
+        let history = store.history.clone();
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
         let config = Arc::new(
@@ -300,7 +302,8 @@ impl RaftNode {
     /// entry that cannot be applied. Returns the reason and what to do.
     pub async fn stopped(&self) -> String {
         // The full metrics change several times with each write, and would wake the caller's thread as often.
-        let (metrics, mut server) = (self.handle.raft.metrics(), self.handle.raft.server_metrics());
+        let metrics = self.handle.raft.metrics();
+        let mut server = self.handle.raft.server_metrics();
         let mut has_ended = false;
         loop {
             if let Some(why) = self.handle.stop_reason.get() {

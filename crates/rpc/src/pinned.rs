@@ -131,7 +131,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_pinned_ca_is_trusted() {
-        let (ca, foreign_ca) = (generate_ca(), generate_ca());
+        let ca = generate_ca();
+        let foreign_ca = generate_ca();
         let address = serve("127.0.0.1", &ca, &ca);
         assert_eq!(connect_pinned(&address, &ca).await, Ok(()));
         let error = connect_pinned(&address, &foreign_ca).await.expect_err("the hash differs");
@@ -140,7 +141,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_pinned_ca_must_have_signed_the_certificate_for_the_address() {
-        let (ca, foreign_ca) = (generate_ca(), generate_ca());
+        let ca = generate_ca();
+        let foreign_ca = generate_ca();
         for address in [serve("127.0.0.1", &foreign_ca, &ca), serve("other.test", &ca, &ca)] {
             let error = connect_pinned(&address, &ca).await.expect_err("the certificate is invalid");
             assert!(error.contains("invalid peer certificate"), "{error}");

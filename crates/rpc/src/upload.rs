@@ -69,7 +69,8 @@ pub async fn write_parts<P: FilePart>(
     let size_bytes = first.size_bytes();
     let wrong_size =
         || Status::invalid_argument(format!("the file does not have the announced {size_bytes} bytes"));
-    let (mut next, mut missing) = (Some(first), size_bytes);
+    let mut next = Some(first);
+    let mut missing = size_bytes;
     while let Some(part) = next {
         missing = missing.checked_sub(part.data().len() as u64).ok_or_else(wrong_size)?;
         file.write_all(part.data()).await?;
@@ -86,7 +87,8 @@ mod tests {
     #[tokio::test]
     async fn a_file_arrives_only_with_its_announced_size() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (source, copy) = (folder.path().join("source"), folder.path().join("copy"));
+        let source = folder.path().join("source");
+        let copy = folder.path().join("copy");
         let contents = b"abc".repeat(PART_BYTES);
         std::fs::write(&source, &contents).expect("written");
         for error in [-1, 1, 0] {

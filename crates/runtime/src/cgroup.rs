@@ -213,7 +213,8 @@ fn find_mounted(root: &Path) -> Option<CgroupHierarchies> {
     let mut found = Vec::new();
     let names = legacy_names().unwrap_or_default();
     for entry in fs::read_dir(root).ok()?.flatten() {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        let path = entry.path();
+        let name = entry.file_name().to_string_lossy().into_owned();
         // A named hierarchy without controllers, such as systemd's, belongs to its creator.
         let is_named = names.iter().any(|known| known.strip_prefix("name=") == Some(&name));
         // `cpu` may be a symbolic link to `cpu,cpuacct`.

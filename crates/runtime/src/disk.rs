@@ -29,7 +29,9 @@ impl std::ops::AddAssign for DiskUsage {
 /// Measures everything below a directory. Files with several hard links count once, and other file
 /// systems that are mounted there not at all. Blocks on disk I/O.
 pub fn disk_usage(root: &Path) -> DiskUsage {
-    let (mut used, mut seen, mut folders) = (DiskUsage::default(), BTreeSet::new(), vec![root.to_owned()]);
+    let mut used = DiskUsage::default();
+    let mut seen = BTreeSet::new();
+    let mut folders = vec![root.to_owned()];
     let device = fs::metadata(root).map(|root| root.dev()).ok();
     while let Some(folder) = folders.pop() {
         // Files that disappear during the scan do not count.

@@ -183,7 +183,8 @@ impl FakeRuntime {
 
     /// Sends an event when a container exits by itself.
     fn notify_after(&self, pod_uid: &str, after: Duration) {
-        let (events, pod_uid) = (self.events.clone(), pod_uid.to_owned());
+        let events = self.events.clone();
+        let pod_uid = pod_uid.to_owned();
         tokio::spawn(async move {
             tokio::time::sleep(after).await;
             let _ = events.send(RuntimeEvent { pod_uid });

@@ -95,8 +95,8 @@ fn try_network() -> std::io::Result<Vec<HostFinding>> {
 }
 
 fn try_rules() -> impl IntoIterator<Item = HostFinding> {
-    let (rule, socket) =
-        (|| matches::transport(IpFamily::V4, libc::IPPROTO_TCP as u8), ([127, 0, 0, 1], 1).into());
+    let rule = || matches::transport(IpFamily::V4, libc::IPPROTO_TCP as u8);
+    let socket = ([127, 0, 0, 1], 1).into();
     let trials: [(&str, &str, Hook, Expressions); 8] = [
         ("nf_tables", "filter", Hook::Input, rule().accept()),
         ("nft_ct", "filter", Hook::Input, rule().established_or_related()),

@@ -104,7 +104,8 @@ impl NodeRuntime {
         };
         let store = ImageStore::open(&config.data_dir)?;
         if let Some(version) = config.system_version.clone() {
-            let (store, libraries) = (store.clone(), crate::image::loaded_libraries());
+            let store = store.clone();
+            let libraries = crate::image::loaded_libraries();
             run_blocking(move || store.add_system_image(Path::new("/proc/self/exe"), &libraries, &version))
                 .await?;
         }
@@ -153,7 +154,8 @@ impl NodeRuntime {
             failed = failed.and(self.remove_sandbox(&uid).await);
         }
         failed?;
-        let (hierarchies, root) = (self.shared.hierarchies.clone(), self.shared.config.cgroup_root.clone());
+        let hierarchies = self.shared.hierarchies.clone();
+        let root = self.shared.config.cgroup_root.clone();
         run_blocking(move || {
             let removed = hierarchies.remove(&root).and_then(|()| hierarchies.tracking().remove(&root));
             removed.map_err(|error| RuntimeError::io("removing the node's cgroup", error))
@@ -285,7 +287,8 @@ impl Runtime for NodeRuntime {
     }
 
     async fn set_cpuset(&self, pod_uid: &str, id: &str, cpus: &str) -> Result<(), RuntimeError> {
-        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.container_cgroup(pod_uid, id)?);
+        let hierarchies = self.shared.hierarchies.clone();
+        let cgroup = self.container_cgroup(pod_uid, id)?;
         let cpus = cpus.to_owned();
         run_blocking(move || hierarchies.set_cpuset(&cgroup, &cpus)).await
     }
@@ -351,7 +354,8 @@ impl Runtime for NodeRuntime {
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
-        let (store, name) = (self.shared.store.clone(), image.to_owned());
+        let store = self.shared.store.clone();
+        let name = image.to_owned();
         run_blocking(move || store.status(&name)).await
     }
 
@@ -360,7 +364,8 @@ impl Runtime for NodeRuntime {
     }
 
     async fn collect_images(&self, wanted: &[String]) -> Result<Vec<ImageInfo>, RuntimeError> {
-        let (store, wanted) = (self.shared.store.clone(), wanted.to_vec());
+        let store = self.shared.store.clone();
+        let wanted = wanted.to_vec();
         run_blocking(move || store.collect(&wanted, Timestamp::now())).await
     }
 
@@ -379,7 +384,8 @@ impl Runtime for NodeRuntime {
             let running = all.filter(|(_, it)| it.phase == crate::ContainerPhase::Running);
             let usage = running.filter_map(|(sandbox, container)| {
                 let path = format!("{}/{}", runtime.cgroup(&sandbox.pod_uid), container.id);
-                let (pod_uid, id) = (sandbox.pod_uid.clone(), container.id.clone());
+                let pod_uid = sandbox.pod_uid.clone();
+                let id = container.id.clone();
                 Some(crate::ContainerUsage {
                     pod_uid,
                     id,
@@ -394,7 +400,8 @@ impl Runtime for NodeRuntime {
 
     async fn pod_usage(&self) -> Result<Vec<crate::PodUsage>, RuntimeError> {
         let sandboxes = self.list().await?;
-        let (hierarchies, runtime) = (self.shared.hierarchies.clone(), self.clone());
+        let hierarchies = self.shared.hierarchies.clone();
+        let runtime = self.clone();
         run_blocking(move || {
             let usage = sandboxes.iter().filter(|sandbox| sandbox.alive).filter_map(|sandbox| {
                 let path = runtime.cgroup(&sandbox.pod_uid);
@@ -409,7 +416,8 @@ impl Runtime for NodeRuntime {
 
     async fn pod_layer_usage(&self, pod_uid: &str) -> Result<Vec<crate::LayerUsage>, RuntimeError> {
         let containers = self.sandbox(pod_uid).map(|sandbox| sandbox.containers).unwrap_or_default();
-        let (work_dir, pod_uid) = (self.work_dir(pod_uid), pod_uid.to_owned());
+        let work_dir = self.work_dir(pod_uid);
+        let pod_uid = pod_uid.to_owned();
         run_blocking(move || {
             let usage = containers.into_iter().map(|container| {
                 let disk = disk_usage(&work_dir.join(&container.id));

@@ -107,7 +107,8 @@ impl CgroupHierarchies {
 }
 
 fn read_details(cpu: &Path, memory: &Path, [usage_file, rss, cache]: [&str; 3]) -> CgroupDetails {
-    let (cpu_stat, memory_stat) = (cpu.join("cpu.stat"), memory.join("memory.stat"));
+    let cpu_stat = cpu.join("cpu.stat");
+    let memory_stat = memory.join("memory.stat");
     CgroupDetails {
         disks: BTreeMap::new(),
         memory_bytes: read_number(&memory.join(usage_file)).unwrap_or_default(),

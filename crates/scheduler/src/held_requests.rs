@@ -10,10 +10,12 @@ use xebec_model::{Container, condition, container, container_extended_resource_r
 /// The larger of what the pod requests and what its node has granted. A resize that the node has refused
 /// for good does not count, and neither does a resource that a ResourceClaim provides.
 pub(crate) fn held_requests(pod: &Object) -> Resources {
-    let (mut held, granted) = (requests(pod), granted_requests(pod));
+    let mut held = requests(pod);
+    let granted = granted_requests(pod);
     let is_infeasible = condition::REASON.get(condition::get(pod, "PodResizePending")) == "Infeasible";
     if is_infeasible && granted != Resources::default() {
-        (held.cpu_millis, held.memory_bytes) = (0, 0);
+        held.cpu_millis = 0;
+        held.memory_bytes = 0;
     }
     held.raise_to(&granted);
     for mapping in status::extended_resource_claim_status::REQUEST_MAPPINGS.get(pod) {

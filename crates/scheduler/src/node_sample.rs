@@ -26,7 +26,8 @@ pub(crate) fn sample_nodes(
         None => Some(Ok(index)),
         Some(failure) => failure.rejects_every_node().then_some(Err(failure)),
     };
-    let (count, mut next_node) = (cache.nodes.len(), cache.next_node);
+    let count = cache.nodes.len();
+    let mut next_node = cache.next_node;
     if let Some(names) = pod.affinity.names() {
         let named = names.into_iter().filter_map(|name| cache.node_index(name));
         return Ok(NodeSample { feasible: named.filter_map(try_node).collect::<Result<_, _>>()?, next_node });

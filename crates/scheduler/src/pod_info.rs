@@ -70,9 +70,11 @@ impl PodInfo {
     /// Reads a pod from its API object.
     #[must_use]
     pub fn from_object(pod: &Object) -> Self {
-        let (excess_rules, no_rules) = (OversizedPod::from_rules(pod), Object::default());
+        let excess_rules = OversizedPod::from_rules(pod);
+        let no_rules = Object::default();
         let rules = if excess_rules.is_some() { &no_rules } else { pod };
-        let (requests, ports) = (held_requests(pod), host_ports(pod));
+        let requests = held_requests(pod);
+        let ports = host_ports(pod);
         let avoided = ANTI_AFFINITY.preferred_terms(rules).map(|(weight, term)| (-weight, term));
         let preferred_affinity: Vec<_> = AFFINITY.preferred_terms(rules).chain(avoided).collect();
         let preferred_spread = SpreadConstraint::from_pod(rules, WhenUnsatisfiable::ScheduleAnyway);

@@ -56,7 +56,8 @@ fn clear_room(
     budgets: &mut DisruptionBudgets<'_>,
 ) {
     let uids: BTreeSet<&String> = victims.iter().map(|victim| &victim.uid).collect();
-    let (node, others) = (cache.nodes[index].name.clone(), cache.nodes[index].pods.clone());
+    let node = cache.nodes[index].name.clone();
+    let others = cache.nodes[index].pods.clone();
     for other in others {
         if uids.contains(&other.uid) {
             budgets.charge(&other);
@@ -110,7 +111,9 @@ struct VictimSearch<'a, 'b> {
 impl<'a> VictimSearch<'a, '_> {
     /// The index and the victims of the cheapest node, or the reasons of all nodes.
     fn pick_node(mut self, nodes: &'a [NodeInfo]) -> Result<(usize, VictimSet<'a>), Vec<String>> {
-        let (mut candidates, mut reasons, mut within_budget) = (Vec::new(), Vec::new(), 0);
+        let mut candidates = Vec::new();
+        let mut reasons = Vec::new();
+        let mut within_budget = 0;
         let first = nodes.iter().position(|node| node.name == self.pod.nominated_node).unwrap_or(0);
         for index in (first..nodes.len()).chain(0..first) {
             match self.try_node(&nodes[index]) {
@@ -129,7 +132,8 @@ impl<'a> VictimSearch<'a, '_> {
     }
 
     fn try_node(&mut self, node: &'a NodeInfo) -> Result<VictimSet<'a>, Vec<String>> {
-        let (pod, spares_users) = (self.pod, self.spares_users);
+        let pod = self.pod;
+        let spares_users = self.spares_users;
         let yields = |other: &PodInfo| yields_to(other, pod) && (!spares_users || is_system_pod(other));
         if !self.filters.check(node).iter().all(FilterFailure::is_caused_by_pods) {
             return Err(vec!["Preemption is not helpful for scheduling".to_owned()]);

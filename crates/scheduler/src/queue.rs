@@ -87,7 +87,8 @@ impl SchedulingQueue {
         }
         let info = Arc::new(PodInfo::from_object(pod));
         let Some(known) = known else {
-            let (stage, not_before) = (QueueStage::Ready, Duration::ZERO);
+            let stage = QueueStage::Ready;
+            let not_before = Duration::ZERO;
             return self.insert(QueuedPod { info, stage, attempts: 0, not_before, awaited: Vec::new() });
         };
         // The scheduler's own writes to the status are no reason to try again.
@@ -132,8 +133,8 @@ impl SchedulingQueue {
             pod.awaited.clone_from(&decision.awaited);
             if !decision.outcome.only_waits() {
                 let backoff = INITIAL_BACKOFF.saturating_mul(2_u32.saturating_pow(pod.attempts));
-                (pod.not_before, pod.attempts) =
-                    (now + backoff.min(MAX_BACKOFF), pod.attempts.saturating_add(1));
+                pod.not_before = now + backoff.min(MAX_BACKOFF);
+                pod.attempts = pod.attempts.saturating_add(1);
             }
         });
     }

@@ -105,7 +105,8 @@ fn make_room(
     failures: &[FilterFailure],
     budgets: &mut DisruptionBudgets<'_>,
 ) -> (SchedulingOutcome, Vec<ClusterEvent>) {
-    let (message, awaited) = (summarize_failures(cache, failures), helpful_events(pod, failures));
+    let message = summarize_failures(cache, failures);
+    let awaited = helpful_events(pod, failures);
     let updates = deallocate(pod, failures, &cache.devices);
     if !updates.is_empty() {
         return (SchedulingOutcome::Deallocate { updates }, awaited);

@@ -173,7 +173,8 @@ mod tests {
         assert!(!is_same_template(&written, &template(json!({"divisor": "1"}))));
         for spec in [json!({"affinity": {}}), json!({"hostUsers": false}), json!({"nodeSelector": {"a": ""}})]
         {
-            let (set, unset) = (json!({"spec": spec}), json!({}));
+            let set = json!({"spec": spec});
+            let unset = json!({});
             assert!(!is_same_template(&set, &unset) && !is_same_template(&unset, &set), "{set}");
         }
     }

@@ -69,7 +69,8 @@ impl State {
     /// The ranges of events in all rings.
     pub fn ring_extents(&self) -> impl Iterator<Item = (&Arc<str>, RingExtent)> {
         self.rings.iter().filter_map(|(resource, ring)| {
-            let (last, events) = (ring.last_revision()?, ring.events.len() as u64);
+            let last = ring.last_revision()?;
+            let events = ring.events.len() as u64;
             Some((resource, RingExtent { floor: ring.floor, last, events }))
         })
     }

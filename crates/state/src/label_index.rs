@@ -56,7 +56,8 @@ impl State {
         if labels.is_empty() {
             return Box::new(self.list_after(resource, namespace, after));
         }
-        let (labeled, objects) = (self.by_label.0.get(resource), self.objects.get(resource));
+        let labeled = self.by_label.0.get(resource);
+        let objects = self.objects.get(resource);
         let labels: Vec<u64> = labels.iter().copied().map(hash_label).collect();
         let mut from = list_start(namespace, after);
         Box::new(std::iter::from_fn(move || {
@@ -74,7 +75,8 @@ fn next_with_all<'a>(
     namespace: Option<&str>,
     mut from: Bound<NamespacedName>,
 ) -> Option<&'a NamespacedName> {
-    let (mut candidate, mut agreeing) = (None, 0);
+    let mut candidate = None;
+    let mut agreeing = 0;
     for label in labels.iter().cycle() {
         let range = (from.map(|name| (*label, name)), Bound::Unbounded);
         let (found_label, found) = labeled.range::<_, LabeledObject>(range).next()?;

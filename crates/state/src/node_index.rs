@@ -24,7 +24,8 @@ impl NodeIndex {
         if &*key.resource != PODS {
             return;
         }
-        let (before, after) = (old.and_then(node_name), new.and_then(node_name));
+        let before = old.and_then(node_name);
+        let after = new.and_then(node_name);
         if before == after {
             return;
         }
@@ -59,8 +60,8 @@ impl State {
             Some((namespace, name)) => Bound::Excluded([node, namespace, name].map(Arc::from)),
             None => Bound::Included([node, "", ""].map(Arc::from)),
         };
-        let (bound, pods) =
-            (self.by_node.0.range::<_, BoundPod>((from, Bound::Unbounded)), self.objects.get(PODS));
+        let bound = self.by_node.0.range::<_, BoundPod>((from, Bound::Unbounded));
+        let pods = self.objects.get(PODS);
         bound.take_while(move |[found, ..]| **found == *node).filter_map(move |[_, namespace, name]| {
             Some((namespace, name, pods?.get(&(namespace.clone(), name.clone()))?))
         })

@@ -88,7 +88,8 @@ impl State {
         namespace: Option<&'a str>,
         after: Option<(&str, &str)>,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
-        let (from, objects) = (list_start(namespace, after), self.objects.get(resource));
+        let from = list_start(namespace, after);
+        let objects = self.objects.get(resource);
         objects
             .into_iter()
             .flat_map(move |objects| objects.range::<_, NamespacedName>((from.clone(), Bound::Unbounded)))

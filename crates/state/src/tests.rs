@@ -123,7 +123,8 @@ impl ReferenceModel {
 proptest! {
     #[test]
     fn replicas_are_identical(history in transactions()) {
-        let (mut one, mut other) = (State::default(), State::default());
+        let mut one = State::default();
+        let mut other = State::default();
         for (transaction, term) in &history {
             // The other replica gets it from the log.
             let decoded = Transaction::decode(transaction.encode()).expect("encoding round-trips");
@@ -135,7 +136,8 @@ proptest! {
 
     #[test]
     fn apply_matches_the_model(history in transactions()) {
-        let (mut state, mut model) = (State::default(), ReferenceModel::default());
+        let mut state = State::default();
+        let mut model = ReferenceModel::default();
         for (transaction, term) in &history {
             prop_assert_eq!(state.apply(transaction, *term), Ok(model.apply(transaction, *term)));
         }
@@ -147,7 +149,8 @@ proptest! {
     #[test]
     fn clone_never_changes(before in transactions(), after in transactions()) {
         let mut state = replica(&before);
-        let (clone, printed) = (state.clone(), format!("{state:?}"));
+        let clone = state.clone();
+        let printed = format!("{state:?}");
         for (transaction, term) in &after {
             state.apply(transaction, *term).expect("no hash is compared");
         }
@@ -157,7 +160,8 @@ proptest! {
     #[test]
     fn replaying_events_yields_the_current_state(before in transactions(), after in transactions()) {
         let mut state = replica(&before);
-        let (past, from) = (state.clone(), state.revision());
+        let past = state.clone();
+        let from = state.revision();
         for (transaction, term) in &after {
             state.apply(transaction, *term).expect("no hash is compared");
         }
@@ -261,7 +265,8 @@ fn diverged_replica_stops_unchanged() {
     let first =
         Transaction { operations: vec![Operation::Put(key.clone(), "1".into())], ..Default::default() };
     state.apply(&first, 1).expect("applies");
-    let (revision, hash) = (state.revision(), state.hash());
+    let revision = state.revision();
+    let hash = state.hash();
     let compare = |hash| Transaction {
         operations: vec![Operation::Delete(key.clone())],
         expect_hash: Some(StateHash { revision, hash }),

@@ -160,8 +160,8 @@ impl NetworkFacts {
             routes.iter().find(|port| port.protocol == protocol && port.health.is_none() && serves(port))
         else {
             let Some(service) = self.service_at(to.ip()).map(full_name) else { return Some(vec![to]) };
-            let (wanted, declared) =
-                (format!("{}/{}", to.port(), protocol.name()), self.ports_at(to.ip(), protocol));
+            let wanted = format!("{}/{}", to.port(), protocol.name());
+            let declared = self.ports_at(to.ip(), protocol);
             return path
                 .step(
                     "service",
@@ -201,7 +201,8 @@ impl NetworkFacts {
         if from == to.ip() || to.ip().is_loopback() {
             return path.step("route", Ok("the pod calls itself".to_owned()));
         }
-        let (server, node) = (self.pod_at(to.ip()), pod::spec::NODE_NAME.get(client));
+        let server = self.pod_at(to.ip());
+        let node = pod::spec::NODE_NAME.get(client);
         let target =
             server.map_or_else(|| to.ip().to_string(), |server| format!("pod {}", full_name(server)));
         let port = format!("port {}/{}", to.port(), protocol.name());

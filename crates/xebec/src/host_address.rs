@@ -59,7 +59,8 @@ fn choose_address(
 
 /// Waits until this host has an address.
 pub(crate) async fn wait_for_address() -> HostAddress {
-    let (since, mut is_logged) = (Instant::now(), false);
+    let since = Instant::now();
+    let mut is_logged = false;
     loop {
         if let Some(chosen_address) = choose_address(None, &read_host_addresses(), since.elapsed()) {
             return chosen_address;
@@ -74,7 +75,8 @@ pub(crate) async fn wait_for_address() -> HostAddress {
 /// Waits until the host has lost its current address, and returns the new one. Two consecutive
 /// checks must agree on it.
 pub(crate) async fn next_address(current: HostAddress) -> HostAddress {
-    let (mut last_seen, mut candidate) = (Instant::now(), None);
+    let mut last_seen = Instant::now();
+    let mut candidate = None;
     loop {
         sleep(POLL_INTERVAL).await;
         let host = read_host_addresses();

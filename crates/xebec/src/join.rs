@@ -89,7 +89,8 @@ pub(crate) async fn run(args: JoinArgs, stop: CancellationToken) -> Result<()> {
 
 async fn join<R: HostRole>(args: &JoinArgs, stop: &CancellationToken) -> Result<()> {
     ensure!(args.config.is_some() || nix::unistd::geteuid().is_root(), "run `xebec join` as root");
-    let (role, path) = (R::NAME, args.config.as_deref().unwrap_or(Path::new(R::CONFIG_PATH)));
+    let role = R::NAME;
+    let path = args.config.as_deref().unwrap_or(Path::new(R::CONFIG_PATH));
     let original = if path.exists() { ConfigFile::read(path)?.text } else { R::TEMPLATE.to_owned() };
     let file = ConfigFile { path: path.to_owned(), text: args.complete::<R>(&original)? };
     let config = file.parse(R::PARSER)?;

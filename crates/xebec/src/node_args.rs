@@ -82,7 +82,8 @@ mod tests {
     #[test]
     fn an_invalid_file_is_reported_if_a_service_reads_it() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (up_file, node_file) = (dir.path().join("xebec.toml"), dir.path().join("node.toml"));
+        let up_file = dir.path().join("xebec.toml");
+        let node_file = dir.path().join("node.toml");
         let reported_file = || {
             let mut reports = Vec::new();
             let node =

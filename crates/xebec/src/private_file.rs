@@ -23,7 +23,8 @@ mod tests {
     #[test]
     fn readers_of_the_old_file_never_see_the_secret() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (file, link) = (dir.path().join("new/token"), dir.path().join("link"));
+        let file = dir.path().join("new/token");
+        let link = dir.path().join("link");
         write_private(&file, "old").expect("written");
         fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).expect("changed");
         symlink(&file, &link).expect("linked");

@@ -111,7 +111,8 @@ fn one_line(error: &anyhow::Error) -> String {
 }
 
 async fn stop_on_signal(stop: CancellationToken) {
-    let (terminate, interrupt) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
+    let terminate = signal(SignalKind::terminate());
+    let interrupt = signal(SignalKind::interrupt());
     if let (Ok(mut terminate), Ok(mut interrupt)) = (terminate, interrupt) {
         tokio::select! {
             _ = terminate.recv() => {}

@@ -98,7 +98,8 @@ pub(crate) fn last_master_config(config: &UpConfig) -> xebec_master::MasterConfi
 }
 
 async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> Result<()> {
-    let (data_dir, kubeconfig) = (&config.data_dir, config.kubeconfig_path());
+    let data_dir = &config.data_dir;
+    let kubeconfig = config.kubeconfig_path();
     let master = config.master_at(address);
     let node = config.node_at(address).map_err(anyhow::Error::msg)?;
     if !master.data_dir.exists() && master.join.is_empty() {
@@ -115,7 +116,8 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     // the node restrict their own subfolders.
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
     created.with_context(|| data_dir.display().to_string())?;
-    let (address_file, address) = (data_dir.join(ADDRESS_FILE), address.to_string());
+    let address_file = data_dir.join(ADDRESS_FILE);
+    let address = address.to_string();
     // The master must start on a full disk too.
     if !std::fs::read_to_string(&address_file).is_ok_and(|known| known == address) {
         write_private(&address_file, &address)?;

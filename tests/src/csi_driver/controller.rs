@@ -54,7 +54,8 @@ impl Controller for TestDriver {
     }
 
     async fn delete_volume(&self, request: Request<DeleteVolumeRequest>) -> Answer<DeleteVolumeResponse> {
-        let (state, request) = (self.enter("delete")?, request.into_inner());
+        let state = self.enter("delete")?;
+        let request = request.into_inner();
         assert_eq!((request.volume_id.as_str(), &request.secrets), (VOLUME_ID, &state.created.secrets));
         if self.data.exists() {
             fs::remove_dir_all(&self.data)?;

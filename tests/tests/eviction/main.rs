@@ -81,7 +81,8 @@ fn boot() -> Option<Demo> {
 
 fn pod_most_over_its_request_is_evicted(demo: &Demo) {
     let pod = wait_for_evicted_hog(demo);
-    let (status, name) = (&pod["status"], text(&pod["metadata"]["name"]));
+    let status = &pod["status"];
+    let name = text(&pod["metadata"]["name"]);
     assert_eq!((text(&status["phase"]), text(&status["reason"])), ("Failed", "Evicted"), "{status:#}");
     let message = text(&status["message"]);
     for expected in ["Threshold quantity: 1000Gi, available: ", "Container hog was using ", "request is 0, "]

@@ -47,7 +47,8 @@ fn wait_for_output(demo: &Demo, command: &str, is_expected: impl Fn(&str) -> boo
 
 /// Restarts the agent of `n2` with the shortest lease, and returns the other end of its watchdog.
 fn turn_fencing_on(demo: &Demo) -> File {
-    let (pipe, config) = (demo.dir().join("watchdog"), demo.dir().join("fencing.toml"));
+    let pipe = demo.dir().join("watchdog");
+    let config = demo.dir().join("fencing.toml");
     nix::unistd::mkfifo(&pipe, Mode::S_IRWXU).expect("the pipe is new");
     let watchdog = File::options().read(true).custom_flags(nix::libc::O_NONBLOCK).open(&pipe);
     let usual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n2.toml");

@@ -181,7 +181,8 @@ impl<'a> FaultInjection<'a> {
 
     fn set_back(&mut self) {
         let name = self.victims[0].clone();
-        let (data, copy) = (self.masters.data_dir(&name), self.masters.master_dir(&name).join("copy"));
+        let data = self.masters.data_dir(&name);
+        let copy = self.masters.master_dir(&name).join("copy");
         self.masters.kill(&name);
         expect_success(Command::new("cp").arg("-a").args([&data, &copy]));
         self.masters.start(&name);
@@ -233,7 +234,8 @@ impl<'a> FaultInjection<'a> {
 
     /// Starts masters that have given up, as their service manager would.
     fn wait_for_health(&mut self) {
-        let (names, xctl) = (self.masters.names(), self.masters.xctl());
+        let names = self.masters.names();
+        let xctl = self.masters.xctl();
         let each: Vec<_> = names.iter().map(|name| self.masters.xctl_for(name)).collect();
         self.masters.supervise_until("the cluster to heal", || {
             xctl.run(&["cluster", "status"])?;

@@ -59,7 +59,8 @@ impl GenerateNameClient {
 }
 
 async fn create_until(stop: Arc<AtomicBool>, masters: Vec<MasterConnection>) -> Vec<Option<String>> {
-    let (mut answers, mut master) = (Vec::new(), 0);
+    let mut answers = Vec::new();
+    let mut master = 0;
     while !stop.load(Ordering::Relaxed) {
         let object = json!({
             "apiVersion": "v1", "kind": "ConfigMap",

@@ -74,7 +74,8 @@ impl HistoryClient {
 
     async fn send(&mut self, call: OperationCall) {
         let protocol = if self.random.random() { Protocol::Rest } else { Protocol::Grpc };
-        let (request, call_ns) = (call.request(), self.now_ns());
+        let request = call.request();
+        let call_ns = self.now_ns();
         let answer = OperationResult::read(self.shared.masters[self.master].send(protocol, &request).await);
         let return_ns = self.now_ns();
         if matches!(answer, None | Some(OperationResult::Unknown)) || self.random.random_ratio(1, 20) {

@@ -31,7 +31,8 @@ impl LinearizabilityChecker {
     /// Fails with an explanation unless the history is linearizable with exactly these changes, and then writes
     /// an HTML report.
     pub(crate) fn check(&self, history: &[Operation], watched: &Changes) -> Result<(), String> {
-        let (lines, report) = (self.dir.path().join("history.json"), report_path());
+        let lines = self.dir.path().join("history.json");
+        let report = report_path();
         write_lines(&lines, history, watched);
         let lines = File::open(lines).expect("the file is readable");
         let mut checker = Command::new(&self.program);

@@ -45,7 +45,8 @@ fn histories_are_linearizable_and_watched_in_order_under_faults() {
     let first_program = env::var_os("XEBEC_FAULTS_FIRST_BINARY").map_or_else(programs::xebec, PathBuf::from);
     let count = if seed.is_multiple_of(2) { 3 } else { 5 };
     let Some(mut masters) = Masters::on_hosts_with_disks(count, &first_program) else { return };
-    let (checker, mut random) = (LinearizabilityChecker::new(), StdRng::seed_from_u64(seed));
+    let checker = LinearizabilityChecker::new();
+    let mut random = StdRng::seed_from_u64(seed);
     let runtime = Runtime::new().expect("the runtime starts");
     let connections = runtime.block_on(connect(&masters));
     let generated_names = GenerateNameClient::start(&runtime, connections.clone());

@@ -175,9 +175,11 @@ async fn call(
     mut client: ResourcesClient<Channel>,
     request: &ObjectRequest,
 ) -> Result<v1::ObjectResponse, Status> {
-    let (target, encoding) = (Some(request.target.clone()), Encoding::Json.into());
+    let target = Some(request.target.clone());
+    let encoding = Encoding::Json.into();
     let body = Some(v1::Object { body: Some(v1::object::Body::Json(request.body.to_string().into())) });
-    let (field_manager, dry_run) = (FIELD_MANAGER.to_owned(), request.dry_run);
+    let field_manager = FIELD_MANAGER.to_owned();
+    let dry_run = request.dry_run;
     let answer = match request.verb {
         Verb::Get => client.get(v1::GetRequest { target, encoding }).await,
         Verb::Create => {

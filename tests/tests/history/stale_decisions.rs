@@ -191,7 +191,8 @@ impl StaleCase {
 
 /// The set never gets beyond its first pod, since no node runs it.
 fn stateful_set(name: &str) -> Target {
-    let (group, resource) = ("apps".to_owned(), "statefulsets".to_owned());
+    let group = "apps".to_owned();
+    let resource = "statefulsets".to_owned();
     Target { group, resource, ..config_map(name) }
 }
 

@@ -89,8 +89,8 @@ impl Pebble {
     }
 
     fn wait_for_trusted(&self, host_and_port: &str, page: &str) {
-        let (resolve, url) =
-            (format!("{host_and_port}:{}", NODE_ADDRESSES[1]), format!("https://{host_and_port}/"));
+        let resolve = format!("{host_and_port}:{}", NODE_ADDRESSES[1]);
+        let url = format!("https://{host_and_port}/");
         wait_for_fragment(page, || {
             curl_any_status(&["--cacert", &self.path("root"), "--resolve", &resolve, &url])
         });
@@ -106,7 +106,8 @@ fn ask(demo: &Demo, name: &str) {
 pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Demo) {
     ask(demo, "first");
     wait_for_fragment("the cluster has no CA", || why(demo, "ingress/first"));
-    let (leader, pebble) = (demo.leader().expect("a leader"), Pebble::start(demo, "http-01", 86_400));
+    let leader = demo.leader().expect("a leader");
+    let pebble = Pebble::start(demo, "http-01", 86_400);
     // By now the order is stored, and the leader waits before it starts the validation.
     wait_for_text("true", || Ok((pebble.count("POST /authZ/") > 0).to_string()));
     demo.kill_component(&leader);

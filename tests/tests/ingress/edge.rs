@@ -40,7 +40,8 @@ pub(crate) fn a_server_of_the_host_keeps_port_80(_demo: &Demo) {
 }
 
 pub(crate) fn pods_keep_their_address_across_nodes(demo: &Demo) {
-    let (server, client) = (start_server_pod(demo), NetworkNamespace::for_pod(b"/bin/sleep\x007002\0"));
+    let server = start_server_pod(demo);
+    let client = NetworkNamespace::for_pod(b"/bin/sleep\x007002\0");
     let address = wait_for_fragment("10.42.", || {
         demo.xctl(&["get", "pod", "edge-client", "-o=jsonpath={.status.podIP}"])
     });

@@ -185,10 +185,8 @@ fn certificates_are_chosen_by_sni_and_follow_their_secret(demo: &Demo) {
         !subject("other.test").expect("the handshake succeeds").contains("secure.test"),
         "other names get the default certificate"
     );
-    let (resolve, url) = (
-        format!("secure.test:{HTTPS_PORT}:{}", NODE_ADDRESSES[1]),
-        format!("https://secure.test:{HTTPS_PORT}/"),
-    );
+    let resolve = format!("secure.test:{HTTPS_PORT}:{}", NODE_ADDRESSES[1]);
+    let url = format!("https://secure.test:{HTTPS_PORT}/");
     // Each ingress pod watches the API independently.
     eventually("the page over TLS", TIMEOUT, || {
         let page = curl_any_status(&["-k", "--resolve", &resolve, &url])?;

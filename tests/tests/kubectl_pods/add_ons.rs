@@ -82,7 +82,8 @@ pub(crate) fn claims_probes_and_starts_are_measured(demo: &Demo) {
 }
 
 pub(crate) fn a_pushed_image_runs_on_every_node(demo: &Demo) {
-    let (root, archive) = (demo.dir().join("pushed"), demo.dir().join("pushed.tar"));
+    let root = demo.dir().join("pushed");
+    let archive = demo.dir().join("pushed.tar");
     fs::create_dir_all(root.join("bin")).expect("a folder");
     fs::copy("/bin/busybox", root.join("bin/busybox")).expect("copied");
     expect_success(

@@ -25,7 +25,8 @@ pub(crate) fn can_i_follows_rbac(demo: &Demo) {
             kubectl.output(&[&["auth", "can-i"], words, extra_args].concat(), "").expect("kubectl starts");
         (String::from_utf8_lossy(&output.stdout).trim_end().to_owned(), output.status.code())
     };
-    let (yes, no) = (("yes".to_owned(), Some(0)), ("no".to_owned(), Some(1)));
+    let yes = ("yes".to_owned(), Some(0));
+    let no = ("no".to_owned(), Some(1));
     for words in [
         &["create", "pods"][..],
         &["get", "pods", "--subresource=log"],

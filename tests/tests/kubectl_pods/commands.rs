@@ -137,14 +137,16 @@ pub(crate) fn run_attaches_and_returns_the_exit_code(demo: &Demo) {
 
 pub(crate) fn files_are_copied_both_ways(demo: &Demo) {
     let kubectl = demo.kubectl();
-    let (from, back) = (demo.dir().join("cp-from"), demo.dir().join("cp-back"));
+    let from = demo.dir().join("cp-from");
+    let back = demo.dir().join("cp-back");
     fs::create_dir_all(from.join("deep")).expect("the demo's directory is writable");
     let bytes: Vec<u8> = (0..3_000_000_u32).map(|number| (number % 251) as u8).collect();
     fs::write(from.join("many"), &bytes).expect("the write succeeds");
     fs::write(from.join("deep/run"), "#!/bin/sh\necho ran\n").expect("the write succeeds");
     fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o755))
         .expect("the file is accessible");
-    let (from, to) = (from.display().to_string(), back.display().to_string());
+    let from = from.display().to_string();
+    let to = back.display().to_string();
     kubectl.run(&["cp", "-c", "server", &from, "default/box:/tmp/copy"]).expect("the copy succeeds");
     let ran = kubectl.run(&["exec", "box", "-c", "server", "--", "/tmp/copy/deep/run"]);
     assert_eq!(ran.expect("the copy is executable"), "ran\n");

@@ -49,7 +49,8 @@ pub(crate) fn pods_get_devices_of_their_own_or_wait(demo: &Demo) {
 }
 
 fn push_plugin_image(demo: &Demo) {
-    let (root, archive) = (demo.dir().join("plugin"), demo.dir().join("plugin.tar"));
+    let root = demo.dir().join("plugin");
+    let archive = demo.dir().join("plugin.tar");
     fs::create_dir(&root).expect("a folder");
     fs::copy(kubernetes_program("sample-device-plugin"), root.join("plugin")).expect("copied");
     let pack = ["image", "pack", "--name=xebec.local/plugin:1", "--cmd=/plugin", "--output"];
@@ -59,7 +60,8 @@ fn push_plugin_image(demo: &Demo) {
 }
 
 fn create_pod(demo: &Demo, name: &str, mut spec: Value) {
-    (spec["nodeName"], spec["terminationGracePeriodSeconds"]) = ("n2".into(), 1.into());
+    spec["nodeName"] = "n2".into();
+    spec["terminationGracePeriodSeconds"] = 1.into();
     demo.apply(
         &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}).to_string(),
     );
@@ -81,7 +83,8 @@ fn start_user(demo: &Demo, name: &str) {
         json!({"name": name, "image": "xebec.local/busybox:1", "args": ["-c", command],
             "resources": {"limits": {RESOURCE: "1"}}})
     };
-    let (init, main) = (container("init", "test -f /tmp/Dev-?"), container("main", "sleep 9999"));
+    let init = container("init", "test -f /tmp/Dev-?");
+    let main = container("main", "sleep 9999");
     create_pod(demo, name, json!({"initContainers": [init], "containers": [main]}));
 }
 

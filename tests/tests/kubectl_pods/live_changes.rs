@@ -25,7 +25,8 @@ fn pod_without_shell(demo: &Demo) -> (String, String) {
 }
 
 pub(crate) fn debug_opens_a_shell_in_a_pod_without_one(demo: &Demo) {
-    let (kubectl, (pod, target)) = (demo.kubectl(), pod_without_shell(demo));
+    let kubectl = demo.kubectl();
+    let (pod, target) = pod_without_shell(demo);
     let error = kubectl.expect_failure(&["exec", "-n", "kube-system", &pod, "--", "sh"]);
     assert!(error.ends_with("exit code 127"), "{error}");
     let debug =
@@ -92,8 +93,9 @@ pub(crate) fn resize_changes_the_limit_of_a_running_container(demo: &Demo) {
 }
 
 pub(crate) fn static_pod_has_a_mirror_with_logs(demo: &Demo) {
-    let (kubectl, folder, config) =
-        (demo.kubectl(), demo.dir().join("static"), demo.dir().join("static.toml"));
+    let kubectl = demo.kubectl();
+    let folder = demo.dir().join("static");
+    let config = demo.dir().join("static.toml");
     let container = json!({"name": "a", "image": BUSYBOX, "args": ["-c", "echo from a file; sleep 100000"]});
     let spec = json!({"terminationGracePeriodSeconds": 1, "containers": [container]});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "local"}, "spec": spec});

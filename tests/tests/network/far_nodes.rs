@@ -45,7 +45,8 @@ pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
         let text = include_str!("../../../cluster-configs/three-masters/n1.toml").replace("n1", node);
         fs::write(&config, text.replace("${XEBEC_DEMO_DIR}", &demo.dir().to_string_lossy()))
             .expect("written");
-        let (xebec, token) = (programs::xebec(), demo.xctl(&["token", "create"]).expect("a token"));
+        let xebec = programs::xebec();
+        let token = demo.xctl(&["token", "create"]).expect("a token");
         shell(
             node,
             &format!("{xebec:?} join 10.99.0.11:6443 --name {node} --config {config:?} --token {token}"),

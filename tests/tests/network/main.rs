@@ -163,7 +163,8 @@ fn expect_connected(demo: &Demo, pods: &[&str]) {
 
 /// One connection through a Service stays open meanwhile, and new ones never fail.
 fn under_traffic(demo: &Demo, change: impl FnOnce()) {
-    let (service, stop) = ((addresses(demo, "service", "old2")[0], 7).into(), AtomicBool::new(false));
+    let service = (addresses(demo, "service", "old2")[0], 7).into();
+    let stop = AtomicBool::new(false);
     let open = eventually("the Service", TIMEOUT, || connect("old1", service, TIMEOUT));
     std::thread::scope(|scope| {
         let _stop = StopOnDrop(&stop);

@@ -36,7 +36,8 @@ pub(crate) fn a_proxy_that_crashes_again_and_again_refuses_nobody(demo: &Demo) {
 
 pub(crate) fn traffic_stays_on_its_node_or_in_its_zone(demo: &Demo) {
     // A pod that reaches itself sees its node as the client.
-    let (client, zone) = (addresses(demo, "pod", "old1")[0].to_string(), "topology.kubernetes.io/zone");
+    let client = addresses(demo, "pod", "old1")[0].to_string();
+    let zone = "topology.kubernetes.io/zone";
     for (preference, other_zone, leaves_node) in
         [("PreferSameNode", "a", false), ("PreferSameZone", "a", true), ("PreferSameZone", "b", false)]
     {

@@ -37,7 +37,8 @@ fn holder() -> &'static str {
 
 pub(crate) fn the_virtual_ip_leaves_a_frozen_and_a_killed_master(demo: &Demo) {
     let kubeconfig = std::fs::read_to_string(demo.kubeconfig()).expect("a kubeconfig");
-    let (server, path) = (r#""server": "https://10.99.0.100:6443""#, demo.dir().join("named.kubeconfig"));
+    let server = r#""server": "https://10.99.0.100:6443""#;
+    let path = demo.dir().join("named.kubeconfig");
     let get_nodes = |name: &str| {
         let text = kubeconfig.replace(server, &format!(r#"{server}, "tls-server-name": "{name}""#));
         std::fs::write(&path, text.replace("xebec.dev/servers", "unused"))?;

@@ -34,7 +34,8 @@ pub(crate) fn no_run_is_missed_or_doubled_when_the_leader_dies(masters: &mut Mas
 
 /// Creates the CronJobs, and dates their last runs back so that the next ones are near.
 fn schedule_runs(masters: &Masters) -> Vec<ScheduledRun> {
-    let (xctl, file) = (masters.xctl(), masters.dir().join("cron-jobs.json"));
+    let xctl = masters.xctl();
+    let file = masters.dir().join("cron-jobs.json");
     let names: Vec<String> = (0..CRON_JOBS).map(|number| format!("run-{number}")).collect();
     let all: Vec<Value> = names.iter().map(|name| hourly_cron_job(name)).collect();
     let list = json!({"apiVersion": "v1", "kind": "List", "items": all});

@@ -54,7 +54,8 @@ fn isolated_leader_commits_nothing(masters: &Masters) {
     let leader = masters.xctl().leader().expect("there is a leader");
     let number = leader.trim_start_matches('m').parse().expect("the name is m1, m2 or m3");
     let other = masters.names().into_iter().find(|name| *name != leader).expect("there is a follower");
-    let (majority, isolated) = (masters.xctl_for(&other), masters.xctl_for(&leader));
+    let majority = masters.xctl_for(&other);
+    let isolated = masters.xctl_for(&leader);
     apply_web(masters);
     eventually("the first pod", Duration::from_secs(10), || check_one_replica_set(&majority, 1));
 
@@ -113,7 +114,8 @@ fn apply_web(masters: &Masters) {
 fn acknowledged_writes_survive_killing_each_master(masters: &mut Masters) {
     let xctl = masters.xctl();
     let existing = masters.eventually("the existing ConfigMaps", || config_maps(&xctl));
-    let (stop, acknowledged) = (AtomicBool::new(false), Mutex::new(existing));
+    let stop = AtomicBool::new(false);
+    let acknowledged = Mutex::new(existing);
     thread::scope(|scope| {
         let _stop = StopOnDrop(&stop);
         scope.spawn(|| write_until(&stop, &xctl, &acknowledged));

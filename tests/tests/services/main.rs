@@ -233,9 +233,11 @@ fn unready_pod_gets_no_traffic(demo: &Demo) {
 /// endpoint is removed.
 fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
     let victim = *pids_with_command_line(b"/guestbook\0").first().expect("a guestbook runs");
-    let (done, start) = (AtomicBool::new(false), Instant::now());
+    let done = AtomicBool::new(false);
+    let start = Instant::now();
     let send_requests = |node: &'static str| {
-        let (mut failed, mut answered) = (Vec::new(), 0_u32);
+        let mut failed = Vec::new();
+        let mut answered = 0_u32;
         while !done.load(Ordering::Relaxed) {
             match request(node, 30080, "/entries") {
                 Ok(response) if response.starts_with("HTTP/1.1 200") => answered += 1,
@@ -270,7 +272,8 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
 
 /// Sends requests over new and keep-alive connections through both nodes while all pods are replaced.
 fn rolling_update_loses_no_request(demo: &Demo) {
-    let (done, answered) = (AtomicBool::new(false), AtomicU32::new(0));
+    let done = AtomicBool::new(false);
+    let answered = AtomicU32::new(0);
     let send_requests = |node: &'static str, keep_alive: bool| {
         let mut stream = None;
         while !done.load(Ordering::Relaxed) {

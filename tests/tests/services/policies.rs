@@ -89,8 +89,10 @@ pub(crate) fn start_pods(demo: &Demo) {
 }
 
 pub(crate) fn ingress_rules_hold_on_every_way_to_a_pod(demo: &Demo) {
-    let (direct, [n1, n2]) = (address(demo, "db1", 5432), NODE_ADDRESSES);
-    let (node_port, host_port) = (format!("{n1}:31432"), format!("{n1}:5433"));
+    let direct = address(demo, "db1", 5432);
+    let [n1, n2] = NODE_ADDRESSES;
+    let node_port = format!("{n1}:31432");
+    let host_port = format!("{n1}:5433");
     expect_reached(&CLIENTS, &[&direct, SERVICE, &node_port, &host_port], &CLIENTS);
     let mut open = inside("stranger2", || TcpStream::connect(SERVICE)).expect("connected");
     demo.apply(&policy(ONLY_FRIENDS));
@@ -127,7 +129,8 @@ pub(crate) fn egress_rules_hold_through_the_proxy(demo: &Demo) {
             "podSelector: {{matchLabels: {{app: stranger}}}}, policyTypes: [Egress], egress: [{rules}]"
         ))
     };
-    let (direct, node_port) = (address(demo, "db1", 5432), format!("{}:31432", NODE_ADDRESSES[0]));
+    let direct = address(demo, "db1", 5432);
+    let node_port = format!("{}:31432", NODE_ADDRESSES[0]);
     demo.apply(&strangers(""));
     expect_reached(&CLIENTS, &[&direct, SERVICE, &node_port], &["friend1", "friend2"]);
     demo.apply(&strangers("{to: [{podSelector: {matchLabels: {app: db}}}]}"));
@@ -172,7 +175,8 @@ pub(crate) fn the_documented_policy_admits_the_ingress_and_dns(demo: &Demo) {
 pub(crate) fn a_pod_cannot_forge_its_address(demo: &Demo) {
     demo.apply(&policy(ONLY_FRIENDS));
     expect_reached(&CLIENTS, &[SERVICE], &["friend1", "friend2"]);
-    let (db, friend) = (address(demo, "db1", 5001), address(demo, "friend1", 0));
+    let db = address(demo, "db1", 5001);
+    let friend = address(demo, "friend1", 0);
     let server = inside("db1", || UdpSocket::bind(&db)).expect("bound");
     server.set_read_timeout(Some(SILENCE)).expect("a timeout");
     for sender in ["stranger1", "stranger2", "friend1"] {

@@ -56,7 +56,8 @@ fn only_the_page_with_the_link_gets_in(demo: &Demo) {
                 .arg(format!("{origin}/key")),
         )
     };
-    let (renamed, neighbour) = (address.replace("127.0.0.1", "example.test"), "http://127.0.0.1:1");
+    let renamed = address.replace("127.0.0.1", "example.test");
+    let neighbour = "http://127.0.0.1:1";
     let mut refusals = vec![
         redeem(&renamed, &format!("http://{renamed}"), token),
         redeem(address, neighbour, token),
@@ -203,8 +204,8 @@ fn a_reader_is_offered_no_write(demo: &mut Demo) {
     xctl(demo, "create serviceaccount reader");
     xctl(demo, "create rolebinding reader --clusterrole view --serviceaccount default:reader");
     xctl(demo, "label deploy/website seen=yes");
-    let (mut config, path) =
-        (Kubeconfig::read(&demo.kubeconfig()).expect("valid"), demo.dir().join("reader.kubeconfig"));
+    let mut config = Kubeconfig::read(&demo.kubeconfig()).expect("valid");
+    let path = demo.dir().join("reader.kubeconfig");
     config.credentials.identity = Identity::Token(xctl(demo, "create token reader").trim().to_owned());
     config.write(&path).expect("written");
     let (_server, browser) = PageServer::with_browser(&path);

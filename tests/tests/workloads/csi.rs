@@ -59,7 +59,8 @@ spec:
 fn start_driver(demo: &Demo) -> (TestDriver, oneshot::Sender<()>) {
     let agent = demo.pid("single").expect("the host runs");
     let data_dir = demo.dir().join("single/data/node");
-    let ((started, driver), (stop, stopped)) = (mpsc::channel(), oneshot::channel());
+    let (started, driver) = mpsc::channel();
+    let (stop, stopped) = oneshot::channel();
     thread::spawn(move || {
         unshare(CloneFlags::CLONE_FS).expect("the thread gets its own root");
         let namespace = File::open(format!("/proc/{agent}/ns/mnt")).expect("the agent runs");

@@ -39,7 +39,8 @@ spec:
 
 /// Whether all replicas are updated and available.
 fn is_rolled_out(deployment: &Value) -> bool {
-    let (spec, status) = (&deployment["spec"], &deployment["status"]);
+    let spec = &deployment["spec"];
+    let status = &deployment["status"];
     let counts = ["replicas", "updatedReplicas", "availableReplicas"];
     deployment["metadata"]["generation"] == status["observedGeneration"]
         && counts.into_iter().all(|count| status[count] == spec["replicas"])

@@ -67,7 +67,8 @@ impl ApiSuite {
         read_output(command("kubectl").args(["create", self.definitions]))?;
         read_output(command("kubectl").args(["wait", "--for=condition=Established", "crd", "--all"]))?;
         let log = reports.join(self.program).with_extension("log");
-        let (pattern, file) = (names.join("|"), File::create(&log)?);
+        let pattern = names.join("|");
+        let file = File::create(&log)?;
         let limits =
             [format!("-test.run=^TestConformance$/^({pattern})$"), format!("-test.timeout={minutes}m")];
         // The exit status says less than the log.

@@ -97,7 +97,8 @@ impl ConformanceSuite {
         if names.is_empty() {
             return Ok(TestResults::new());
         }
-        let (log, report) = (output.with_extension("log"), output.with_extension("json"));
+        let log = output.with_extension("log");
+        let report = output.with_extension("json");
         let log_file = File::create(&log)?;
         // An earlier report must not pass for this one.
         File::create(&report)?;

@@ -141,7 +141,8 @@ fn parse_shape(value: &Value) -> Result<ValueShape> {
         let (_, name) = reference.rsplit_once('/').context("malformed $ref")?;
         return Ok(ValueShape::Type(short_name(name).to_owned()));
     }
-    let (kind, format) = (value["type"].as_str(), value["format"].as_str());
+    let kind = value["type"].as_str();
+    let format = value["format"].as_str();
     Ok(match (kind, format) {
         (Some("array"), _) => ValueShape::List(Box::new(parse_shape(&value["items"])?)),
         (Some("object"), _) if value["additionalProperties"].is_object() => {

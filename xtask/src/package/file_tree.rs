@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn texts_get_the_prefix_and_pictures_stay_as_they_are() {
-        let (checkout, root) =
-            (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), tempfile::tempdir().expect("a folder"));
+        let checkout = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let root = tempfile::tempdir().expect("a folder");
         FileTree { checkout: &checkout, root: root.path(), prefix: "usr/local" }
             .add_checkout_files()
             .expect("copied");

@@ -53,10 +53,12 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
         ensure!(is_known, "{} is of an unknown release: add it to {}", file.display(), file!());
     }
     for release in &RELEASES {
-        let (commit, scratch) = (release.commit, tempfile::tempdir()?);
+        let commit = release.commit;
+        let scratch = tempfile::tempdir()?;
         let is_previous = RELEASES.last().is_some_and(|last| last.commit == commit);
         let released_binary = binary_of(dirs, release)?;
-        let (written, archived) = (scratch.path().join("written"), scratch.path().join("archived"));
+        let written = scratch.path().join("written");
+        let archived = scratch.path().join("archived");
         samples::write(release, &released_binary, &dirs.root.join("tests/released"), &written)?;
         fs::create_dir(&archived)?;
         let archive = archives.join(format!("{commit}{ARCHIVE_SUFFIX}"));
@@ -114,7 +116,8 @@ fn check_served(expected: &BTreeMap<String, Value>, master: &TrialMaster) -> Res
 
 fn index_objects(objects: Vec<Value>) -> BTreeMap<String, Value> {
     let entry = |object: Value| {
-        let (kind, name) = (object["kind"].as_str()?, object["metadata"]["name"].as_str()?);
+        let kind = object["kind"].as_str()?;
+        let name = object["metadata"]["name"].as_str()?;
         let key = (!VOLATILE_KINDS.contains(&kind)).then(|| format!("{kind}/{name}"))?;
         Some((key, object))
     };

@@ -21,7 +21,8 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
 }
 
 fn find_violations(root: &Path) -> Result<Vec<String>> {
-    let (manual, mut violations) = (root.join("docs"), Vec::new());
+    let manual = root.join("docs");
+    let mut violations = Vec::new();
     let index = manual.join("README.md");
     let listed: BTreeSet<PathBuf> = read_page(&index)?.links.iter().map(|link| manual.join(link)).collect();
     let is_source = |entry: &DirEntry| entry.file_name() != "target" && entry.file_name() != ".git";
@@ -58,7 +59,8 @@ struct MarkdownPage {
 
 fn read_page(path: &Path) -> Result<MarkdownPage> {
     let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let (mut page, mut heading) = (MarkdownPage::default(), String::new());
+    let mut page = MarkdownPage::default();
+    let mut heading = String::new();
     for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
         match event {
             Event::Start(Tag::Link { dest_url, .. }) if !dest_url.contains(':') => {

@@ -43,7 +43,9 @@ async fn run() -> Result<()> {
 async fn start(is_simulated: bool, image: &str, config_path: String) -> Result<()> {
     let config =
         AgentConfig::parse(&std::fs::read_to_string(config_path)?, &|_| None).map_err(anyhow::Error::msg)?;
-    let (name, address, runtime) = (config.name.clone(), config.address, FakeRuntime::new());
+    let name = config.name.clone();
+    let address = config.address;
+    let runtime = FakeRuntime::new();
     runtime.add_image(image, Behavior::Run);
     runtime.add_image(&format!("xebec.local/system:{SYSTEM_IMAGE_TAG}"), Behavior::Run);
     let node = HollowNode::join(config, Arc::new(runtime)).await?;

@@ -96,7 +96,8 @@ impl SimulatedNode {
         self.client
             .create_subresource(service_account::KIND, pod.namespace(), account, "token", &request)
             .await?;
-        let (events, status) = (self.start_events(&pod), self.running_status(&pod, number));
+        let events = self.start_events(&pod);
+        let status = self.running_status(&pod, number);
         pod::STATUS.untyped().set(&mut pod, status);
         xebec_model::object::metadata::RESOURCE_VERSION.remove(&mut pod);
         xebec_model::object::metadata::MANAGED_FIELDS.remove(&mut pod);

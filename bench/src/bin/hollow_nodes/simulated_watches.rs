@@ -52,7 +52,8 @@ impl CollectionFollower {
 
     async fn list(&mut self) {
         let CacheSelection { label_selector, field_selector, fields, .. } = self.selection.clone();
-        let (target, encoding) = (self.target(), Encoding::Json.into());
+        let target = self.target();
+        let encoding = Encoding::Json.into();
         let mut request = ListRequest {
             target,
             encoding,

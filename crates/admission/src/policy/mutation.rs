@@ -27,7 +27,8 @@ impl Mutation {
     pub(super) fn compile(environment: &Environment, path: &str, mutation: &xebec_model::Mutation) -> Self {
         let is_json_patch = PATCH_TYPE.get(mutation) == "JSONPatch";
         let field = if is_json_patch { json_patch::EXPRESSION } else { apply_configuration::EXPRESSION };
-        let (path, source) = (format!("{path}.{field}"), field.get(mutation));
+        let path = format!("{path}.{field}");
+        let source = field.get(mutation);
         Self { is_json_patch, expression: Expression::compile(environment, path, source, &[]) }
     }
 

@@ -76,7 +76,8 @@ impl AuditAnnotation {
         path: &str,
         annotation: &xebec_model::AuditAnnotation,
     ) -> Self {
-        let (path, source) = (format!("{path}.{VALUE_EXPRESSION}"), VALUE_EXPRESSION.get(annotation));
+        let path = format!("{path}.{VALUE_EXPRESSION}");
+        let source = VALUE_EXPRESSION.get(annotation);
         let value = Expression::compile(environment, path, source, &[Type::String, Type::Null]);
         Self { key: KEY.get(annotation).to_owned(), value }
     }

@@ -44,7 +44,8 @@ impl PolicyVerdict {
             }
             _ => return,
         }
-        let (activation, mut budget) = (policy.activation(input), CostBudget::new(REQUEST_BUDGET));
+        let activation = policy.activation(input);
+        let mut budget = CostBudget::new(REQUEST_BUDGET);
         for (index, validation) in policy.validations.iter().enumerate() {
             match validation.find_violation(&activation, &mut budget) {
                 Ok(Some(message)) => self.enforce(binding, index, validation.reason, &message),

@@ -42,7 +42,8 @@ impl DataDirLock {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
         let mut file = options.open(&path).map_err(AgentError::at(&path))?;
-        let (deadline, mut is_logged) = (Instant::now() + LOCK_TIMEOUT, false);
+        let deadline = Instant::now() + LOCK_TIMEOUT;
+        let mut is_logged = false;
         loop {
             match file.try_lock() {
                 Ok(()) => break,

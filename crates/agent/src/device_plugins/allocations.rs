@@ -70,12 +70,14 @@ impl DeviceAllocations {
         request: &DeviceRequest,
         healthy: &BTreeSet<String>,
     ) -> Result<DeviceCandidates, DeviceError> {
-        let (mut left, mut busy) = (BTreeSet::new(), BTreeSet::new());
+        let mut left = BTreeSet::new();
+        let mut busy = BTreeSet::new();
         for other in self.list.iter().filter(|it| it.request.resource == request.resource) {
             let has_ended = other.request.pod_uid == request.pod_uid && !other.request.is_long_running;
             if has_ended { &mut left } else { &mut busy }.extend(other.devices.iter().cloned());
         }
-        let (available, count) = (healthy - &busy, request.count);
+        let available = healthy - &busy;
+        let count = request.count;
         if available.len() < count {
             return Err(DeviceError::Shortage { wanted: count, free: available.len() });
         }

@@ -32,7 +32,8 @@ pub(super) fn apply_edits(
         }
     }
     for device in edits.devices {
-        let (target, read_only) = (absolute(device.container_path), cdi::forbids_writes(&device.permissions));
+        let target = absolute(device.container_path);
+        let read_only = cdi::forbids_writes(&device.permissions);
         for (host_path, container_path) in device_files(on_host(device.host_path.into()), target) {
             if container.devices.iter().all(|own| own.container_path != container_path) {
                 container.devices.push(BlockDevice { host_path, container_path, read_only });

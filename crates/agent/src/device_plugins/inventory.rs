@@ -48,7 +48,8 @@ impl DeviceInventory {
             // The API stores 1000 as `1k`.
             let quantity =
                 |count: usize| xebec_api::quantity::Quantity::from_value(count as i64).to_string().into();
-            (capacity[resource], allocatable[resource]) = (quantity(total), quantity(healthy));
+            capacity[resource] = quantity(total);
+            allocatable[resource] = quantity(healthy);
         }
     }
 

@@ -65,8 +65,8 @@ impl DeviceRegistrar {
 
     async fn serve_client(self: Arc<Self>, mut client: UnixStream) {
         let (own_end, server_end) = tokio::io::duplex(BUFFER_BYTES);
-        let ((from_client, mut to_client), (mut from_server, to_server)) =
-            (client.split(), tokio::io::split(own_end));
+        let (from_client, mut to_client) = client.split();
+        let (mut from_server, to_server) = tokio::io::split(own_end);
         let connections = stream::iter([io::Result::Ok(server_end)]).chain(stream::pending());
         let server = tonic::transport::Server::builder().add_service(RegistrationServer::from_arc(self));
         // The plugin reports a broken connection.
@@ -152,7 +152,8 @@ fn listen(folder: &Path) -> io::Result<UnixListener> {
 
 /// Keeps trying, because a plugin may register before it listens.
 async fn follow(plugin: RegisteredPlugin, inventory: DeviceInventory) {
-    let (mut backoff, mut last_cause) = (Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY), None);
+    let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
+    let mut last_cause = None;
     loop {
         let cause = read_lists(&plugin, &inventory).await.err().map(|error| error.to_string());
         inventory.set_offer(&plugin.name, None);

@@ -90,7 +90,8 @@ fn apply_edits(edits: &Value, data_dir: &DataDir, container: &mut ContainerSpec)
         if let Some(kind) = mount["type"].as_str().filter(|kind| !matches!(*kind, "" | "bind" | "none")) {
             return Err(format!("a mount of type {kind} is not supported"));
         }
-        let (source, target) = (absolute_path(mount, "hostPath")?, absolute_path(mount, "containerPath")?);
+        let source = absolute_path(mount, "hostPath")?;
+        let target = absolute_path(mount, "containerPath")?;
         container.mounts.retain(|other| other.target != target);
         container.mounts.push(Mount::bind(
             source,
@@ -114,8 +115,8 @@ pub(crate) fn forbids_writes(permissions: &str) -> bool {
 /// For a device that has numbers, and no file on the host.
 fn create_device_file(folder: &Path, node: &Value, major: u64) -> io::Result<PathBuf> {
     let (letter, kind) = if node["type"] == "b" { ('b', SFlag::S_IFBLK) } else { ('c', SFlag::S_IFCHR) };
-    let (minor, mode) =
-        (node["minor"].as_u64().unwrap_or(0), node["fileMode"].as_u64().unwrap_or(0o666) as u32 & 0o777);
+    let minor = node["minor"].as_u64().unwrap_or(0);
+    let mode = node["fileMode"].as_u64().unwrap_or(0o666) as u32 & 0o777;
     let path = folder.join(format!("{letter}{major}-{minor}-{mode:o}"));
     fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     match mknod(&path, kind, Mode::empty(), makedev(major, minor)) {

@@ -78,7 +78,8 @@ pub(super) async fn pod_disk_usage(
     layers: &[LayerUsage],
     amount: fn(DiskUsage) -> u64,
 ) -> PodUsage {
-    let (volumes, logs) = (volumes::disk_folders(data_dir, bound), data_dir.pod_logs(bound.object.uid()));
+    let volumes = volumes::disk_folders(data_dir, bound);
+    let logs = data_dir.pod_logs(bound.object.uid());
     // A failed walk counts as no usage.
     let (volumes, logs) = spawn_blocking(move || measure_folders(&volumes, &logs)).await.unwrap_or_default();
     let mut usage = PodUsage { total: amount(volumes), ..PodUsage::default() };

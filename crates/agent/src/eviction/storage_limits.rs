@@ -31,7 +31,8 @@ pub(super) fn exceeded_limit(pod: &Object, usage: &PodUsage) -> Option<String> {
         ));
     }
     pod::regular_containers(pod).find_map(|container| {
-        let (name, limit) = (container::NAME.find(container)?, container_limit(container)?);
+        let name = container::NAME.find(container)?;
+        let limit = container_limit(container)?;
         (i128::from(*usage.containers.get(name)?) > limit.value())
             .then(|| format!("Container {name} exceeded its local ephemeral storage limit \"{limit}\". "))
     })

@@ -26,7 +26,8 @@ fn default_timeout_seconds() -> u16 {
 
 impl FencingConfig {
     pub(crate) fn check(&self) -> Result<(), String> {
-        let (seconds, (min, max)) = (self.timeout_seconds, TIMEOUT_RANGE.into_inner());
+        let seconds = self.timeout_seconds;
+        let (min, max) = TIMEOUT_RANGE.into_inner();
         if !TIMEOUT_RANGE.contains(&seconds) {
             return Err(format!("fencing.timeout_seconds = {seconds}: use {min} to {max}"));
         }

@@ -75,7 +75,8 @@ mod tests {
     #[test]
     fn only_a_watchdog_or_a_pipe_with_a_reader_is_accepted() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (file, pipe) = (dir.path().join("file"), dir.path().join("pipe"));
+        let file = dir.path().join("file");
+        let pipe = dir.path().join("pipe");
         fs::write(&file, "").expect("written");
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("a pipe");
         for (watchdog, expected) in [

@@ -100,7 +100,8 @@ mod tests {
         let key = rcgen::KeyPair::generate().expect("a key");
         let pem = params.self_signed(&key).expect("signed").pem();
         let time = |text: &str| text.parse::<Timestamp>().expect("a time");
-        let (not_before, not_after) = (time("2027-01-01T00:00:00Z"), time("2027-01-31T00:00:00Z"));
+        let not_before = time("2027-01-01T00:00:00Z");
+        let not_after = time("2027-01-31T00:00:00Z");
         assert_eq!(
             CertificateValidity::from_pem(pem.as_bytes()),
             Ok(CertificateValidity { not_before, not_after })

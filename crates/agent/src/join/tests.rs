@@ -267,7 +267,8 @@ fn data_folder_becomes_private() {
 #[tokio::test]
 async fn refused_renewal_changes_nothing() {
     let node = TestNode::new(true, VALID_YEARS).await;
-    let (client, before) = (node.client(), node.certificate_der());
+    let client = node.client();
+    let before = node.certificate_der();
     let error = renew(&client, &node.pki).await.expect_err("refused").to_string();
     assert_eq!(error, "join: renewal: not today");
     assert_eq!(node.certificate_der(), before);
@@ -290,7 +291,8 @@ async fn certificate_is_renewed_when_it_is_due() {
 #[tokio::test]
 async fn an_expired_certificate_is_replaced_by_the_token() {
     let mut node = TestNode::new(false, EXPIRED_YEARS).await;
-    let (now, expired) = (in_year(2026), node.certificate_der());
+    let now = in_year(2026);
+    let expired = node.certificate_der();
     let crt = node.pki.path("node.crt");
     let crt = crt.display();
     let error = join(&node.config, &node.pki, now).await.expect_err("no token").to_string();

@@ -96,7 +96,8 @@ impl AccessReviewer {
 
     /// `Some` if the review says yes. Only a TokenReview fills in the user.
     async fn review(&self, review: &ReviewKind, spec: Value) -> Result<Option<UserInfo>, Refusal> {
-        let (kind, question) = (review.kind, spec.to_string());
+        let kind = review.kind;
+        let question = spec.to_string();
         let request = json!({"apiVersion": format!("{}/v1", kind.group), "kind": kind.name, "spec": spec});
         let ask = async {
             let answer = self.client.create(kind, &Object::from_typed(&request)).await;

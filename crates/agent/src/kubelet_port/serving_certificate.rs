@@ -105,7 +105,8 @@ impl ServingCertificate {
 
     /// Creates the request for the next certificate, or stores its result.
     async fn renew_if_due(&self, key: &KeyPair) -> Result<(), AgentError> {
-        let (current, key_pem) = (self.issued(), key.serialize_pem().into_bytes());
+        let current = self.issued();
+        let key_pem = key.serialize_pem().into_bytes();
         if self.load(&current, &key_pem).is_ok()
             && issuer_position(&current, &self.pki.read("ca.crt")?).is_some()
             && validity(&current)?.required_action(self.clock.now()) == CertificateAction::Keep

@@ -42,7 +42,8 @@ impl KubeletLogLayout {
     /// delete the logs of pods that it does not know.
     pub(crate) fn mount(&self, host_logs: &Path) -> io::Result<()> {
         for name in [PODS, CONTAINERS] {
-            let (source, target) = (self.create_folder(name)?, host_logs.join(name));
+            let source = self.create_folder(name)?;
+            let target = host_logs.join(name);
             fs::create_dir_all(&target)?;
             // The mount of a data folder that was deleted. Nothing can be mounted over it.
             while fs::metadata(&target)?.nlink() == 0 {
@@ -79,10 +80,12 @@ impl KubeletLogLayout {
         pod: &Object,
         runs: impl IntoIterator<Item = &'a str>,
     ) -> io::Result<()> {
-        let (namespace, uid) = (pod.namespace(), pod.uid());
+        let namespace = pod.namespace();
+        let uid = pod.uid();
         let folder =
             Path::new(PODS).join(file_name(&format!("{namespace}_"), pod.name(), &format!("_{uid}")));
-        let (by_uid, by_name) = (self.0.join(uid), self.0.join(&folder));
+        let by_uid = self.0.join(uid);
+        let by_name = self.0.join(&folder);
         if !by_uid.is_symlink() {
             self.create_folder(PODS)?;
             if_found(fs::remove_dir_all(&by_name))?;

@@ -21,7 +21,8 @@ fn file_names(log: &Path) -> impl Iterator<Item = PathBuf> {
 /// A rotation moves files in the direction of this search, so it may meet a file twice but misses none.
 pub(super) fn open_after(log: &Path, current: Option<&File>) -> io::Result<VecDeque<File>> {
     let last_inode = current.map(File::metadata).transpose()?.map(|metadata| metadata.ino());
-    let (mut files, mut inodes) = (VecDeque::new(), Vec::new());
+    let mut files = VecDeque::new();
+    let mut inodes = Vec::new();
     for name in file_names(log) {
         let file = match File::open(name) {
             // A rotation leaves a gap for a moment.

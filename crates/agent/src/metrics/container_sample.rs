@@ -39,7 +39,8 @@ pub(super) fn join<'a>(pods: &'a [Sandbox], usage: &[ContainerUsage]) -> Vec<Con
     // A deleted pod may still run beside its successor of the same name. The later run gets the series.
     runs.sort_by_key(|(_, run)| run.started_at);
     let samples = runs.into_iter().filter_map(|(pod, run)| {
-        let (found, (name, _)) = (usage.get(&(&pod.pod_uid, &run.id))?, parse_run_id(&run.id)?);
+        let found = usage.get(&(&pod.pod_uid, &run.id))?;
+        let (name, _) = parse_run_id(&run.id)?;
         let sample = ContainerSample { name, pod, run, usage: found.usage, details: found.details.clone() };
         Some(((&pod.namespace, &pod.name, name), sample))
     });

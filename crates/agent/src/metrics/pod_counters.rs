@@ -72,7 +72,8 @@ impl PodCounters {
 
     /// `/metrics/probes`.
     pub(super) fn probes_page(&self, pods: &[Sandbox]) -> MetricsPage {
-        let (mut page, mut series) = (MetricsPage::default(), Vec::new());
+        let mut page = MetricsPage::default();
+        let mut series = Vec::new();
         for pod in pods {
             for ((container, kind, result), count) in self.probes().get(&pod.pod_uid).into_iter().flatten() {
                 let names = labels(&[

@@ -18,10 +18,15 @@ use crate::node::meminfo;
 const SAMPLE_WINDOW: Duration = Duration::from_secs(1);
 
 pub(super) async fn measure(node: &NodeMetrics) -> Result<Value, RuntimeError> {
-    let (earlier, earlier_host, start) = (node.runtime.usage().await?, node_usage(), Instant::now());
+    let earlier = node.runtime.usage().await?;
+    let earlier_host = node_usage();
+    let start = Instant::now();
     let (volumes, ()) = tokio::join!(node.sample_volumes(), sleep(SAMPLE_WINDOW));
-    let (usage, host, window) = (node.runtime.usage().await?, node_usage(), start.elapsed());
-    let (pods, time) = (node.runtime.list().await?, rfc3339(node.clock.now()));
+    let usage = node.runtime.usage().await?;
+    let host = node_usage();
+    let window = start.elapsed();
+    let pods = node.runtime.list().await?;
+    let time = rfc3339(node.clock.now());
     let earlier: HashMap<_, _> = earlier.iter().map(|it| ((&it.pod_uid, &it.id), it.usage.cpu_ns)).collect();
 
     let cpu = |before: u64, now: u64| {
@@ -45,7 +50,8 @@ pub(super) async fn measure(node: &NodeMetrics) -> Result<Value, RuntimeError> {
     };
     let samples = container_sample::join(&pods, &usage);
     let pods = samples.chunk_by(|a, b| a.pod.pod_uid == b.pod.pod_uid).map(|samples| {
-        let (pod, (cpu, memory, start)) = (samples[0].pod, totals(samples));
+        let pod = samples[0].pod;
+        let (cpu, memory, start) = totals(samples);
         json!({"podRef": {"name": pod.name, "namespace": pod.namespace, "uid": pod.pod_uid}, "startTime": start,
             "cpu": cpu, "memory": memory, "containers": Value::from_iter(samples.iter().map(container)),
             "volume": Vec::from_iter(volumes.iter().filter(|volume| volume.pod_uid == pod.pod_uid))})

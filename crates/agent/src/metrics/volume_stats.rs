@@ -93,7 +93,8 @@ impl VolumeMeter {
             for (volume, claim) in
                 pod::spec::VOLUMES.get(&pod).filter_map(|it| Some((it, claim_name(&pod, it)?)))
             {
-                let (pod_uid, name) = (pod.uid().to_owned(), volume::NAME.get(volume).to_owned());
+                let pod_uid = pod.uid().to_owned();
+                let name = volume::NAME.get(volume).to_owned();
                 let Some(path) = self.volumes.mounted_folder(&pod_uid, &name) else { continue };
                 let pvc_ref = ClaimReference { namespace: pod.namespace().to_owned(), name: claim };
                 let measured = tokio::time::timeout(TIMEOUT, self.measure(path));

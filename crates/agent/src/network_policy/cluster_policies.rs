@@ -84,7 +84,8 @@ async fn follow_policies(client: &Client, known: &watch::Sender<ClusterPolicies>
     let nodes = Cache::start_with(client.clone(), nodes, |it| NodeIdentity::from_object(&it)).0;
     tokio::join!(policies.synced(), nodes.synced());
     loop {
-        let (mut policy_changes, mut node_changes) = (policies.changes(), nodes.changes());
+        let mut policy_changes = policies.changes();
+        let mut node_changes = nodes.changes();
         known.send_replace(ClusterPolicies::Listed { policies: policies.list(), nodes: nodes.list() });
         select(pin!(policy_changes.recv()), pin!(node_changes.recv())).await;
     }

@@ -61,7 +61,8 @@ impl FamilyTables {
         changes: &PolicyChanges,
         must_check: bool,
     ) -> (Vec<Arc<NodeRules>>, Result<(), NetlinkError>) {
-        let (mut all, mut outcome) = (Vec::new(), Ok(()));
+        let mut all = Vec::new();
+        let mut outcome = Ok(());
         for (compiler, table) in self.by_family.values_mut() {
             apply(
                 &changes.namespaces,

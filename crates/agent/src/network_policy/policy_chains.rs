@@ -63,8 +63,8 @@ pub(super) fn tier_chains(direction: PolicyDirection) -> [String; 2] {
 
 /// The rules of the [`tier_chains`].
 pub(super) fn tier_rules(node: &NodeRules, direction: PolicyDirection) -> [Vec<Expressions>; 2] {
-    let (mut admin, mut later) =
-        (Vec::new(), vec![Expressions::for_family(node.family).jump_by_map(isolated_map(direction))]);
+    let mut admin = Vec::new();
+    let mut later = vec![Expressions::for_family(node.family).jump_by_map(isolated_map(direction))];
     for (id, policy) in node.cluster_policies.iter().filter(|(_, policy)| policy.rules(direction).is_some()) {
         let rules = if matches!(policy.tier, PolicyTier::Baseline(_)) { &mut later } else { &mut admin };
         rules.push(jump_for_subjects(node, *id, policy, direction));
@@ -118,10 +118,8 @@ pub(super) fn policy_chains(
 
 /// `None` for addresses of the other family.
 fn match_peer(node: &NodeRules, peer: &PeerMatch, direction: PolicyDirection) -> Option<Expressions> {
-    let (rule, address) = (
-        Expressions::for_family(node.family),
-        [if direction == PolicyDirection::Ingress { Source } else { Destination }],
-    );
+    let rule = Expressions::for_family(node.family);
+    let address = [if direction == PolicyDirection::Ingress { Source } else { Destination }];
     match peer {
         PeerMatch::Any => Some(Expressions::default()),
         PeerMatch::Pods(group) => Some(in_group(rule, &address, node, group)),

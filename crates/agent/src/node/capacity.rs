@@ -143,8 +143,8 @@ mod tests {
     fn allocatable_excludes_the_eviction_thresholds() {
         let host = NodeResources { cpu_millis: 4000, memory_bytes: 1000 << 20, disk_bytes: Some(50 << 30) };
         let configured = |text: &str| toml::from_str::<EvictionConfig>(text).expect("a configuration");
-        let (none, reserved) =
-            (SystemReserved::default(), toml::from_str("memory = '400Mi'").expect("a section"));
+        let none = SystemReserved::default();
+        let reserved = toml::from_str("memory = '400Mi'").expect("a section");
         let all = [
             host,
             host.allocatable(none, &EvictionConfig::default()),

@@ -69,7 +69,8 @@ impl CpuTopology {
             cpuset.and_then(parse_cpus).or_else(|| parse_cpus(&read("online"))).unwrap_or_else(|| {
                 (0..).take(std::thread::available_parallelism().map_or(1, usize::from)).collect()
             });
-        let (mut groups, mut cores) = (BTreeMap::<_, CpuSet>::new(), BTreeMap::<_, CpuSet>::new());
+        let mut groups = BTreeMap::<_, CpuSet>::new();
+        let mut cores = BTreeMap::<_, CpuSet>::new();
         for cpu in usable {
             let socket = read(&format!("cpu{cpu}/topology/physical_package_id"));
             groups.entry((numa_node(&folder.join(format!("cpu{cpu}"))), socket)).or_default().insert(cpu);
@@ -97,7 +98,8 @@ impl CpuTopology {
 fn fill(parts: &[CpuSet], free: &CpuSet, count: usize, take: impl Fn(&CpuSet, usize) -> CpuSet) -> CpuSet {
     let mut chosen = CpuSet::new();
     while chosen.len() < count {
-        let (left, missing) = (free - &chosen, count - chosen.len());
+        let left = free - &chosen;
+        let missing = count - chosen.len();
         let usable = parts.iter().map(|part| part & &left).filter(|part| !part.is_empty());
         let Some(best) = usable.min_by_key(|part| (Reverse(part.len().min(missing)), part.len())) else {
             break;

@@ -39,14 +39,16 @@ pub(crate) struct NetworkSync {
 impl NetworkSync {
     /// Watches the Nodes until the agent stops.
     pub(crate) async fn run(mut self, stop: CancellationToken) {
-        let (cache, mut changes) = (self.nodes.clone(), self.nodes.changes());
+        let cache = self.nodes.clone();
+        let mut changes = self.nodes.changes();
         if stop.run_until_cancelled(cache.synced()).await != Some(true) {
             return;
         }
         let mut host = NetworkWatch::start();
         // The network that was set last, whatever the outcome. `None` asks for another attempt.
         let mut attempted = None;
-        let (mut retry_at, mut backoff) = (None, Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY));
+        let mut retry_at = None;
+        let mut backoff = Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
         loop {
             // One reading of the list covers all changes until now.
             changes = changes.resubscribe();
@@ -124,7 +126,8 @@ mod tests {
 
     #[tokio::test]
     async fn failure_is_retried_without_a_change() {
-        let (api, runtime) = (FakeMaster::start().await, Arc::new(FakeRuntime::new()));
+        let api = FakeMaster::start().await;
+        let runtime = Arc::new(FakeRuntime::new());
         runtime.fail_network_once("no buffer space");
         let (_sender, cluster_cidr) = watch::channel("10.42.0.0/16".to_owned());
         let sync = NetworkSync {

@@ -63,15 +63,16 @@ impl NodeReporter {
     /// Registers the node and updates its status. Never returns.
     pub(crate) async fn run(self) {
         for (key, value) in split_labels(&self.configured_labels).1 {
-            let (node, command) = (&self.name, format!("xctl label node {} {key}={value}", self.name));
+            let node = &self.name;
+            let command = format!("xctl label node {} {key}={value}", self.name);
             tracing::warn!(
                 node,
                 key,
                 "a node may not set this configured label on itself; an administrator can run `{command}`"
             );
         }
-        let (mut pressure, mut drain_orders) =
-            (self.health.pressure.clone(), self.health.drain_orders.clone());
+        let mut pressure = self.health.pressure.clone();
+        let mut drain_orders = self.health.drain_orders.clone();
         let mut devices = self.health.devices.changes();
         loop {
             pressure.mark_unchanged();

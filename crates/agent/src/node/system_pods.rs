@@ -108,8 +108,8 @@ mod tests {
 
     #[test]
     fn outdated_pods_go_one_at_a_time_and_only_if_they_can_return() {
-        let (open, cordoned) =
-            (Object::default(), Object::from_typed(&json!({"spec": {"unschedulable": true}})));
+        let open = Object::default();
+        let cordoned = Object::from_typed(&json!({"spec": {"unschedulable": true}}));
         let mut pods = [pod("dns", "ReplicaSet", "old", "True"), pod("proxy", "DaemonSet", "old", "True")];
         assert_eq!(plan_step(&open, &pods, "system", "old"), Done);
         assert_eq!(plan_step(&open, &pods, "another image", "new"), Done);

@@ -63,7 +63,8 @@ pub(crate) fn new_key() -> WireGuardKey {
 impl IdentityPublisher {
     /// Never returns.
     pub(crate) async fn run(mut self) {
-        let (mut key, mut expires_at) = (self.key.borrow().clone(), Instant::now() + KEY_LIFETIME);
+        let mut key = self.key.borrow().clone();
+        let mut expires_at = Instant::now() + KEY_LIFETIME;
         loop {
             let mut changes = self.nodes.changes();
             if let Err(error) = self.publish(&key).await {

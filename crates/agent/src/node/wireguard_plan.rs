@@ -37,7 +37,8 @@ pub(super) fn plan_wireguard(
     if !must_encrypt && nodes.iter().all(|node| WireGuardIdentity::from_node(node).is_none()) {
         return None;
     }
-    let (mut taken_keys, mut taken_ranges) = (BTreeSet::new(), BTreeSet::new());
+    let mut taken_keys = BTreeSet::new();
+    let mut taken_ranges = BTreeSet::new();
     let nodes: Vec<WireGuardNode<'_>> = nodes
         .iter()
         .map(|object| {
@@ -63,9 +64,11 @@ pub(super) fn plan_wireguard(
         .iter()
         .filter(|node| node.identity.nat.is_none() && node.key.is_some())
         .min_by_key(is_unreachable);
-    let (mut ranges, mut peers) = (BTreeSet::new(), WireGuardPeers::new());
+    let mut ranges = BTreeSet::new();
+    let mut peers = WireGuardPeers::new();
     for other in nodes.iter().filter(|node| node.object.name() != own_name) {
-        let (here, there) = (&own.identity.nat, &other.identity.nat);
+        let here = &own.identity.nat;
+        let there = &other.identity.nat;
         // Without a relay, the private addresses are the only hope. They work in a cloud that gives each node its own NAT.
         let needs_relay = here != there && here.is_some() && there.is_some();
         let crosses_nat =

@@ -102,7 +102,8 @@ mod tests {
     fn files_at_a_mount_point_stay() {
         let root = tempfile::tempdir().expect("a folder");
         let dir = KubeletDir::new(root.path().into());
-        let (empty, used) = (dir.pod_volume("u1", "nfs", "a"), dir.pod_volume("u2", "nfs", "a"));
+        let empty = dir.pod_volume("u1", "nfs", "a");
+        let used = dir.pod_volume("u2", "nfs", "a");
         fs::create_dir_all(&empty).and(fs::create_dir_all(&used)).expect("mkdir");
         fs::write(used.join("data"), "").expect("written");
         dir.remove_if_empty(&empty);

@@ -70,7 +70,8 @@ impl RunSize {
 impl PodSizing {
     /// Records the size that the pod's cgroup was given.
     pub(crate) fn record_pod(&mut self, totals: PodTotals) {
-        (self.actual, self.is_unverified) = (Some(totals), false);
+        self.actual = Some(totals);
+        self.is_unverified = false;
     }
 
     /// Records that a run was given the size of its container.

@@ -135,7 +135,8 @@ mod tests {
                 let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
                 let pod = &Object::from_typed(&pod);
                 let history = &Default::default();
-                let (sizing, host_ips) = (&Default::default(), Vec::new());
+                let sizing = &Default::default();
+                let host_ips = Vec::new();
                 let input = StatusInput { pod, sandbox: None, history, sizing, host_ips };
                 assert_eq!(pod_status::PHASE.find(&pod_status(&input)), Some(expected));
             }

@@ -125,7 +125,8 @@ impl VolumeStore {
     ) -> Result<(), VolumeError> {
         let mounted = container::VOLUME_MOUNTS.get(container).map(|mount| volume_mount::NAME.get(mount));
         let devices = container::VOLUME_DEVICES.get(container).map(|device| volume_device::NAME.get(device));
-        let (mut names, mut seen): (Vec<&str>, _) = (mounted.chain(devices).collect(), BTreeSet::new());
+        let mut names: Vec<&str> = mounted.chain(devices).collect();
+        let mut seen = BTreeSet::new();
         names.retain(|name| seen.insert(*name));
         let deadline = Instant::now() + UPDATE_TIMEOUT;
         for name in names {

@@ -302,7 +302,8 @@ impl PodWorker {
             if !matches!(reason, "CrashLoopBackOff" | "ImagePullBackOff") {
                 continue;
             }
-            let (pod, name) = (&bound.object, container_status::NAME.get(container));
+            let pod = &bound.object;
+            let name = container_status::NAME.get(container);
             let run = container_status::RESTART_COUNT.get(container);
             if self.recorded_backoffs.insert(name.to_owned(), run) == Some(run) {
                 continue;

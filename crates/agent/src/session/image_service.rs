@@ -55,7 +55,8 @@ impl ImageService {
 
     /// Watches the disk meanwhile: the size of an archive only suggests that of its files.
     async fn unpack(&self, archive: File) -> Result<Vec<String>, Status> {
-        let (data_dir, cancel) = (self.data_dir.clone(), CancellationToken::new());
+        let data_dir = self.data_dir.clone();
+        let cancel = CancellationToken::new();
         let running = cancel.clone().drop_guard();
         let mut import = tokio::task::spawn_blocking(move || {
             let path = PathBuf::from(format!("/proc/self/fd/{}", archive.as_raw_fd()));
@@ -93,7 +94,8 @@ fn check_room(size_bytes: u64, usable: u64) -> Result<(), Status> {
     if needed <= usable {
         return Ok(());
     }
-    let (needed, usable) = (needed.div_ceil(1 << 20), usable >> 20);
+    let needed = needed.div_ceil(1 << 20);
+    let usable = usable >> 20;
     Err(Status::resource_exhausted(format!(
         "the import needs {needed} MiB, and {usable} are free above the eviction threshold: make room"
     )))
@@ -131,7 +133,8 @@ mod tests {
         // The import has to wait for its thread until the service has looked at the disk.
         let runtime =
             tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_time().build();
-        let (runtime, (release, held)) = (runtime.expect("a runtime"), std::sync::mpsc::channel::<()>());
+        let runtime = runtime.expect("a runtime");
+        let (release, held) = std::sync::mpsc::channel::<()>();
         runtime.spawn_blocking(move || held.recv());
         let unpacking = service.unpack(File::open(archive).expect("opened"));
         let (outcome, ()) = runtime.block_on(futures::future::join(unpacking, async { drop(release) }));

@@ -145,7 +145,8 @@ async fn only_a_released_unused_folder_with_policy_delete_is_removed() {
     let mut cluster = TestCluster::start().await;
     cluster.spawn_storage_tasks();
     let (_, folder) = run_with_local_path(&cluster).await;
-    let (retained, foreign) = (folder.with_file_name("pv-kept"), cluster.config.data_dir.join("pv-foreign"));
+    let retained = folder.with_file_name("pv-kept");
+    let foreign = cluster.config.data_dir.join("pv-foreign");
     for (name, path) in [("kept", &retained), ("foreign", &foreign)] {
         fs::create_dir(path).expect("mkdir");
         put_local_path_claim(&cluster, name, path);

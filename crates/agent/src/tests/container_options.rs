@@ -165,7 +165,8 @@ async fn only_the_files_of_the_last_two_runs_stay() {
 #[tokio::test(start_paused = true)]
 async fn files_of_a_pod_without_sandbox_and_object_are_removed() {
     let mut cluster = start_cluster().await;
-    let (data_dir, uid) = (DataDir::new(&cluster.config.data_dir), "0a1b2c3d-0000-4000-8000-000000000001");
+    let data_dir = DataDir::new(&cluster.config.data_dir);
+    let uid = "0a1b2c3d-0000-4000-8000-000000000001";
     let folders =
         [data_dir.container_logs(uid, "web"), data_dir.volume(uid, "a"), data_dir.pod_volumes("lost+found")];
     let create = |_: &TestCluster| folders.iter().try_for_each(fs::create_dir_all).expect("folders");

@@ -55,7 +55,8 @@ impl TestDriver {
 #[tonic::async_trait]
 impl Registration for TestDriver {
     async fn get_info(&self, _: Request<InfoRequest>) -> Answer<PluginInfo> {
-        let (name, supported_versions) = (DRIVER.into(), vec!["v1.DRAPlugin".into()]);
+        let name = DRIVER.into();
+        let supported_versions = vec!["v1.DRAPlugin".into()];
         Ok(Response::new(PluginInfo {
             r#type: "DRAPlugin".into(),
             name,

@@ -13,7 +13,8 @@ fn write(sysfs: &Path, file: &str, text: impl std::fmt::Display) {
 pub(crate) fn write_cpus(sysfs: &Path) {
     write(sysfs, "devices/system/cpu/online", "0-7");
     for cpu in 0..8 {
-        let (folder, core) = (format!("devices/system/cpu/cpu{cpu}/topology"), cpu % 4);
+        let folder = format!("devices/system/cpu/cpu{cpu}/topology");
+        let core = cpu % 4;
         write(sysfs, &format!("{folder}/physical_package_id"), core / 2);
         write(sysfs, &format!("{folder}/thread_siblings_list"), format!("{core},{}", core + 4));
     }

@@ -38,7 +38,8 @@ struct TestPort {
 impl TestPort {
     /// The configured certificate, `own.pem`, does not exist yet.
     async fn start() -> Self {
-        let (cluster, api) = (TestCluster::start().await, FakeMaster::start().await);
+        let cluster = TestCluster::start().await;
+        let api = FakeMaster::start().await;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("a CA");
@@ -57,7 +58,8 @@ impl TestPort {
 
     /// The response, from its status on.
     async fn send(&self, tls: ClientConfig, path: &str, token: &str) -> io::Result<String> {
-        let (stream, mut text) = (TcpStream::connect(self.address).await?, String::new());
+        let stream = TcpStream::connect(self.address).await?;
+        let mut text = String::new();
         let mut stream = TlsConnector::from(Arc::new(tls)).connect(self.address.ip().into(), stream).await?;
         stream
             .write_all(format!("GET {path} HTTP/1.1\r\nAuthorization: Bearer {token}\r\n\r\n").as_bytes())
@@ -114,14 +116,15 @@ async fn callers_need_a_token_and_a_permission() {
 
 #[tokio::test]
 async fn only_client_certificates_of_the_cluster_name_a_user() {
-    let (port, key) = (TestPort::start().await, KeyPair::generate().expect("a key"));
+    let port = TestPort::start().await;
+    let key = KeyPair::generate().expect("a key");
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "metrics");
     for (certificate, is_served) in
         [(params.signed_by(&key, &port.ca), true), (params.self_signed(&key), false)]
     {
-        let (chain, key) =
-            (vec![certificate.expect("signed").into()], key.serialize_der().try_into().expect("a key"));
+        let chain = vec![certificate.expect("signed").into()];
+        let key = key.serialize_der().try_into().expect("a key");
         let tls = BundleVerifier::insecure().into_config().with_client_auth_cert(chain, key).expect("a pair");
         assert_eq!(port.send(tls, "/metrics", "").await.is_ok_and(|text| text.starts_with("200")), is_served);
     }
@@ -164,7 +167,8 @@ async fn certificate_is_requested_on_first_use_and_again_when_it_is_old() {
 
 #[tokio::test]
 async fn configured_certificate_needs_no_request_while_it_is_valid() {
-    let (port, key) = (TestPort::start().await, KeyPair::generate().expect("a key"));
+    let port = TestPort::start().await;
+    let key = KeyPair::generate().expect("a key");
     let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).expect("an address");
     for (year, expected) in [(2075, (true, 0)), (2001, (false, 1))] {
         params.not_after = rcgen::date_time_ymd(year, 1, 1);

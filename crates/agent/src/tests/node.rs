@@ -143,7 +143,8 @@ async fn node_is_unready_only_while_a_list_keeps_failing() {
     let ready = r#""True" "kubelet is posting ready status""#;
     let unready = r#""False" "the agent cannot list Services, so no new pod starts: the page is too large""#;
     for (failures, expected) in [(3, &[ready][..]), (60, &[unready, ready])] {
-        let (mut cluster, master) = (TestCluster::start().await, FakeMaster::start().await);
+        let mut cluster = TestCluster::start().await;
+        let master = FakeMaster::start().await;
         for _ in 0..failures {
             master.fail_next(Fault::Refuse(ApiError::new(Reason::InternalError, "the page is too large")));
         }
@@ -171,7 +172,8 @@ async fn agent_keeps_no_annotations_of_services() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_slow_start_without_a_reboot_is_announced() {
-    let (cluster, this_boot) = (TestCluster::start().await, xebec_files::boot_id());
+    let cluster = TestCluster::start().await;
+    let this_boot = xebec_files::boot_id();
     for (seconds, boot_id, expected) in
         [(1, &*this_boot, false), (9, "earlier", false), (9, &this_boot, true)]
     {

@@ -67,7 +67,8 @@ fn limits(cluster: &TestCluster, uid: &str, run: &str) -> [(u64, u64); 2] {
 #[tokio::test(start_paused = true)]
 async fn pod_cgroup_grows_before_its_containers_and_shrinks_after_them() {
     let (cluster, uid) = cluster_with_pod(sized_pod(size("200m", "64Mi"))).await;
-    let (pod, run) = ("update_resources uid-1 pod", "update_resources uid-1 web.0");
+    let pod = "update_resources uid-1 pod";
+    let run = "update_resources uid-1 web.0";
     let cases = [
         (size("400m", "128Mi"), (400, 128), vec![pod, run]),
         (size("100m", "32Mi"), (100, 32), vec![run, pod]),

@@ -29,7 +29,9 @@ async fn node(cluster: &TestCluster) -> NodeClient<Channel> {
 
 fn exec(pod: &str, container: &str, words: &[&str]) -> v1::ExecRequest {
     let command = words.iter().map(|word| (*word).to_owned()).collect();
-    let (namespace, pod, container) = ("default".into(), pod.into(), container.into());
+    let namespace = "default".into();
+    let pod = pod.into();
+    let container = container.into();
     let start = exec_request::Start { namespace, pod, container, command, ..exec_request::Start::default() };
     v1::ExecRequest { message: Some(exec_request::Message::Start(start)) }
 }
@@ -76,7 +78,9 @@ async fn pods_of_the_same_name_are_distinguished() {
     assert!(outputs(node.clone(), exec_in(&uid)).await.is_ok());
     let not_started = "pod \"a\" has not started on this node yet".to_owned();
     assert_eq!(outputs(node.clone(), exec_in("another")).await, Err(not_started.clone()));
-    let (namespace, pod, pod_uid) = ("default".to_owned(), "a".to_owned(), "another".to_owned());
+    let namespace = "default".to_owned();
+    let pod = "a".to_owned();
+    let pod_uid = "another".to_owned();
     let request = v1::LogsRequest {
         namespace: namespace.clone(),
         pod: pod.clone(),
@@ -102,7 +106,8 @@ async fn attach_connects_to_the_container_process() {
     let uid = cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
     cluster.runtime.take_calls();
-    let (namespace, pod) = ("default".into(), "a".into());
+    let namespace = "default".into();
+    let pod = "a".into();
     let start = attach_request::Start { namespace, pod, stdin: true, ..attach_request::Start::default() };
     let messages = [
         attach_request::Message::Start(start),
@@ -127,7 +132,8 @@ async fn followed_log_ends_with_its_run() {
     let folder = cluster.config.data_dir.join("logs").join(&uid).join("web");
     std::fs::create_dir_all(&folder).expect("a folder");
     std::fs::write(folder.join("0.log"), "2026-01-01T00:00:01.0Z stdout F one\n").expect("written");
-    let (namespace, pod) = ("default".into(), "a".into());
+    let namespace = "default".into();
+    let pod = "a".into();
     let request = v1::LogsRequest { namespace, pod, follow: true, ..v1::LogsRequest::default() };
     let mut chunks = node(&cluster).await.logs(request).await.expect("a log").into_inner();
     assert_eq!(chunks.message().await.expect("no error").expect("a piece").data, "one\n");
@@ -159,8 +165,8 @@ async fn forwarded_connection_closes_each_direction_separately() {
     let mut node = node(&cluster).await;
     let (responses, accepted) =
         tokio::join!(node.port_forward(ReceiverStream::new(requests)), listener.accept());
-    let (mut responses, (mut pod, _)) =
-        (responses.expect("forwarded").into_inner(), accepted.expect("connected"));
+    let mut responses = responses.expect("forwarded").into_inner();
+    let (mut pod, _) = accepted.expect("connected");
     let mut next =
         async || responses.message().await.expect("no error").and_then(|response| response.message);
     assert_eq!(next().await, Some(port_forward_response::Message::Connected(true)));

@@ -111,10 +111,8 @@ async fn deleted_pod_gets_sigterm_then_sigkill_then_is_removed() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
-    let (graceful, ignoring) = (
-        cluster.bind("nginx", single_container("nginx", "Always")),
-        cluster.bind("stubborn", single_container("stubborn", "Always")),
-    );
+    let graceful = cluster.bind("nginx", single_container("nginx", "Always"));
+    let ignoring = cluster.bind("stubborn", single_container("stubborn", "Always"));
     cluster.until_running("nginx").await;
     cluster.until_running("stubborn").await;
     cluster.runtime.take_calls();
@@ -235,10 +233,8 @@ async fn lost_sandbox_is_replaced_unless_the_pod_has_finished() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behavior::Run);
     cluster.runtime.add_image("good", exits(0, 1));
-    let (web, done) = (
-        cluster.bind("web", single_container("nginx", "Always")),
-        cluster.bind("done", single_container("good", "Never")),
-    );
+    let web = cluster.bind("web", single_container("nginx", "Always"));
+    let done = cluster.bind("done", single_container("good", "Never"));
     cluster.until_running("web").await;
     cluster.until("done", |cluster| cluster.status("done")["phase"] == "Succeeded").await;
     cluster.advance_seconds(1).await;

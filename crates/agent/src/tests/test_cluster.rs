@@ -88,13 +88,15 @@ impl TestCluster {
         std::fs::create_dir(dir.path().join("pki")).expect("a folder");
         std::fs::write(dir.path().join("pki/ca.crt"), "the CA").expect("a file");
         let runtime = Arc::new(FakeRuntime::new());
-        let (base, started) = ("2026-01-01T00:00:00Z".parse::<Timestamp>().expect("a time"), Instant::now());
+        let base = "2026-01-01T00:00:00Z".parse::<Timestamp>().expect("a time");
+        let started = Instant::now();
         let clock = Clock::new(move || base + started.elapsed());
         let resources = Arc::new(Mutex::new(HostResources::new()));
         let measured = resources.clone();
         let mut host = HostMonitor::new(move || measured.lock().expect("lock is not poisoned").clone());
         host.sysfs = dir.path().join("sys").into();
-        let (services, stop) = (crate::cluster_caches::watch_services(&client), CancellationToken::new());
+        let services = crate::cluster_caches::watch_services(&client);
+        let stop = CancellationToken::new();
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
         let network = run::PodNetworkView::without_policies(&services);
         let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &network, &stop);
@@ -266,7 +268,8 @@ impl TestCluster {
 
     /// Waits for a condition, in steps of paused time.
     pub(super) async fn until(&self, description: &str, condition: impl Fn(&Self) -> bool) {
-        let (deadline, real_start) = (Instant::now() + WAIT_TIMEOUT, std::time::Instant::now());
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        let real_start = std::time::Instant::now();
         while !condition(self) {
             if Instant::now() > deadline || real_start.elapsed() > REAL_WAIT_TIMEOUT {
                 let pods = self.api.store.list("pods", "");
@@ -299,7 +302,8 @@ impl TestCluster {
         events.sort_by_key(|event| event.uid().trim_start_matches("uid-").parse::<u64>().expect("a number"));
         let line = |event: &Object| {
             let count = event.get(&["count"]).cloned().unwrap_or_default();
-            let (kind, reason) = (event.text(&["type"]), event.text(&["reason"]));
+            let kind = event.text(&["type"]);
+            let reason = event.text(&["reason"]);
             format!("{count} {kind} {reason} {}", event.text(&["message"]))
         };
         events.iter().map(line).collect()

@@ -196,7 +196,8 @@ async fn tokens_are_renewed_at_four_fifths_of_their_life() {
     let read = |file: &str| fs::read_to_string(default_folder.join(file)).expect("a file");
     assert_eq!((read("ca.crt"), read("namespace")), ("the CA".to_owned(), "default".to_owned()));
     let vault = source(&cluster, &uid, "/v").join("vault");
-    let (first_default, first) = (read("token"), fs::read_to_string(&vault).expect("a token"));
+    let first_default = read("token");
+    let first = fs::read_to_string(&vault).expect("a token");
     assert!(first.starts_with("token-") && first_default != first, "{first} {first_default}");
     cluster.advance_seconds(470).await;
     assert_eq!(fs::read_to_string(&vault).expect("a token"), first);

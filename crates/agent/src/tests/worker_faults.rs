@@ -70,7 +70,8 @@ async fn pod_that_fails_every_round_still_gets_its_grace_period_and_ends() {
     cluster.until_running("a").await;
     cluster.update_pod("a", |pod| pod.set(&["spec", "hostname"], 7));
     until_fault(&cluster, "cannot read this pod").await;
-    let (_, deleted_at) = (cluster.runtime.take_calls(), Instant::now());
+    let _ = cluster.runtime.take_calls();
+    let deleted_at = Instant::now();
     cluster.delete_gracefully("a");
     cluster.until("the removal", |cluster| cluster.pod("a").is_none()).await;
     assert!((30..40).contains(&deleted_at.elapsed().as_secs()), "{:?}", deleted_at.elapsed());

@@ -37,7 +37,8 @@ impl FrontProxy {
     pub const COMMON_NAME: &str = "front-proxy-client";
 
     pub(super) fn credentials(&self) -> ClientCredentials {
-        let (certificate_pem, key_pem) = (self.certificate.clone().into(), self.key.clone().into());
+        let certificate_pem = self.certificate.clone().into();
+        let key_pem = self.key.clone().into();
         ClientCredentials { certificate_pem, key_pem, token: String::new() }
     }
 
@@ -96,7 +97,8 @@ mod tests {
     #[test]
     fn an_identity_is_sent_exactly_or_not_at_all() {
         let extra = [("example.com/scope".to_owned(), vec!["read".to_owned()])].into();
-        let (mut headers, user) = (HeaderMap::new(), User { name: "jane".into(), extra, ..User::default() });
+        let mut headers = HeaderMap::new();
+        let user = User { name: "jane".into(), extra, ..User::default() };
         add_identity(&mut headers, &user).expect("valid");
         assert_eq!(headers["x-remote-extra-example.com%2fscope"], "read");
         for name in [" admin", "a\nb"] {

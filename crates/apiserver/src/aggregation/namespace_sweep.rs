@@ -83,7 +83,8 @@ impl ApiAggregator {
         }
         let remotes = self.remote_apis(&self.store.state());
         // The versions of a kind share their objects, so one of them is enough.
-        let (mut apis, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut apis = Vec::new();
+        let mut seen = BTreeSet::new();
         for remote in remotes.values().filter(|remote| remote.is_in_charge()) {
             let version = remote.describe(&self.outbound).await;
             let kinds = version.resources.iter().filter_map(deletable_plural);

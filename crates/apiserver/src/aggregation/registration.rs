@@ -58,8 +58,8 @@ async fn inputs_changed(store: &dyn Store, seen: [u64; 3]) {
 /// One pass. Returns whether nothing is left to probe or to repeat.
 pub(crate) async fn sync_api_services(server: &ApiServer, ctx: &RequestContext) -> bool {
     let state = server.state();
-    let (remotes, mut missing) =
-        (server.aggregator().remote_apis(&state), local_services::desired(&server.kinds(&state)));
+    let remotes = server.aggregator().remote_apis(&state);
+    let mut missing = local_services::desired(&server.kinds(&state));
     let mut steps: Vec<RegistrationStep<'_>> = vec![sync_config_map(server, ctx, &state).boxed()];
     for service in lookup::list(&state, API_SERVICES, None) {
         if missing.remove(service.name()).is_none() && local_services::follows_definition(&service) {

@@ -66,7 +66,8 @@ impl RemoteApi {
     /// `None` for an APIService that the masters serve themselves, and for an invalid one.
     pub(super) fn from_service(object: &Object, front_proxy: Option<&FrontProxy>) -> Option<Self> {
         let service = ServiceReference::from_field(spec::SERVICE.find(object)?);
-        let (group, version) = (spec::GROUP.find(object)?, spec::VERSION.find(object)?);
+        let group = spec::GROUP.find(object)?;
+        let version = spec::VERSION.find(object)?;
         if resource_table::is_reserved_version(group, version)
             || Availability::from_violations(object).is_some()
         {

@@ -63,7 +63,8 @@ pub(super) struct RemoteContent<'a> {
 impl RemoteContent<'_> {
     /// Deletes the objects of these kinds, and adds to `remaining` what stays or fails.
     pub(super) async fn delete_all(&self, plurals: &[String], remaining: &mut RemainingContent) {
-        let (group, deadline) = (&self.remote.group, tokio::time::Instant::now() + SWEEP_TIMEOUT);
+        let group = &self.remote.group;
+        let deadline = tokio::time::Instant::now() + SWEEP_TIMEOUT;
         for plural in plurals {
             let outcome = tokio::time::timeout_at(deadline, self.delete_kind(plural)).await;
             match outcome.unwrap_or_else(|_| Err(OutboundError::new(DEADLINE_EXCEEDED))) {

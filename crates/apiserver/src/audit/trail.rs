@@ -66,7 +66,8 @@ impl AuditTrail {
             "user": {},
             "userAgent": truncate(agent.unwrap_or_default()),
         }));
-        let (clock, user) = (settings.clock.clone(), User::default());
+        let clock = settings.clock.clone();
+        let user = User::default();
         let pending = PendingEvent { log, clock, user, decision: None, is_long_running: false, event };
         Self(Some(Arc::new(Mutex::new(pending))))
     }
@@ -134,8 +135,9 @@ impl AuditTrail {
 
     pub(crate) fn record_error(&self, error: &ApiError) {
         let Some(mut pending) = self.lock() else { return };
-        let (code, reason, message) =
-            (error.reason.http_code(), error.reason.as_str(), truncate(&error.message));
+        let code = error.reason.http_code();
+        let reason = error.reason.as_str();
+        let message = truncate(&error.message);
         let status =
             json!({"metadata": {}, "status": "Failure", "code": code, "reason": reason, "message": message});
         pending.event.set(&["responseStatus"], status);

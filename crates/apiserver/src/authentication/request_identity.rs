@@ -77,7 +77,8 @@ pub(crate) fn authenticate(
     let chain = certificates(extensions);
     let certificate = chain.as_ref().and_then(|chain| chain.first()).map(AsRef::as_ref);
     let authorization = headers.get("authorization").map(|value| value.to_str().unwrap_or("not ASCII"));
-    let (certificate_user, peer) = (extensions.get(), &peer_text(extensions));
+    let certificate_user = extensions.get();
+    let peer = &peer_text(extensions);
     authentication.authenticate(&Credentials { certificate, certificate_user, authorization, peer }, timeout)
 }
 

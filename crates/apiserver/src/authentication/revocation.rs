@@ -110,7 +110,8 @@ impl Authentication<'_> {
             return Box::pin(std::future::pending());
         }
         // A stream must not keep the store of a stopped master open.
-        let (store, clock) = (Arc::downgrade(self.store), Arc::clone(&self.settings.clock));
+        let store = Arc::downgrade(self.store);
+        let clock = Arc::clone(&self.settings.clock);
         Box::pin(async move {
             loop {
                 tokio::time::sleep(REVOCATION_CHECK_INTERVAL).await;

@@ -35,7 +35,8 @@ pub(crate) struct SecretTokenClaims {
 
 /// Signs the token of an account for a Secret with this name.
 pub(crate) fn sign(keys: &TokenKeys, account: &Object, secret: &str) -> Result<String, ApiError> {
-    let (namespace, name) = (account.namespace(), account.name());
+    let namespace = account.namespace();
+    let name = account.name();
     keys.sign(&SecretTokenClaims {
         iss: ISSUER.to_owned(),
         sub: account_user_name(namespace, name),

@@ -175,7 +175,8 @@ impl TokenKeys {
         needed: KeyValidity,
         mut validation: Validation,
     ) -> Result<T, TokenError> {
-        let (key, digest) = (self.verifying_key(token, needed)?, TokenDigest::new(token));
+        let key = self.verifying_key(token, needed)?;
+        let digest = TokenDigest::new(token);
         if self.verified.contains(digest) {
             validation.insecure_disable_signature_validation();
         }

@@ -53,7 +53,8 @@ mod tests {
 
     #[test]
     fn other_tokens_in_the_same_slot_are_unknown() {
-        let (verified, known) = (VerifiedTokens::default(), TokenDigest::new("known"));
+        let verified = VerifiedTokens::default();
+        let known = TokenDigest::new("known");
         verified.insert(known);
         let mut neighbor = known;
         neighbor.0[SHA256_OUTPUT_LEN - 1] ^= 1;
@@ -71,7 +72,8 @@ mod tests {
             });
             keys.sign(&claims).expect("signed")
         };
-        let (token, other) = (sign("user"), sign("admin"));
+        let token = sign("user");
+        let other = sign("admin");
         let [(_, signature), (content, _)] =
             [&token, &other].map(|token| token.rsplit_once('.').expect("a JWT"));
         let forged = format!("{content}.{signature}");

@@ -30,7 +30,8 @@ pub(crate) fn check(
     if old.is_some_and(|old| grants_the_same(object, old)) {
         return Ok(());
     }
-    let (grants, namespace) = (admission.authorizer.grants(admission.state), object.namespace());
+    let grants = admission.authorizer.grants(admission.state);
+    let namespace = object.namespace();
     let is_allowed = |verb: &str, group: &str, resource: &str, name: &str| {
         grants.allow(user, &AccessRequest::new(verb, group, resource, namespace, name))
     };

@@ -24,13 +24,15 @@ pub(crate) fn check(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let (row, namespace) = (&admission.target.row, new.namespace());
+    let row = &admission.target.row;
+    let namespace = new.namespace();
     if row.group() != RBAC_GROUP || !row.namespaced || admission.ctx.user.is_in(MASTERS_GROUP) {
         return Ok(());
     }
     let grants = admission.authorizer.grants(admission.state);
     let weight = |count: usize| count.max(1);
-    let (rules, subjects) = (role::RULES.untyped(), role_binding::SUBJECTS.untyped());
+    let rules = role::RULES.untyped();
+    let subjects = role_binding::SUBJECTS.untyped();
     let (field, limit, used): (_, _, usize) = match row.plural() {
         "roles" => (rules, MAX_RULES_PER_NAMESPACE, grants.rule_counts(namespace).map(weight).sum()),
         _ => (subjects, MAX_SUBJECTS_PER_NAMESPACE, grants.subject_counts(namespace).map(weight).sum()),

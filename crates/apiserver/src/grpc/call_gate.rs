@@ -107,8 +107,10 @@ impl CallGate {
         body: Body,
         audit: &AuditTrail,
     ) -> Result<Request, ApiError> {
-        let (path, headers) = (parts.uri.path(), &parts.headers);
-        let (authentication, access) = (self.server.authentication(), self.server.access_control());
+        let path = parts.uri.path();
+        let headers = &parts.headers;
+        let authentication = self.server.authentication();
+        let access = self.server.access_control();
         let context = request_identity::identify(
             authentication,
             access,

@@ -34,7 +34,8 @@ impl HistoryService {
 }
 
 fn encode(json: Vec<u8>, encoding: v1::Encoding) -> Result<v1::Object, ApiError> {
-    let (bytes, as_json) = (json.len(), v1::Object { body: Some(v1::object::Body::Json(json.into())) });
+    let bytes = json.len();
+    let as_json = v1::Object { body: Some(v1::object::Body::Json(json.into())) };
     match encoding {
         v1::Encoding::Json => Ok(as_json),
         _ if bytes > MAX_STRUCT_BYTES => {

@@ -114,7 +114,8 @@ impl Resources for ResourcesService {
     async fn patch(&self, request: Request<v1::PatchRequest>) -> GrpcResult<v1::ObjectResponse> {
         let call = async {
             let (ctx, request) = self.open(request)?;
-            let (encoding, kind) = (request.encoding(), request.r#type());
+            let encoding = request.encoding();
+            let kind = request.r#type();
             let target = convert::target(&self.server, request.target).await?;
             let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
             let body = async { convert::patch_body(kind, request.patch) };
@@ -141,7 +142,8 @@ impl Resources for ResourcesService {
     async fn delete(&self, request: Request<v1::DeleteRequest>) -> GrpcResult<v1::ObjectResponse> {
         let call = async {
             let (ctx, request) = self.open(request)?;
-            let (encoding, options) = (request.encoding(), convert::delete_options(&request));
+            let encoding = request.encoding();
+            let options = convert::delete_options(&request);
             let ctx = convert::with_write_options(ctx, String::new(), request.dry_run);
             let target = convert::target(&self.server, request.target).await?;
             let object = self.server.delete(&ctx, &target, &options).await?;

@@ -20,7 +20,8 @@ pub(crate) fn of_write(
     object: &Object,
     is_deletion: bool,
 ) -> Option<Box<ChangeAuthor>> {
-    let (ctx, kind) = (admission.ctx, admission.target.row.built_in_kind().unwrap_or_default());
+    let ctx = admission.ctx;
+    let kind = admission.target.row.built_in_kind().unwrap_or_default();
     let is_progress = matches!(kind, "Event" | "Lease")
         || !admission.target.part().is_some_and(ObjectPart::is_desired_state);
     // Nothing makes such an object again, as when it goes with its namespace.

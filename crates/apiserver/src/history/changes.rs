@@ -23,7 +23,8 @@ pub(super) async fn list(
     if request.r#continue > 0 {
         reader.query.revisions.end = reader.query.revisions.end.min(request.r#continue);
     }
-    let (mut list, mut bytes) = (ChangeList::default(), 0);
+    let mut list = ChangeList::default();
+    let mut bytes = 0;
     let add = |record: HistoryRecord| {
         if list.items.len() as u64 == limit || bytes > MAX_COMPARED_BYTES {
             list.next = Some(record.revision + 1);

@@ -21,8 +21,8 @@ pub(super) async fn list(
         return Err(bad_request("name a resource, and a revision or a time in `at`"));
     };
     let filter = ObjectFilter::parse(target, &request.label_selector, &request.field_selector)?;
-    let (mut past, time) =
-        (reader.rewind(|_, change| change.before.clone()).await?, time_of(&reader, moment).await?);
+    let mut past = reader.rewind(|_, change| change.before.clone()).await?;
+    let time = time_of(&reader, moment).await?;
     let resource = target.stored().row.storage_name();
     let mut answer = PastObjects::default();
     answer.notes.extend(

@@ -84,7 +84,8 @@ impl<'a> HistoryReader<'a> {
         selection: RecordSelection,
         mut visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
     ) -> Result<bool, ApiError> {
-        let (mut next, mut is_incomplete) = (Some(HistoryQuery { selection, ..self.query.clone() }), false);
+        let mut next = Some(HistoryQuery { selection, ..self.query.clone() });
+        let mut is_incomplete = false;
         if let (RecordSelection::Gaps, Some(query)) = (selection, &mut next) {
             // The gap of a change may be newer than this state.
             query.revisions.end = self.server.state().revision() + 1;
@@ -119,7 +120,8 @@ impl<'a> HistoryReader<'a> {
         &self,
         step: fn(Option<&Bytes>, &HistoryRecord) -> Option<Bytes>,
     ) -> Result<RewoundObjects, ApiError> {
-        let (mut objects, mut bytes) = (RewoundObjects::default(), 0);
+        let mut objects = RewoundObjects::default();
+        let mut bytes = 0;
         let size = |object: &Option<Bytes>| KEY_BYTES + object.as_ref().map_or(0, Bytes::len);
         let take_back = |change: HistoryRecord| {
             let key = change.key();

@@ -21,7 +21,9 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
         reader.query.after = Some(before_last_change(&reader).await?);
     }
     check_namespace_existed(&reader).await?;
-    let (past, mut plan, mut bytes) = (reader.rewind(undo::revert).await?, UndoPlan::default(), 0);
+    let past = reader.rewind(undo::revert).await?;
+    let mut plan = UndoPlan::default();
+    let mut bytes = 0;
     if reader.target.is_none() && reader.query.resources.is_some() {
         plan.notes.push("the plan has only the kinds that you may list".to_owned());
     }
@@ -91,8 +93,8 @@ async fn decide(
     if versions.iter().flatten().all(is_controlled) {
         return Ok(UndoDecision::Unchanged);
     }
-    let (kinds, (group, plural)) =
-        (reader.server.kinds(&reader.state), key.resource.split_once('/').unwrap_or(("", &key.resource)));
+    let kinds = reader.server.kinds(&reader.state);
+    let (group, plural) = key.resource.split_once('/').unwrap_or(("", &key.resource));
     let Some(row) =
         reader.target.as_ref().map(|it| &it.row).or_else(|| kinds.find_version(group, "", plural))
     else {

@@ -220,7 +220,8 @@ impl AllocationPlanner<'_> {
     }
 
     fn health_check_port(&mut self, new: &mut Object, old: Option<&Object>) {
-        let (field, requested) = (spec::HEALTH_CHECK_NODE_PORT, spec::HEALTH_CHECK_NODE_PORT.get(new));
+        let field = spec::HEALTH_CHECK_NODE_PORT;
+        let requested = spec::HEALTH_CHECK_NODE_PORT.get(new);
         if !needs_health_check(new) {
             if requested != 0 && old.is_none_or(|old| field.get(old) != requested) {
                 let detail =
@@ -253,7 +254,8 @@ impl AllocationPlanner<'_> {
     fn port_violation(&self, port: u64) -> Option<String> {
         let range = &self.settings.node_ports;
         if !u16::try_from(port).is_ok_and(|port| range.contains(&port)) {
-            let (first, last) = (range.start(), range.end());
+            let first = range.start();
+            let last = range.end();
             return Some(format!(
                 "Invalid value: {port}: provided port is not in the valid range. The range of valid ports is {first}-{last}"
             ));
@@ -264,8 +266,10 @@ impl AllocationPlanner<'_> {
 
     /// The whole range, from a random port on.
     fn port_candidates(&self) -> impl Iterator<Item = u64> + use<> {
-        let (range, seed) = (&self.settings.node_ports, self.seed);
-        let (first, count) = (u64::from(*range.start()), range.len() as u64);
+        let range = &self.settings.node_ports;
+        let seed = self.seed;
+        let first = u64::from(*range.start());
+        let count = range.len() as u64;
         (0..count).map(move |step| first + (seed + step) % count)
     }
 

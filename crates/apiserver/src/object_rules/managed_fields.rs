@@ -109,7 +109,8 @@ impl<'a> WrittenKind<'a> {
 
     /// The manager of the request.
     pub(crate) fn manager(&self) -> FieldManager<'_> {
-        let (name, subresource) = (&self.admission.ctx.field_manager, &self.admission.target.subresource);
+        let name = &self.admission.ctx.field_manager;
+        let subresource = &self.admission.target.subresource;
         FieldManager { kind: self, version: &self.version, name, subresource, time: &self.time }
     }
 

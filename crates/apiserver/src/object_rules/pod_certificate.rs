@@ -115,7 +115,8 @@ fn check_times(request: &Object, not_before: i64, not_after: i64) -> Result<(), 
         let copy = field.find(request).filter(|time| time.as_second() == seconds);
         copy.ok_or((field.name(), "must be the time that the leaf certificate has"))
     };
-    let (begin, end) = (read_copy(NOT_BEFORE, not_before)?, read_copy(NOT_AFTER, not_after)?);
+    let begin = read_copy(NOT_BEFORE, not_before)?;
+    let end = read_copy(NOT_AFTER, not_after)?;
     let max_seconds = MAX_EXPIRATION_SECONDS.find(request).unwrap_or(i64::MAX);
     if !(MIN_LIFETIME_SECONDS..=max_seconds).contains(&(not_after - not_before)) {
         return Err((

@@ -45,7 +45,8 @@ pub(crate) fn check_sent(
         return Ok(());
     }
     let count = |object: &Object| ListItems::count(object.as_map().values());
-    let (items, stored) = (count(new), || old.map(count).unwrap_or_default());
+    let items = count(new);
+    let stored = || old.map(count).unwrap_or_default();
     if admission.target.row.custom.is_some() {
         return check_limit("maps in its lists", items.maps, MAX_CUSTOM_MAP_ITEMS, || stored().maps);
     }

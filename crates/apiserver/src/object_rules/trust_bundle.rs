@@ -15,7 +15,8 @@ const MAX_LABEL_BYTES: usize = 64;
 
 /// The first violation in a new or changed bundle.
 pub(super) fn check(new: &Object, old: Option<&Object>) -> Option<FieldError> {
-    let (field, bundle) = (TRUST_BUNDLE.to_string(), TRUST_BUNDLE.get(new));
+    let field = TRUST_BUNDLE.to_string();
+    let bundle = TRUST_BUNDLE.get(new);
     if old.is_some_and(|old| TRUST_BUNDLE.get(old) == bundle) {
         return None;
     }

@@ -12,7 +12,8 @@ use crate::Store;
 
 /// Moves the cluster past a revision. Readers cause at most one such write in the lifetime of a token.
 pub(crate) async fn advance_past(store: &dyn Store, revision: u64, now: Timestamp) -> Result<(), ApiError> {
-    let (state, now) = (store.state(), now.as_second());
+    let state = store.state();
+    let now = now.as_second();
     let key = Key::new("xebec/lists", "", "expired-at");
     let last = state.get(&key).and_then(|entry| serde_json::from_slice::<i64>(&entry.value).ok());
     if state.revision() != revision || last.is_some_and(|last| now - last < LIFETIME.as_secs()) {

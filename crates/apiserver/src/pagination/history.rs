@@ -104,7 +104,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn state_goes_after_the_last_page_of_its_last_list() {
         for (finished_lists, kept_seconds) in [(2, 10), (1, 300)] {
-            let (history, state) = (RevisionHistory::start(), Arc::new(State::default()));
+            let history = RevisionHistory::start();
+            let state = Arc::new(State::default());
             (0..2).for_each(|_| history.record_page("pods", state.clone(), true, false));
             (0..finished_lists).for_each(|_| history.record_page("pods", state.clone(), false, true));
             tokio::time::sleep(Duration::from_secs(kept_seconds - 1)).await;

@@ -7,7 +7,9 @@ use crate::{RequestContext, Target, Verb};
 
 /// Logs the result of a request.
 pub(crate) fn record(ctx: &RequestContext, verb: Verb, target: &Target, error: Option<&ApiError>) {
-    let (user, audit_id, verb) = (&ctx.user.name, &ctx.audit_id, verb.as_str());
+    let user = &ctx.user.name;
+    let audit_id = &ctx.audit_id;
+    let verb = verb.as_str();
     error.inspect(|error| ctx.audit.record_error(error));
     match error {
         Some(error) if is_server_error(error.reason) => {

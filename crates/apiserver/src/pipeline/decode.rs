@@ -97,7 +97,8 @@ fn strict_error(row: &Resource, body_kind: BodyKind, messages: &[String]) -> Api
 
 /// The error for a body that is not an object of its kind, as in Kubernetes.
 fn not_an_object(row: &Resource, detail: &str) -> ApiError {
-    let (version, kind) = (row.version(), row.kind());
+    let version = row.version();
+    let kind = row.kind();
     bad_request(format!("{kind} in version {version:?} cannot be handled as a {kind}: {detail}"))
 }
 

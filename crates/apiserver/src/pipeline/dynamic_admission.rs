@@ -61,8 +61,12 @@ pub(crate) struct AdmissionRegistry {
 
 impl AdmissionRegistry {
     pub(crate) fn new(outbound: Arc<Outbound>) -> Self {
-        let (configuration, stalled, failures) = Default::default();
-        Self { outbound, configuration, stalled, failures }
+        Self {
+            outbound,
+            configuration: Default::default(),
+            stalled: Default::default(),
+            failures: Default::default(),
+        }
     }
 }
 
@@ -117,7 +121,8 @@ impl<'a> DynamicAdmission<'a> {
 
     /// The version in which a matcher wants the request, if it matches.
     fn find_version(&self, matcher: &RequestMatcher, objects: &RequestObjects<'_>) -> Option<usize> {
-        let (object, old_object) = (objects.object(), objects.old_object());
+        let object = objects.object();
+        let old_object = objects.old_object();
         // A Namespace is selected by the labels that it is about to get.
         let own =
             object.filter(|_| attributes::is_namespace(&self.rows[0]) && self.request.subresource.is_empty());

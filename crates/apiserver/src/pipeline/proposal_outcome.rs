@@ -23,14 +23,18 @@ pub(super) fn find_outcome(
     id: ProposalId,
     base: u64,
 ) -> ProposalOutcome {
-    let (mut revisions, mut last, mut applied, mut is_ambiguous) = (Vec::new(), base, false, false);
+    let mut revisions = Vec::new();
+    let mut last = base;
+    let mut applied = false;
+    let mut is_ambiguous = false;
     for operation in &transaction.operations {
         let (Operation::Put(key, _) | Operation::Delete(key)) = operation;
         let Ok(events) = state.events_after(&key.resource, base) else { return ProposalOutcome::Unknown };
         let own = events.iter().find(|event| event.key == *key && event.proposal == Some(id));
         is_ambiguous |= events.iter().any(|event| event.proposal.is_none() && is_effect(operation, event));
         if let Some(event) = own {
-            (last, applied) = (event.revision, true);
+            last = event.revision;
+            applied = true;
         }
         // A delete of a missing key has no event. It has the revision of the previous operation.
         revisions.push(last);

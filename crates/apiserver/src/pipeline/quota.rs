@@ -21,9 +21,11 @@ pub(crate) fn charge(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<Allocation, ApiError> {
-    let (row, namespace) = (&admission.target.row, admission.target.namespace.as_str());
+    let row = &admission.target.row;
+    let namespace = admission.target.namespace.as_str();
     let mut charged = Allocation::default();
-    let (before, after) = (old.map(|old| quota::usage(row, old)).unwrap_or_default(), quota::usage(row, new));
+    let before = old.map(|old| quota::usage(row, old)).unwrap_or_default();
+    let after = quota::usage(row, new);
     if !row.namespaced || !has_increased(&before, &after) {
         return Ok(charged);
     }

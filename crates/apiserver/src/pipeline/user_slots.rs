@@ -35,7 +35,8 @@ pub(crate) struct UserSlots {
 impl UserSlots {
     pub(crate) fn new(max_in_flight: usize) -> Self {
         let slots = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
-        let (bodies, refusals) = (FairShareLimit::new(slots), FairShareLimit::new(slots));
+        let bodies = FairShareLimit::new(slots);
+        let refusals = FairShareLimit::new(slots);
         Self { bodies, refusals, large_requests: FairShareLimit::new(LARGE_REQUEST_SLOTS) }
     }
 
@@ -85,12 +86,14 @@ struct FairShareLimit {
 
 impl FairShareLimit {
     fn new(slots: usize) -> Self {
-        let (all, share) = (Arc::new(Semaphore::new(slots)), slots.div_ceil(MAX_SHARE_DIVISOR));
+        let all = Arc::new(Semaphore::new(slots));
+        let share = slots.div_ceil(MAX_SHARE_DIVISOR);
         Self { all, share, shares: Mutex::default() }
     }
 
     async fn take(&self, user: &str) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
-        let (own, all) = (self.user_share(user), self.all.clone());
+        let own = self.user_share(user);
+        let all = self.all.clone();
         // The user's own share comes first: waiting for it does not block others.
         let slots = async { Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?]) };
         tokio::time::timeout(SLOT_TIMEOUT, slots).await.map_err(|_| {
@@ -157,7 +160,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_accounts_of_a_namespace_share_their_slots_for_large_requests() {
         let flow = UserSlots::new(800);
-        let (mut held, mut admitted) = (Vec::new(), Vec::new());
+        let mut held = Vec::new();
+        let mut admitted = Vec::new();
         for account in ["a:1", "a:2", "a:3", "a:4", "a:5", "b:1"] {
             let ctx = user_context(&format!("system:serviceaccount:{account}"));
             let slot = flow.acquire_large_slot(&ctx, true).await;

@@ -26,7 +26,8 @@ pub(super) fn add(
     new: &Object,
     old: Option<&Object>,
 ) {
-    let (ctx, row) = (admission.ctx, &admission.target.row);
+    let ctx = admission.ctx;
+    let row = &admission.target.row;
     // As in Kubernetes, updates of labels and of pods do not repeat the warnings.
     let is_needed = old.is_none_or(|old| row.kind() != "Pod" && row.has_new_content(new, old));
     if ctx.wants_warnings() && is_needed {

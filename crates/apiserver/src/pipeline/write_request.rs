@@ -37,7 +37,8 @@ pub(crate) struct WriteRequest<'a> {
 
 impl<'a> WriteRequest<'a> {
     pub(crate) fn new(control: AdmissionControl<'a>, ctx: &'a RequestContext, requested: &'a Target) -> Self {
-        let (stored, now) = (requested.stored(), control.settings.clock.now());
+        let stored = requested.stored();
+        let now = control.settings.clock.now();
         Self { control, ctx, requested, stored, now, responses: ResponseCache::default() }
     }
 

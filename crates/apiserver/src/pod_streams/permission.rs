@@ -26,7 +26,9 @@ pub(super) fn watch_permission(
     subresource: &str,
 ) -> PermissionLost {
     let revoked = server.authentication().credentials_revoked(ctx);
-    let (authorizer, store, ctx) = (server.authorizer().clone(), Arc::clone(server.store()), ctx.clone());
+    let authorizer = server.authorizer().clone();
+    let store = Arc::clone(server.store());
+    let ctx = ctx.clone();
     let resource = format!("pods/{subresource}");
     let [namespace, name] = [pod.namespace(), pod.name()].map(str::to_owned);
     let forbidden = async move {

@@ -58,7 +58,8 @@ pub(crate) async fn check_stream(
     target: &Target,
     requested: &str,
 ) -> Result<(), ApiError> {
-    let (namespace, name) = (&target.namespace, &target.name);
+    let namespace = &target.namespace;
+    let name = &target.name;
     let pod = streaming_pod(server, ctx, STREAM_VERB, namespace, name, &target.subresource).await?;
     let container = container(&pod, requested)?;
     check_not_completed(&pod, &target.subresource)?;
@@ -71,7 +72,8 @@ pub(super) fn container(pod: &Object, requested: &str) -> Result<String, ApiErro
     let names = |field: Field<Object, List<Container>>| -> Vec<&str> {
         field.get(pod).filter_map(|container| container::NAME.find(container)).collect()
     };
-    let (own, init) = (names(spec::CONTAINERS), names(spec::INIT_CONTAINERS));
+    let own = names(spec::CONTAINERS);
+    let init = names(spec::INIT_CONTAINERS);
     match own.as_slice() {
         _ if pod::all_containers(pod).any(|it| container::NAME.find(it) == Some(requested)) => {
             Ok(requested.to_owned())
@@ -83,7 +85,8 @@ pub(super) fn container(pod: &Object, requested: &str) -> Result<String, ApiErro
             } else {
                 format!(" or one of the init containers: [{}]", init.join(" "))
             };
-            let (name, own) = (pod.name(), own.join(" "));
+            let name = pod.name();
+            let own = own.join(" ");
             let detail =
                 format!("a container name must be specified for pod {name}, choose one of: [{own}]{also}");
             Err(bad_request(detail))
@@ -98,7 +101,8 @@ pub(super) fn uid(pod: &Object, requested: &str) -> Result<String, ApiError> {
     if requested.is_empty() || requested == pod.uid() {
         return Ok(pod.uid().to_owned());
     }
-    let (name, found) = (pod.name(), pod.uid());
+    let name = pod.name();
+    let found = pod.uid();
     let detail = format!("pod {name:?} with uid {requested} was replaced by a pod with uid {found}");
     Err(ApiError::new(Reason::Conflict, detail))
 }
@@ -108,8 +112,8 @@ pub(super) fn check_not_completed(object: &Object, subresource: &str) -> Result<
     if !pod::is_terminal(object) {
         return Ok(());
     }
-    let (action, phase) =
-        (if subresource == "attach" { "attach to" } else { "exec into" }, pod::phase(object));
+    let action = if subresource == "attach" { "attach to" } else { "exec into" };
+    let phase = pod::phase(object);
     Err(bad_request(format!("cannot {action} a container in a completed pod; current phase is {phase}")))
 }
 

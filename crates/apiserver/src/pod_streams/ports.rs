@@ -65,7 +65,9 @@ impl PodPorts {
         if let Some(refusal) = self.lost.clone().now_or_never() {
             return Err(refusal);
         }
-        let (namespace, pod, pod_uid) = (self.namespace.clone(), self.pod.clone(), self.uid.clone());
+        let namespace = self.namespace.clone();
+        let pod = self.pod.clone();
+        let pod_uid = self.uid.clone();
         let start = port_forward_request::Start { namespace, pod, port, pod_uid, ip: String::new() };
         let message = |message| v1::PortForwardRequest { message: Some(message) };
         let input = input_until(&self.lost, input);

@@ -91,7 +91,8 @@ impl SeatPool {
     }
 
     fn try_occupy(&self, usage: &mut PoolUsage, level: usize) -> bool {
-        let (limits, running) = (&self.levels[level], &mut usage.levels[level].running);
+        let limits = &self.levels[level];
+        let running = &mut usage.levels[level].running;
         let can_borrow = *running < limits.max_seats && usage.claimed_seats < self.all_seats;
         if *running >= limits.nominal_seats && !can_borrow {
             return false;
@@ -190,7 +191,8 @@ mod tests {
     fn lent_seats_stay_available_to_their_level() {
         let pool = SeatPool::new(vec![level(2, 2, usize::MAX, 0), level(4, 1, 4, 0)]);
         let take_all = |level| std::iter::from_fn(|| pool.enter(level, 0)).collect::<Vec<_>>();
-        let (borrower, lender) = (take_all(0), take_all(1));
+        let borrower = take_all(0);
+        let lender = take_all(1);
         assert_eq!((borrower.len(), lender.len()), (5, 4));
         drop(borrower);
         assert_eq!(take_all(0).len(), 2, "a busy level lends nothing");

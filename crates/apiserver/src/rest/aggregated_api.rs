@@ -21,7 +21,8 @@ pub(super) async fn serve(
     let uri = request.uri().clone();
     object_verb(request.method())?;
     check_segments(uri.path())?;
-    let (info, query) = (RequestInfo::parse(request.method(), &uri), Query::from_uri(&uri));
+    let info = RequestInfo::parse(request.method(), &uri);
+    let query = Query::from_uri(&uri);
     let access = AccessRequest { field_selector: query.get("fieldSelector"), ..info.attributes() };
     // `caller` has authorized a path without a resource.
     if access.path.is_empty() {

@@ -31,7 +31,8 @@ pub(super) async fn admit(State(api): State<Arc<RestApi>>, request: Request, nex
     let reply = Reply::for_request(&request);
     let (mut parts, body) = request.into_parts();
     websocket_token::move_to_authorization(&mut parts.headers);
-    let (uri, audit) = (parts.uri.clone(), AuditTrail::begin(api.server.settings(), &parts));
+    let uri = parts.uri.clone();
+    let audit = AuditTrail::begin(api.server.settings(), &parts);
     let info = RequestInfo::parse(&parts.method, &uri);
     let attributes = info.attributes();
     let identified = identify(&api, &parts, &attributes, &audit).await;
@@ -80,7 +81,8 @@ async fn identify(
     attributes: &AccessRequest<'_>,
     audit: &AuditTrail,
 ) -> Result<Option<RequestContext>, ApiError> {
-    let (path, headers) = (parts.uri.path(), &parts.headers);
+    let path = parts.uri.path();
+    let headers = &parts.headers;
     if is_public(path) && !request_identity::has_credentials(&parts.extensions, headers) {
         return Ok(None);
     }
@@ -89,7 +91,8 @@ async fn identify(
         Err(_) if attributes.is_long_running() => None,
         parsed => parsed?,
     };
-    let (authentication, access) = (api.server.authentication(), api.server.access_control());
+    let authentication = api.server.authentication();
+    let access = api.server.access_control();
     let mut context =
         request_identity::identify(authentication, access, &parts.extensions, headers, timeout, audit)
             .await?;

@@ -96,7 +96,8 @@ pub(super) fn routes() -> Router<Arc<RestApi>> {
 }
 
 async fn serve_as_metrics(State(api): State<Arc<RestApi>>) -> Response {
-    let (mut page, mut series) = (MetricsPage::default(), Vec::new());
+    let mut page = MetricsPage::default();
+    let mut series = Vec::new();
     for HealthEndpoint { name, checks } in ENDPOINTS {
         for check in checks {
             let passes = check.passes(&api.server).await;
@@ -108,7 +109,8 @@ async fn serve_as_metrics(State(api): State<Arc<RestApi>>) -> Response {
 }
 
 async fn run_checks(server: &ApiServer, name: &str, checks: &[HealthCheck], verbose: bool) -> Response {
-    let (mut lines, mut is_healthy) = (String::new(), true);
+    let mut lines = String::new();
+    let mut is_healthy = true;
     for check in checks {
         if check.passes(server).await {
             lines.push_str(&format!("[+]{} ok\n", check.name()));

@@ -23,7 +23,8 @@ async fn serve(
     Extension(ctx): Extension<RequestContext>,
     request: Request,
 ) -> Response {
-    let (reply, parsed) = (Reply::for_request(&request), parse(request.uri()));
+    let reply = Reply::for_request(&request);
+    let parsed = parse(request.uri());
     let answer = async {
         let (question, request) = parsed?;
         Box::pin(api.server.ask_history(&ctx, question, &request)).await

@@ -103,7 +103,8 @@ fn range(text: &str) -> Option<(u32, MediaRange)> {
         xebec_schema::protobuf::MEDIA_TYPE => MediaType::Protobuf,
         _ => return None,
     };
-    let (mut range, mut weight) = (MediaRange { media, ..MediaRange::default() }, 1000);
+    let mut range = MediaRange { media, ..MediaRange::default() };
+    let mut weight = 1000;
     for (name, value) in parts.filter_map(|part| part.split_once('=')) {
         let value = value.trim().trim_matches('"');
         match name.trim() {

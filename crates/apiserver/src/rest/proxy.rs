@@ -52,7 +52,8 @@ pub(super) async fn serve(
     path: ProxyPath,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (server, verb) = (&api.server, forward::object_verb(request.method())?);
+    let server = &api.server;
+    let verb = forward::object_verb(request.method())?;
     let (address, object) = authorized_object(server, ctx, verb, &path).await?;
     if let Some(redirect) = redirect_to_root(&path, &request) {
         return Ok(redirect);
@@ -64,8 +65,8 @@ pub(super) async fn serve(
     let destination = destination(server.outbound(), &object, &address)?;
     debug_assert!(matches!(destination, Destination::Tunneled { .. }), "only an agent connects for a user");
     let host = requested_host(&request).unwrap_or_else(|| destination.authority());
-    let (has_body, rest) =
-        (request.method() != Method::HEAD, if path.rest.is_empty() { "/" } else { &path.rest });
+    let has_body = request.method() != Method::HEAD;
+    let rest = if path.rest.is_empty() { "/" } else { &path.rest };
     let mut request = ForwardedRequest::new(request, &host, rest)?;
     // Links in a compressed page could not be rewritten.
     request.headers_mut().remove(ACCEPT_ENCODING);
@@ -87,7 +88,8 @@ async fn authorized_object<'a>(
     path: &'a ProxyPath,
 ) -> Result<(ProxyAddress<'a>, Object), ApiError> {
     // As in Kubernetes, `resourceNames` include the scheme and the port.
-    let (target, resource) = (&path.target, path.target.resource());
+    let target = &path.target;
+    let resource = path.target.resource();
     server
         .access_control()
         .check_access(ctx, &AccessRequest::new(verb, "", &resource, &target.namespace, &target.name))

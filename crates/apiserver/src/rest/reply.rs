@@ -131,7 +131,8 @@ impl Reply {
             return Ok(self.send(StatusCode::OK, &list.into_value()?));
         }
         let mut list = list.into_chunks(self.media)?;
-        let (content_type, first) = (list.content_type(), list.next().transpose()?.unwrap_or_default());
+        let content_type = list.content_type();
+        let first = list.next().transpose()?.unwrap_or_default();
         if list.is_finished() {
             return Ok(self.bytes_response(StatusCode::OK, content_type, first.into()));
         }

@@ -51,8 +51,9 @@ impl<'a> RequestInfo<'a> {
             }
             _ => (Cow::default(), rest),
         };
-        let (plural, name, subresource) =
-            (rest.first()?, rest.get(1).cloned().unwrap_or_default(), rest.get(2));
+        let plural = rest.first()?;
+        let name = rest.get(1).cloned().unwrap_or_default();
+        let subresource = rest.get(2);
         let resource = subresource.map_or_else(|| plural.clone(), |part| format!("{plural}/{part}").into());
         let is_watch = has_watch_prefix || name.is_empty() && Query::from_uri(uri).flag("watch");
         let verb = resource_verb(method, !name.is_empty(), is_watch);

@@ -56,7 +56,8 @@ pub(super) async fn handle(
     Extension(ctx): Extension<RequestContext>,
     request: Request,
 ) -> Response {
-    let (reply, warnings) = (Reply::for_request(&request), ctx.warnings.clone());
+    let reply = Reply::for_request(&request);
+    let warnings = ctx.warnings.clone();
     let result = dispatch(&api, ctx, reply, request).await;
     let mut response = result.unwrap_or_else(|error| reply.fail(&error));
     reply::warn(&mut response, &warnings);
@@ -116,7 +117,8 @@ async fn dispatch(
 
 /// The verb of a method on a path.
 fn verb(method: &Method, target: &Target, watch: bool) -> Result<Verb, ApiError> {
-    let (named, is_whole) = (!target.name.is_empty(), target.subresource.is_empty());
+    let named = !target.name.is_empty();
+    let is_whole = target.subresource.is_empty();
     Ok(match method.as_str() {
         "GET" | "HEAD" if watch && is_whole => Verb::Watch,
         "GET" | "HEAD" if named => Verb::Get,
@@ -180,7 +182,9 @@ impl ResourceRequest {
                 let detail = "Forbidden: may not be specified for non-apply patch";
                 return Err(option_parsing::invalid("force", detail));
             }
-            let (body, ctx, row) = (self.receive(request).await?, &ctx, &self.target.row);
+            let body = self.receive(request).await?;
+            let ctx = &ctx;
+            let row = &self.target.row;
             Ok(ReceivedBody::patch(body.is_large(), move || {
                 let (patch, duplicates) = patch(&body)?;
                 decode::check_duplicates(ctx, row, None, &duplicates)?;
@@ -196,7 +200,9 @@ impl ResourceRequest {
         let unnamed = RequestContext { field_manager: String::new(), ..self.ctx.clone() };
         let ctx = options::write(unnamed, &self.query)?;
         let body = async {
-            let (body, ctx, row) = (self.receive(request).await?, &ctx, &self.target.row);
+            let body = self.receive(request).await?;
+            let ctx = &ctx;
+            let row = &self.target.row;
             Ok(ReceivedBody::object(body.is_large(), move || {
                 let is_strict = ctx.field_validation == FieldValidation::Strict;
                 let (configuration, duplicates) = body.configuration(is_strict)?;
@@ -213,7 +219,8 @@ impl ResourceRequest {
         ctx: &'a RequestContext,
         request: Request,
     ) -> Result<ReceivedBody<'a, Object>, ApiError> {
-        let (body, row) = (self.receive(request).await?, &*self.target.row);
+        let body = self.receive(request).await?;
+        let row = &*self.target.row;
         Ok(ReceivedBody::object(body.is_large(), move || {
             let (object, duplicates) = body.object(Some(row))?;
             decode::check_duplicates(ctx, row, Some(&object), &duplicates)?;
@@ -233,7 +240,8 @@ impl ResourceRequest {
     }
 
     async fn delete_collection(self, request: Request) -> Result<Response, ApiError> {
-        let (selection, requested) = (options::list(&self.query)?, self.delete_options(request));
+        let selection = options::list(&self.query)?;
+        let requested = self.delete_options(request);
         let page = self.server.delete_collection(&self.ctx, &self.target, &selection, requested).await?;
         self.reply.send_list(ListBody::new(self.target, self.representation, page))
     }

@@ -64,7 +64,8 @@ impl ObjectScan {
 
     fn next_candidates<'a>(&'a mut self, filter: &'a ObjectFilter) -> Vec<ScannedObject<'a>> {
         let after = self.after.as_ref().map(|(namespace, name)| (namespace.as_str(), name.as_str()));
-        let (state, resource) = (&self.state, &filter.resource);
+        let state = &self.state;
+        let resource = &filter.resource;
         let namespace = if filter.target.row.namespaced { filter.namespace() } else { Some("") };
         let objects: Box<dyn Iterator<Item = _>> = match (namespace.zip(filter.name()), filter.node()) {
             (Some(only), _) => {

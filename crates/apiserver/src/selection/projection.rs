@@ -19,7 +19,8 @@ pub(crate) struct FieldProjection(BTreeMap<Vec<u8>, FieldProjection>);
 impl FieldProjection {
     /// Keeps what identifies an object, and the fields at paths such as `spec.ports`. Without paths, keeps all.
     pub(crate) fn parse(paths: &[String]) -> Result<Self, ApiError> {
-        let (mut projection, bytes) = (Self::default(), paths.iter().map(String::len).sum::<usize>());
+        let mut projection = Self::default();
+        let bytes = paths.iter().map(String::len).sum::<usize>();
         if bytes > MAX_PATH_BYTES {
             return Err(bad_request(format!("fields: {bytes} bytes; the limit is {MAX_PATH_BYTES}")));
         }
@@ -76,7 +77,8 @@ impl FieldProjection {
             return rest;
         }
         out.push(b'{');
-        let (mut rest, empty_length) = (json, out.len());
+        let mut rest = json;
+        let empty_length = out.len();
         while let Some((key, value)) = split_key(rest) {
             let Some(inner) = self.0.get(key) else {
                 rest = skip_value(value);

@@ -140,7 +140,8 @@ mod tests {
 
         #[test]
         fn malformed_input_gives_bounded_output(text in SYNTAX) {
-            let (entry, mut out) = (ObjectEntry { value: text.into(), revision: u64::MAX }, Vec::new());
+            let entry = ObjectEntry { value: text.into(), revision: u64::MAX };
+            let mut out = Vec::new();
             write_object(&mut out, &entry, TypeFields::Keep);
             prop_assert!(out.len() <= entry.value.len() + MAX_ADDED_BYTES);
             prop_assert_eq!(labels(&entry.value).count(), 0);

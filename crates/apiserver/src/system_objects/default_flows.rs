@@ -38,7 +38,8 @@ fn limited_level(name: &str, shares: u32, lendable_percent: u32, response: &Valu
 
 fn schemas() -> [Object; 9] {
     let everyone = groups(&["system:unauthenticated", AUTHENTICATED_GROUP]);
-    let (nodes, accounts) = (groups(&[NODES_GROUP]), groups(&["system:serviceaccounts"]));
+    let nodes = groups(&[NODES_GROUP]);
+    let accounts = groups(&["system:serviceaccounts"]);
     let system =
         json!([{"kind": "ServiceAccount", "serviceAccount": {"namespace": "kube-system", "name": "*"}}]);
     let probes = json!({"subjects": everyone,
@@ -47,7 +48,8 @@ fn schemas() -> [Object; 9] {
     let elections = json!({"subjects": system, "resourceRules": [leases(&["get", "create", "update"])]});
     let node_health = json!({"subjects": nodes,
         "resourceRules": [resource_rule(&["*"], "", &["nodes", "nodes/status"]), leases(&["*"])]});
-    let (by_user, by_namespace) = (Some("ByUser"), Some("ByNamespace"));
+    let by_user = Some("ByUser");
+    let by_namespace = Some("ByNamespace");
     [
         schema("exempt", "exempt", 1, None, &all_requests(&groups(&[MASTERS_GROUP]))),
         schema("probes", "exempt", 2, None, &probes),

@@ -94,7 +94,8 @@ async fn released_addresses_are_free_again() {
 #[tokio::test]
 async fn same_port_in_two_protocols_shares_a_node_port() {
     let api = api().await;
-    let (services, dns) = (target("services", ""), target("services", "dns"));
+    let services = target("services", "");
+    let dns = target("services", "dns");
     let ports = json!([{"name": "u", "port": 53, "protocol": "UDP"}, {"name": "t", "port": 53},
         {"name": "other", "port": 9153}]);
     let created = api.create("services", service("dns", json!({"type": "NodePort", "ports": ports}))).await;
@@ -139,7 +140,8 @@ async fn concurrent_masters_allocate_without_collisions() {
         let service = service(&format!("s{number}"), json!({"type": "NodePort"}));
         writes.spawn(async move { master.create(&admin(), &target("services", ""), service).await });
     }
-    let (mut addresses, mut node_ports) = (BTreeSet::new(), BTreeSet::new());
+    let mut addresses = BTreeSet::new();
+    let mut node_ports = BTreeSet::new();
     while let Some(created) = writes.join_next().await {
         let created = created.expect("it did not panic").expect("the range has enough ports");
         assert!(addresses.insert(created.text(&["spec", "clusterIP"]).to_owned()), "{created:?}");

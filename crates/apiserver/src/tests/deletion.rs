@@ -126,7 +126,8 @@ async fn disruption_budgets_refuse_evictions() {
         json!({"metadata": {"labels": {"app": "a"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
     let spec = json!({"replicas": 2, "selector": {"matchLabels": {"app": "a"}}, "template": template});
     let set = api.create("replicasets", object(json!({"metadata": {"name": "web"}, "spec": spec}))).await;
-    let (one, two) = (ready_pod(&api, "one", &set).await, ready_pod(&api, "two", &set).await);
+    let one = ready_pod(&api, "one", &set).await;
+    let two = ready_pod(&api, "two", &set).await;
     let spec = json!({"maxUnavailable": "50%", "selector": {"matchLabels": {"app": "a"}}});
     api.create("poddisruptionbudgets", object(json!({"metadata": {"name": "b"}, "spec": spec}))).await;
     let evict = async |pod: &Target, options: Value| {

@@ -23,7 +23,8 @@ pub(super) fn admin_request<T>(message: T) -> Request<T> {
 }
 
 fn target(resource: &str, name: &str) -> Option<v1::Target> {
-    let (namespace, version) = ("default".into(), "v1".into());
+    let namespace = "default".into();
+    let version = "v1".into();
     Some(v1::Target {
         resource: resource.into(),
         name: name.into(),
@@ -184,7 +185,8 @@ async fn watches_without_a_timeout_end_within_an_hour() {
 async fn fields_limit_the_objects_and_their_changes() {
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
-    let (all, fields) = (target("configmaps", ""), vec!["data.wanted".to_owned()]);
+    let all = target("configmaps", "");
+    let fields = vec!["data.wanted".to_owned()];
     let watch =
         v1::WatchRequest { target: all.clone(), fields: fields.clone(), ..v1::WatchRequest::default() };
     // While it is open, lists share what they have cut down.
@@ -223,7 +225,8 @@ async fn a_node_reads_of_other_pods_only_what_policies_need() {
     }
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
-    let (target, fields) = (target("pods", ""), PodIdentity::fields());
+    let target = target("pods", "");
+    let fields = PodIdentity::fields();
     let watch = v1::WatchRequest { target: target.clone(), fields: fields.clone(), ..Default::default() };
     let mut events = service.watch(node_request(watch)).await.expect("allowed").into_inner();
     let early = tokio::time::timeout(std::time::Duration::from_secs(60), events.next()).await;

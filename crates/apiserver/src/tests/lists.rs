@@ -19,7 +19,9 @@ async fn pages_show_one_revision_during_writes() {
     }
     let collection = target("configmaps", "");
     let mut options = ListOptions { limit: 10, ..ListOptions::default() };
-    let (mut names, mut remaining, mut revision) = (Vec::new(), Vec::new(), None);
+    let mut names = Vec::new();
+    let mut remaining = Vec::new();
+    let mut revision = None;
     loop {
         let page = api.0.list(&admin(), &collection, &options).await.expect("a page");
         assert_eq!(*revision.get_or_insert(page.revision), page.revision);
@@ -84,8 +86,8 @@ fn same_clock(fixture: &FakeApiServer) -> ApiServerSettings {
 
 #[tokio::test]
 async fn a_token_in_use_expires_after_five_minutes_even_in_an_idle_cluster() {
-    let (FakeApiServer { server, clock, .. }, collection) =
-        (FakeApiServer::new().await, target("configmaps", ""));
+    let FakeApiServer { server, clock, .. } = FakeApiServer::new().await;
+    let collection = target("configmaps", "");
     for name in ["a", "b", "c"] {
         server.create(&admin(), &collection, config_map(name, "1")).await.expect("created");
     }
@@ -105,7 +107,8 @@ async fn a_token_in_use_expires_after_five_minutes_even_in_an_idle_cluster() {
 
 /// Lists the first two of three objects, then creates a fourth and changes one.
 async fn list_first_page(fixture: &FakeApiServer) -> ListOptions {
-    let (server, collection) = (&fixture.server, target("configmaps", ""));
+    let server = &fixture.server;
+    let collection = target("configmaps", "");
     for name in ["a", "b", "c"] {
         server.create(&admin(), &collection, config_map(name, "1")).await.expect("created");
     }
@@ -129,7 +132,8 @@ async fn other_masters_continue_at_the_same_revision() {
 #[tokio::test]
 async fn expired_continue_tokens_return_a_new_one() {
     let fixture = FakeApiServer::new().await;
-    let (server, collection) = (&fixture.server, target("configmaps", ""));
+    let server = &fixture.server;
+    let collection = target("configmaps", "");
     let options = list_first_page(&fixture).await;
     // A master that starts later has neither the state nor the events to undo.
     for number in 0..6 {

@@ -71,7 +71,8 @@ async fn every_kind_can_be_created() {
 async fn every_version_passes_a_dry_run() {
     let api = api().await;
     for row in resource_table::all_versions() {
-        let (kind, context) = (row.kind(), RequestContext { dry_run: true, ..admin() });
+        let kind = row.kind();
+        let context = RequestContext { dry_run: true, ..admin() };
         api.0.create(&context, &Target::collection(row, "default"), sample(row, "first")).await.expect(kind);
     }
 }

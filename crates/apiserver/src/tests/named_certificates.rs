@@ -72,7 +72,8 @@ async fn no_list_and_no_history_shows_a_secret_that_is_not_named() {
 
 #[tokio::test(start_paused = true)]
 async fn a_watch_follows_the_names() {
-    let (api, site) = (cluster().await, target("ingresses", "site"));
+    let api = cluster().await;
+    let site = target("ingresses", "site");
     let mut stream = watch(&api, "").await;
     received(&mut stream).await;
     api.patch(&site, naming("next")).await;
@@ -100,7 +101,8 @@ async fn a_resumed_watch_gets_what_it_has_missed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_missing_secret_is_not_taken_for_a_deletion_of_the_same_revision() {
-    let (api, secrets) = (cluster().await, target("secrets", ""));
+    let api = cluster().await;
+    let secrets = target("secrets", "");
     let resource_version =
         api.patch(&target("ingresses", "site"), naming("missing")).await.resource_version().to_owned();
     api.0.delete(&admin(), &target("secrets", "webhook"), &DeleteOptions::default()).await.expect("deleted");

@@ -47,7 +47,8 @@ async fn post(api: &TestServer, client: &WebhookClient) -> String {
 
 #[tokio::test]
 async fn calls_to_a_service_share_a_connection_while_the_pod_is_ready() {
-    let ((api, agent), server) = (cluster().await, TlsServer::start(Router::new().fallback(echo)).await);
+    let (api, agent) = cluster().await;
+    let server = TlsServer::start(Router::new().fallback(echo)).await;
     let service = json!({"namespace": "default", "name": "web", "path": "/check"});
     let client = WebhookClient::from_client_config(
         &json!({"service": service, "caBundle": server.ca_bundle()}).into(),
@@ -87,8 +88,9 @@ async fn failed_calls_say_why() {
         .route("/slow", any(std::future::pending::<()>))
         .route("/moved", any(async || Redirect::temporary("/slow")))
         .route("/large", any(async || vec![0_u8; MAX_ANSWER_BYTES + 1]));
-    let (api, server, other) =
-        (api().await, TlsServer::start(router).await, TlsServer::start(Router::new()).await);
+    let api = api().await;
+    let server = TlsServer::start(router).await;
+    let other = TlsServer::start(Router::new()).await;
     let config = |url: String, bundle: &str| json!({"url": url, "caBundle": bundle});
     for (config, expected) in [
         (server.client_config("/moved"), "the server answered 307 Temporary Redirect"),

@@ -71,7 +71,8 @@ async fn late_proposals_with_a_generated_name_create_one_object() {
 #[tokio::test]
 async fn identical_write_of_another_client_is_not_claimed() {
     let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
-    let (configmaps, a) = (target("configmaps", ""), target("configmaps", "a"));
+    let configmaps = target("configmaps", "");
+    let a = target("configmaps", "a");
     store.inject(ProposalFault::LostToTwin);
     let taken = server.create(&admin(), &configmaps, config_map("a", "1")).await;
     assert_eq!(taken.expect_err("the other made it").reason, Reason::AlreadyExists);
@@ -159,7 +160,8 @@ async fn stale_masters_catch_up_before_refusing() {
 #[tokio::test]
 async fn unchanged_updates_are_decided_on_the_latest_state() {
     let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
-    let (configmaps, a) = (target("configmaps", ""), target("configmaps", "a"));
+    let configmaps = target("configmaps", "");
+    let a = target("configmaps", "a");
     let old = server.create(&admin(), &configmaps, config_map("a", "3")).await.expect("create succeeds");
     let key = Key::new("configmaps", "default", "a");
     // Another master acknowledges a 5 that this one has not received.
@@ -209,7 +211,8 @@ async fn unbindable_pods_do_not_block_others() {
     let mut bindings = Vec::new();
     for name in ["a", "b", "c"] {
         let pod = server.create(&admin(), &target("pods", ""), pod(name)).await.expect("a pod");
-        let (namespace, node) = ("default".to_owned(), "n1".to_owned());
+        let namespace = "default".to_owned();
+        let node = "n1".to_owned();
         bindings.push(Binding { namespace, name: name.into(), uid: pod.uid().into(), node });
     }
     // Another master deletes an object, and this one has not seen it yet.

@@ -84,7 +84,7 @@ async fn templates_get_a_warning_at_the_enforced_level() {
         .patch(&context, &target("cronjobs", "web"), &Patch::Merge(unconfined))
         .await
         .expect("only a warning");
-    let (warnings, expected) =
-        (context.warnings.take(), "would violate PodSecurity \"baseline:latest\": forbidden AppArmor");
+    let warnings = context.warnings.take();
+    let expected = "would violate PodSecurity \"baseline:latest\": forbidden AppArmor";
     assert!(warnings.iter().any(|warning| warning.starts_with(expected)), "{warnings:?}");
 }

@@ -394,7 +394,8 @@ async fn namespaced_roles_apply_to_the_namespace_object() {
     let rules = json!([{"apiGroups": [""], "resources": ["*"], "verbs": ["*"]}]);
     put(&api, role("Role", "r", rules)).await;
     put(&api, binding("RoleBinding", "r", ("Role", "r"), person("jane"))).await;
-    let (jane, row) = (user("jane", &[]), resource_table::resolve("namespaces").expect("a kind"));
+    let jane = user("jane", &[]);
+    let row = resource_table::resolve("namespaces").expect("a kind");
     let own = Target::object(row, "", "default");
     assert_eq!(api.0.get(&jane, &own).await.expect("get succeeds").name(), "default");
     assert!(api.0.get(&jane, &own.clone().subresource("status")).await.is_ok());
@@ -405,7 +406,8 @@ async fn namespaced_roles_apply_to_the_namespace_object() {
         api.0.get(&jane, &other).await.expect_err("another").message,
         "namespaces \"kube-system\" is forbidden: User \"jane\" cannot get resource \"namespaces\" in API group \"\" in the namespace \"kube-system\""
     );
-    let (all, body) = (Target::collection(row, ""), object(json!({"metadata": {"name": "default"}})));
+    let all = Target::collection(row, "");
+    let body = object(json!({"metadata": {"name": "default"}}));
     let list = api.0.list(&jane, &all, &crate::ListOptions::default()).await;
     assert_eq!(list.expect_err("all of them").reason, Reason::Forbidden);
     for created in [all, own] {

@@ -152,7 +152,8 @@ impl RestFixture {
         let response = self.router.clone().oneshot(request.request).await.expect("infallible");
         assert_eq!(response.status(), 200);
         let mut body = response.into_body().into_data_stream();
-        let (mut lines, mut rest) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut rest = Vec::new();
         while lines.len() < count {
             let Some(chunk) = body.next().await else { break };
             rest.extend_from_slice(&chunk.expect("no error"));

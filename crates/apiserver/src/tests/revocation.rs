@@ -66,8 +66,8 @@ async fn tokens_end_a_minute_after_the_deletion_time() {
             review.get(&["status", "authenticated"]) == Some(&true.into())
         };
         let bot = context(&fixture, &token);
-        let (mut watch, mut revoked) =
-            (watch(&api, &bot).await, api.0.authentication().credentials_revoked(&bot));
+        let mut watch = watch(&api, &bot).await;
+        let mut revoked = api.0.authentication().credentials_revoked(&bot);
         hold_and_delete(&api, plural, name).await;
         fixture.clock.advance(grace_seconds + 59);
         assert!(authenticate(&fixture, &token).is_ok() && is_reviewed_valid().await, "{kind}");

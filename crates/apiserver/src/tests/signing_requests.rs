@@ -54,8 +54,8 @@ async fn verdicts_need_their_verb_and_are_final() {
         ("approve", "status", json!({"certificate": "AAAA"}), "not permitted to sign"),
         ("sign", "status", json!({"certificate": "AAAA"}), "no matching PEM block"),
     ] {
-        let (target, patch) =
-            (target("csr", "a").subresource(subresource), Patch::Merge(json!({"status": status})));
+        let target = target("csr", "a").subresource(subresource);
+        let patch = Patch::Merge(json!({"status": status}));
         let outcome = api.0.patch(&user(who, &[]), &target, &patch).await;
         let message = outcome.map_or_else(|error| error.message, |_| "accepted".to_owned());
         assert!(message.contains(expected), "{message}");
@@ -64,7 +64,8 @@ async fn verdicts_need_their_verb_and_are_final() {
 
 #[tokio::test]
 async fn node_asks_only_for_its_own_identity() {
-    let (api, node) = (api().await, user("system:node:n1", &["system:nodes"]));
+    let api = api().await;
+    let node = user("system:node:n1", &["system:nodes"]);
     let refused = "can only create a node CSR with CN=system:node:n1";
     for (signer, usage, name, second_group, expected) in [
         ("kube-apiserver-client", "client auth", "jane", None, refused),

@@ -40,7 +40,9 @@ async fn open(
     who: &RequestContext,
     subresource: &str,
 ) -> BoxStream<'static, Result<(), ApiError>> {
-    let (namespace, pod, container) = ("default".to_owned(), "web".to_owned(), "a".to_owned());
+    let namespace = "default".to_owned();
+    let pod = "web".to_owned();
+    let container = "a".to_owned();
     match subresource {
         "exec" => {
             let command = vec!["ls".to_owned()];

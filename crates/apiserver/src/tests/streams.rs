@@ -183,7 +183,8 @@ impl NodeDialer for OneNode {
 /// A server with the node `n1` and three pods: `web` on that node, `lost` on an unknown one, and `new`
 /// without a node.
 pub(super) async fn cluster() -> (TestServer, FakeAgent) {
-    let (api, agent) = (api().await, FakeAgent::default());
+    let api = api().await;
+    let agent = FakeAgent::default();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = format!("http://{}", listener.local_addr().expect("bound"));
     let server = Server::builder().add_service(NodeServer::new(agent.clone()));
@@ -203,7 +204,8 @@ pub(super) async fn cluster() -> (TestServer, FakeAgent) {
 }
 
 fn exec(pod: &str, container: &str) -> exec_request::Start {
-    let (namespace, container) = ("default".into(), container.into());
+    let namespace = "default".into();
+    let container = container.into();
     exec_request::Start {
         namespace,
         pod: pod.into(),
@@ -224,16 +226,21 @@ async fn streams_reach_the_node_and_return_output() {
     let input = stream::iter([exec_request::Message::Stdin("text".into())]).boxed();
     let outputs = pod_streams::exec(&api.0, &admin(), exec("web", "a"), input).await.expect("opened");
     let outputs: Vec<_> = outputs.map(|output| output.expect("no error")).collect().await;
-    let (text, code) = (exec_response::Message::Stdout("text".into()), exec_response::Message::ExitCode(3));
+    let text = exec_response::Message::Stdout("text".into());
+    let code = exec_response::Message::ExitCode(3);
     assert_eq!(outputs, [text.clone(), code.clone()]);
 
-    let (namespace, pod, container) = ("default".into(), "web".into(), "c".into());
+    let namespace = "default".into();
+    let pod = "web".into();
+    let container = "c".into();
     let start = attach_request::Start { namespace, pod, container, stdin: true, ..Default::default() };
     let input = stream::iter([attach_request::Message::Stdin("text".into())]).boxed();
     let outputs = pod_streams::attach(&api.0, &admin(), start, input).await.expect("opened");
     assert_eq!(outputs.map(|output| output.expect("no error")).collect::<Vec<_>>().await, [text, code]);
 
-    let (namespace, pod, container) = ("default".into(), "web".into(), "a".into());
+    let namespace = "default".into();
+    let pod = "web".into();
+    let container = "a".into();
     let request = v1::LogsRequest { namespace, pod, container, ..v1::LogsRequest::default() };
     let pieces: Vec<_> = pod_streams::logs(&api.0, &admin(), request).await.expect("opened").collect().await;
     assert_eq!(pieces[0].as_deref(), Ok(&b"a line\n"[..]));
@@ -272,7 +279,8 @@ async fn ports_are_connected_to_one_at_a_time() {
 #[tokio::test]
 async fn refused_streams_have_a_reason() {
     let (api, agent) = cluster().await;
-    let (admin, nobody) = (admin(), user("eve", &[]));
+    let admin = admin();
+    let nobody = user("eve", &[]);
     let forbidden = refused(&api, &nobody, exec("web", "a")).await;
     let expected_message = "pods/exec \"web\" is forbidden: User \"eve\" cannot create resource \"pods/exec\" in API group \"\" in the \
                  namespace \"default\"";
@@ -319,7 +327,9 @@ async fn missing_logs_are_explained_by_the_waiting_reason() {
     api.patch(&target("pods", "web").subresource("status"), status).await;
     let logs_error = async |reason: Reason, since_time: &str, previous: bool| {
         *agent.logs_failure.lock().expect("lock is not poisoned") = Some(reason);
-        let (namespace, pod, container) = ("default".into(), "web".into(), "a".into());
+        let namespace = "default".into();
+        let pod = "web".into();
+        let container = "a".into();
         let since_time = since_time.to_owned();
         let request =
             v1::LogsRequest { namespace, pod, container, previous, since_time, ..v1::LogsRequest::default() };

@@ -39,8 +39,8 @@ impl TlsServer {
         let mut roots = RootCertStore::empty();
         roots.add(client.cert.der().clone()).expect("a root");
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider()).build();
-        let (certificate_pem, key_pem) =
-            (client.cert.pem().into(), client.signing_key.serialize_pem().into());
+        let certificate_pem = client.cert.pem().into();
+        let key_pem = client.signing_key.serialize_pem().into();
         let server = Self::listen(router, verifier.expect("a verifier")).await;
         (server, ClientCredentials { certificate_pem, key_pem, token: String::new() })
     }
@@ -91,7 +91,8 @@ impl TlsServer {
 async fn accept(listener: TcpListener, tls: TlsAcceptor, router: Router) {
     let mut connections = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
-        let (tls, service) = (tls.clone(), TowerToHyperService::new(router.clone()));
+        let tls = tls.clone();
+        let service = TowerToHyperService::new(router.clone());
         connections.spawn(async move {
             stream.set_nodelay(true).ok()?;
             let stream = TokioIo::new(tls.accept(stream).await.ok()?);

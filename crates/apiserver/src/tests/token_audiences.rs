@@ -19,8 +19,8 @@ async fn run_pod(api: &TestServer, name: &str, mut spec: Value) {
 
 async fn is_issued(api: &TestServer, pod: &str, audiences: &[&str]) -> bool {
     let spec = json!({"audiences": audiences, "boundObjectRef": {"kind": "Pod", "name": pod}});
-    let (node, token) =
-        (user("system:node:n1", &["system:nodes"]), target("serviceaccounts", "bot").subresource("token"));
+    let node = user("system:node:n1", &["system:nodes"]);
+    let token = target("serviceaccounts", "bot").subresource("token");
     let issued = api.0.create(&node, &token, object(json!({"spec": spec}))).await;
     issued.inspect_err(|error| assert_eq!(error.reason, Reason::Forbidden, "{error}")).is_ok()
 }

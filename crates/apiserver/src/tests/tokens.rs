@@ -131,7 +131,8 @@ async fn tokens_end_with_their_account_and_pod() {
     let bound =
         token(&fixture, json!({"boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": "web"}})).await;
     let free = token(&fixture, json!({})).await;
-    let (bound, free) = (bound.text(&["status", "token"]), free.text(&["status", "token"]));
+    let bound = bound.text(&["status", "token"]);
+    let free = free.text(&["status", "token"]);
     assert!(authenticate(&fixture, bound).is_ok() && authenticate(&fixture, free).is_ok());
     server.delete(&admin(), &target("pods", "web"), &DeleteOptions::default()).await.expect("deleted");
     assert_eq!(authenticate(&fixture, bound), Err("Unauthorized: the bearer token's pod was deleted".into()));
@@ -181,7 +182,8 @@ async fn nodes_get_tokens_only_for_their_pods() {
 async fn keys_can_be_pem() {
     let pair = KeyPair::generate().expect("a key");
     let other = KeyPair::generate().expect("a key");
-    let (private, public) = (pair.serialize_pem(), pair.public_key_pem());
+    let private = pair.serialize_pem();
+    let public = pair.public_key_pem();
     assert!(TokenKeys::from_pem(private.as_bytes(), public.as_bytes()).is_ok());
     assert!(TokenKeys::from_pem(private.as_bytes(), other.public_key_pem().as_bytes()).is_err());
     assert!(TokenKeys::from_pem(b"nonsense", public.as_bytes()).is_err());

@@ -64,7 +64,8 @@ impl ApiServer {
         body: &Object,
     ) -> Result<Object, ApiError> {
         target.check_name()?;
-        let (kind, node) = (binding::target::KIND.get(body), binding::target::NAME.get(body));
+        let kind = binding::target::KIND.get(body);
+        let node = binding::target::NAME.get(body);
         if !matches!(kind, "" | "Node") || node.is_empty() {
             let cause = FieldError::required(binding::target::NAME.to_string(), "the name of a Node");
             return Err(ApiError::invalid("", "Binding", &target.name, vec![cause]));
@@ -99,7 +100,8 @@ impl ApiServer {
         let mut nodes: BTreeMap<&str, Key> = BTreeMap::new();
         let mut outcomes = Vec::with_capacity(bindings.len());
         for binding in bindings {
-            let (target, node) = (pod_target(binding), Key::new("nodes", "", &binding.node));
+            let target = pod_target(binding);
+            let node = Key::new("nodes", "", &binding.node);
             let write = WriteRequest::new(self.admission_control(), ctx, &target);
             let outcome = bind(&write.on(state), binding, &node).map(|(pod, at)| {
                 nodes.insert(&binding.node, node);
@@ -139,7 +141,8 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     if admission.state.get(node).is_none() {
         return Err(ApiError::new(Reason::NotFound, format!("nodes {:?} not found", binding.node)));
     }
-    let (read_at, mut pod) = (revision(&old), old);
+    let read_at = revision(&old);
+    let mut pod = old;
     // With a resourceVersion, encoding would copy the pod.
     object::metadata::RESOURCE_VERSION.remove(&mut pod);
     pod::spec::NODE_NAME.set(&mut pod, binding.node.as_str());

@@ -32,7 +32,8 @@ impl ApiServer {
         let (options, is_dry_run) =
             option_parsing::parse_delete_options(eviction::DELETE_OPTIONS.get(eviction))?;
         let ctx = &RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
-        let (pod, options) = (&target.clone().subresource(""), &options);
+        let pod = &target.clone().subresource("");
+        let options = &options;
         let write = &WriteRequest::new(self.admission_control(), ctx, pod);
         self.proposer()
             .commit(ctx, |state| async move {

@@ -98,7 +98,8 @@ impl ApiServer {
             continue_token: String::new(),
             remaining: 0,
         };
-        let (mut bytes, mut last) = (0, (String::new(), String::new()));
+        let mut bytes = 0;
+        let mut last = (String::new(), String::new());
         while let Some(batch) = scan.next_batch(self.served_kinds(), filter).await? {
             for object in batch {
                 bytes += object.entry.value.len();

@@ -12,7 +12,8 @@ use crate::Target;
 
 /// Validates the body of a scale request and sets its name.
 pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError> {
-    let (version, kind) = (scale.api_version(), scale.kind());
+    let version = scale.api_version();
+    let kind = scale.kind();
     if !matches!(version, "" | "autoscaling/v1") || !matches!(kind, "" | "Scale") {
         let message = format!("{} takes an autoscaling/v1 Scale, not a {version} {kind}", target.qualified());
         return Err(bad_request(message));

@@ -32,7 +32,8 @@ impl ApiServer {
 }
 
 fn decide(state: &Arc<State>, separate: &Target) -> Result<WriteDecision<()>, ApiError> {
-    let (from, target) = (separate.key(), separate.stored());
+    let from = separate.key();
+    let target = separate.stored();
     let Some(entry) = state.get(&from) else { return Ok(WriteDecision::without_changes(())) };
     let mut preconditions = vec![Precondition::AtRevision(from.clone(), entry.revision)];
     let mut operations = vec![Operation::Delete(from)];

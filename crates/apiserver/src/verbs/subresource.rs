@@ -42,7 +42,8 @@ pub(super) fn merge(row: &Resource, part: ObjectPart, old: &Object, request: &Ob
         pod_resize::drop_other_changes(&mut new, old);
     }
     for field in writable_metadata(row, part) {
-        let (own, given) = (field.get(old), field.get(request));
+        let own = field.get(old);
+        let given = field.get(request);
         // An empty list or map equals a missing one.
         if own != given && !(is_empty(own) && is_empty(given)) {
             field.copy(request, &mut new);

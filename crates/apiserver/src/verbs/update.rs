@@ -90,7 +90,8 @@ pub(super) async fn decide(
     old: &Object,
     owners: FieldOwners,
 ) -> Result<WriteDecision<Object>, ApiError> {
-    let (row, part) = (&admission.target.row, written_part(admission.target)?);
+    let row = &admission.target.row;
+    let part = written_part(admission.target)?;
     metadata::check_preconditions(admission, &request, old)?;
     size::check_sent(admission, &request, Some(old))?;
     let is_apply = owners.is_applied();
@@ -114,7 +115,8 @@ pub(super) async fn decide(
         size::fit_stored(admission, &mut new, Some(old), is_apply)?;
     }
     if let Some(mut dynamic) = dynamic {
-        let (new, old) = (response(admission, new.clone()), response(admission, old.clone()));
+        let new = response(admission, new.clone());
+        let old = response(admission, old.clone());
         dynamic.validate(Some(new), Some(&old)).await?;
     }
     replace(admission, new, old, extra).await
@@ -168,7 +170,8 @@ async fn replace(
     let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     let mut decision = store_object(admission, admission.target.key(), new, condition, extra).await?;
     if admission.target.subresource == "scale" {
-        let (inner, row) = (decision.finish, admission.target.row.clone());
+        let inner = decision.finish;
+        let row = admission.target.row.clone();
         decision.finish = Box::new(move |revisions| scale::from_object(&row, &inner(revisions)));
     }
     Ok(decision)

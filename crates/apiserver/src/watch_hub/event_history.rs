@@ -96,8 +96,8 @@ impl EventHistory {
         let Some(log) = self.logs.get(resource).filter(|log| log.floor <= revision) else {
             return Ok(Box::new(state.events(resource, revision)?.cloned().map(Arc::new)));
         };
-        let (start, node) =
-            (log.events.partition_point(|logged| logged.event.revision <= revision), node.map(hash_node));
+        let start = log.events.partition_point(|logged| logged.event.revision <= revision);
+        let node = node.map(hash_node);
         let wanted =
             log.events.range(start..).filter(move |logged| node.is_none() || logged.nodes.contains(&node));
         Ok(Box::new(wanted.map(|logged| logged.event.clone())))

@@ -79,7 +79,8 @@ impl SharedResults {
         if !self.has_other_watchers() || !event.is_shared {
             return encode();
         }
-        let (mut results, key) = (self.lock(), (event.entry.revision, Some(event.kind)));
+        let mut results = self.lock();
+        let key = (event.entry.revision, Some(event.kind));
         if let Some(result) = results.by_revision.get(&key) {
             return Ok(result.clone());
         }
@@ -131,7 +132,8 @@ mod tests {
 
     #[test]
     fn watchers_of_one_form_encode_a_recent_event_once() {
-        let (registry, pods) = (ResultRegistry::default(), resource_table::find("", "pods").expect("a kind"));
+        let registry = ResultRegistry::default();
+        let pods = resource_table::find("", "pods").expect("a kind");
         let [first, second, other, _other] = ["a", "a", "b", "b"].map(|form| registry.join(pods, form));
         let encoded = [&first, &second, &other].map(|results| has_to_encode(results, 1, WatchKind::Added));
         assert_eq!(encoded, [true, false, true]);

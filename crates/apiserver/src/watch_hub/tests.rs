@@ -131,7 +131,8 @@ async fn events_for_many_watchers_gather_after_the_first() {
     let watches: Vec<_> = (0..200).map(|_| fixture.idle_watch([""; 3])).collect();
     fixture.put("pods", "{}", 1).await;
     assert!(watches.iter().all(|watch| is_woken(watch) && unread(watch) == Some(1)));
-    let (start, of_other_scope) = (Instant::now(), fixture.idle_watch(["a", "", ""]));
+    let start = Instant::now();
+    let of_other_scope = fixture.idle_watch(["a", "", ""]);
     fixture.put("pods", "{}", 600).await;
     assert!(is_woken(&of_other_scope) && !is_woken(&watches[0]));
     watches[0].changed().await;
@@ -164,7 +165,8 @@ async fn a_large_burst_shrinks_within_a_minute() {
 #[tokio::test(start_paused = true)]
 async fn the_memory_limit_expires_only_slow_watchers_of_the_busiest_resource() {
     let fixture = HubFixture::new();
-    let (slow, unconcerned) = (fixture.idle_watch(["a", "", ""]), fixture.idle_watch(["b", "", ""]));
+    let slow = fixture.idle_watch(["a", "", ""]);
+    let unconcerned = fixture.idle_watch(["b", "", ""]);
     fixture.burst("secrets", 4).await;
     fixture.burst("pods", 64).await;
     assert_eq!((unread(&slow), unread(&unconcerned)), (None, Some(0)));

@@ -32,7 +32,8 @@ pub(super) fn are_in(owners: &Owners) -> bool {
 }
 
 pub(super) fn upgrade(schema: &MergeSchema, object: &Object, owners: &mut Owners) {
-    let (mut generated, mut all_owned) = (FieldSet::default(), FieldSet::default());
+    let mut generated = FieldSet::default();
+    let mut all_owned = FieldSet::default();
     for (_, path) in GENERATED_FIELDS.iter().filter(|(kind, _)| *kind == object.kind()) {
         generated.insert(path);
     }

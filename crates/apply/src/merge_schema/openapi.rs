@@ -14,7 +14,8 @@ impl MergeSchema {
     /// The schema of one version of a custom kind. A missing or malformed part allows any value.
     #[must_use]
     pub fn from_openapi(schema: &Value) -> Self {
-        let (schema, mut builder) = (JsonSchema::from_json(schema), SchemaBuilder::new());
+        let schema = JsonSchema::from_json(schema);
+        let mut builder = SchemaBuilder::new();
         let mut map = builder.map_type(schema, PRESERVE_UNKNOWN_FIELDS.get(schema));
         builder.declare_object_fields(&mut map);
         let root = builder.add(ValueType { map: Some(map), ..ValueType::default() });

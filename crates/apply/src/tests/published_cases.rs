@@ -25,7 +25,8 @@ use crate::{FieldSet, KindVersions};
 
 #[test]
 fn every_call_of_the_published_tests_has_the_same_result() {
-    let (mut counts, mut failures) = (BTreeMap::<String, usize>::new(), Vec::new());
+    let mut counts = BTreeMap::<String, usize>::new();
+    let mut failures = Vec::new();
     for mut call in record_calls() {
         // The library writes an object without fields as null.
         if let Some(empty @ Value::Null) = call.pointer_mut("/result/object") {
@@ -57,8 +58,9 @@ fn record_calls() -> Vec<Value> {
 }
 
 fn repeat_operation(call: &Value) -> Value {
-    let (schema, mut live, given) =
-        (decode_schema(&call["schema"]), object(&call["live"]), object(&call["object"]));
+    let schema = decode_schema(&call["schema"]);
+    let mut live = object(&call["live"]);
+    let given = object(&call["object"]);
     match text(&call["operation"]).as_str() {
         "validate" => validation::check(&schema, given.as_map(), AtomicValues::Allowed).is_ok().into(),
         "paths" => TypedValue::new(&schema, &given).applied_paths().encode(),
@@ -75,11 +77,13 @@ fn repeat_operation(call: &Value) -> Value {
 }
 
 fn repeat_write(call: &Value) -> Value {
-    let (kind, version) = (&RecordedKind::new(call), &text(&call["version"]));
+    let kind = &RecordedKind::new(call);
+    let version = &text(&call["version"]);
     let schema = kind.schema(version).expect("a schema");
     let write = ManagedWrite { kind, version, schema, manager: manager(text(&call["manager"])), time: "" };
-    let (live, given, mut owners) =
-        (object(&call["live"]), object(&call["object"]), decode_owners(&call["owners"]));
+    let live = object(&call["live"]);
+    let given = object(&call["object"]);
+    let mut owners = decode_owners(&call["owners"]);
     let outcome = async {
         if call["operation"] == "apply" {
             return write.apply(&live, &given, &mut owners).await;

@@ -43,7 +43,8 @@ impl SegmentCipher {
     }
 
     pub(super) fn open(&mut self, mut segment: Vec<u8>, is_last: bool) -> Result<Vec<u8>, BackupError> {
-        let (number, nonce) = (self.next_segment, self.next_nonce(is_last));
+        let number = self.next_segment;
+        let nonce = self.next_nonce(is_last);
         let length = match self.key.open_in_place(nonce, Aad::empty(), &mut segment) {
             Ok(plaintext) => plaintext.len(),
             Err(_) if number == 0 => return Err(BackupError::WrongPassphrase),

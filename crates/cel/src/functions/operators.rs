@@ -68,7 +68,8 @@ pub(super) fn arithmetic<'a>(
 }
 
 fn integer_arithmetic<T: Into<i128> + TryFrom<i128>>(name: &str, left: T, right: T) -> EvalResult<T> {
-    let (left, right): (i128, i128) = (left.into(), right.into());
+    let left: i128 = left.into();
+    let right: i128 = right.into();
     let exact = match (name, right) {
         ("_/_", 0) => return Err(EvalError::failed("division by zero")),
         ("_%_", 0) => return Err(EvalError::failed("modulus by zero")),

@@ -7,7 +7,8 @@ use crate::value::Value;
 
 pub(super) fn call<'a>(name: &str, args: &[Value<'a>], budget: &mut CostBudget) -> CallResult<'a> {
     let [Value::String(text), Value::String(part), rest @ ..] = args else { return Ok(None) };
-    let (text, part) = (&**text, &**part);
+    let text = &**text;
+    let part = &**part;
     let limit = rest.last().and_then(|limit| usize::try_from(limit.as_integer()?).ok()).unwrap_or(usize::MAX);
     match (name, rest) {
         ("contains", []) => budget.charge_bytes(text.len()).map(|()| Value::Bool(text.contains(part))),

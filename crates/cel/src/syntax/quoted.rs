@@ -5,7 +5,8 @@ use crate::value::Value;
 /// Reads the literal that starts the text, and returns what follows. In the prefix, `r` turns escapes
 /// off and `b` makes bytes.
 pub(super) fn read<'s>(prefix: &str, text: &'s str) -> Option<(Value<'static>, &'s str)> {
-    let (is_raw, is_bytes) = (prefix.contains(['r', 'R']), prefix.contains(['b', 'B']));
+    let is_raw = prefix.contains(['r', 'R']);
+    let is_bytes = prefix.contains(['b', 'B']);
     let quote = ["'''", "\"\"\"", "'", "\""].into_iter().find(|quote| text.starts_with(quote))?;
     let mut rest = &text[quote.len()..];
     let mut bytes = Vec::new();

@@ -40,7 +40,8 @@ fn a_panic_of_the_library_ends_the_expression() {
 #[test]
 fn expressions_share_a_budget() {
     let program = Program::parse("lists.range(60).size()").expect("valid");
-    let (activation, mut budget) = (Activation::default(), CostBudget::new(100));
+    let activation = Activation::default();
+    let mut budget = CostBudget::new(100);
     assert_eq!(program.evaluate(&activation, &mut budget), Ok(json!(60)));
     assert_eq!(program.evaluate(&activation, &mut budget), Err(EvalError::BudgetExhausted));
 }

@@ -73,7 +73,8 @@ impl<'a> ListValue<'a> {
         if self.len() != other.len() {
             return Ok(false);
         }
-        let (left, right) = (self.sorted(self.keys(), budget)?, other.sorted(self.keys(), budget)?);
+        let left = self.sorted(self.keys(), budget)?;
+        let right = other.sorted(self.keys(), budget)?;
         for index in 0..left.len() {
             if !equals(&left.item(index, budget)?, &right.item(index, budget)?, budget)? {
                 return Ok(false);
@@ -85,7 +86,8 @@ impl<'a> ListValue<'a> {
     pub(crate) fn concat(&self, other: &Self, budget: &mut CostBudget) -> EvalResult<Self> {
         let all = self.items(budget)?.into_iter().chain(other.items(budget)?);
         let Some(keys) = self.keys() else { return Self::new(all.collect(), None) };
-        let (mut merged, mut indexes) = (Vec::new(), HashMap::new());
+        let mut merged = Vec::new();
+        let mut indexes = HashMap::new();
         for item in all {
             let index = *indexes.entry(identity(&item, keys, budget)?).or_insert(merged.len());
             match merged.get_mut(index) {

@@ -142,8 +142,10 @@ mod tests {
     /// Runs the loop for one second, with changes at `changes_ms` and rebuilds that take
     /// `rebuild_ms`. Returns the times at which rebuilds start.
     async fn rebuild_times_ms(changes_ms: &[u64], rebuild_ms: u64) -> Vec<u128> {
-        let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
-        let (signal, start) = (group.signal.clone(), Instant::now());
+        let mut group = CacheGroup::default();
+        let cancel = CancellationToken::new();
+        let signal = group.signal.clone();
+        let start = Instant::now();
         let send_changes = async {
             for change_ms in changes_ms {
                 sleep_until(start + Duration::from_millis(*change_ms)).await;
@@ -185,7 +187,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_dropped_wait_keeps_its_change() {
-        let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+        let mut group = CacheGroup::default();
+        let cancel = CancellationToken::new();
         group.signal.send_replace(());
         timeout(DEBOUNCE / 2, group.changed(&cancel)).await.expect_err("the debounce is not over");
         assert_eq!(timeout(2 * DEBOUNCE, group.changed(&cancel)).await, Ok(true));
@@ -193,7 +196,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_first_lists_do_not_count_as_a_change() {
-        let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+        let mut group = CacheGroup::default();
+        let cancel = CancellationToken::new();
         group.signal.send_replace(());
         assert!(group.synced(&cancel).await);
         timeout(2 * DEBOUNCE, group.changed(&cancel)).await.expect_err("nothing changed after the sync");

@@ -50,7 +50,8 @@ impl<T> Clone for CachedObject<T> {
 
 /// Extracts what is cached of an object.
 pub(crate) fn cache_entry<T>(object: Object, extract: fn(Object) -> T) -> CacheEntry<T> {
-    let (key, uid) = (key(&object), object.uid().into());
+    let key = key(&object);
+    let uid = object.uid().into();
     (key, CachedObject { object: Arc::new(extract(object)), uid })
 }
 
@@ -203,8 +204,12 @@ mod tests {
     fn listed(revision: &str, items: Vec<Object>) -> WatchResult<Object> {
         let resource_version = revision.to_owned();
         let items = items.into_iter().map(|object| super::cache_entry(object, identity)).collect();
-        let (kind, api_version) = Default::default();
-        WatchResult::Listed(Ok(ObjectList { items, resource_version, kind, api_version }))
+        WatchResult::Listed(Ok(ObjectList {
+            items,
+            resource_version,
+            kind: Default::default(),
+            api_version: Default::default(),
+        }))
     }
 
     fn identity(object: Object) -> Object {
@@ -269,8 +274,8 @@ mod tests {
 
     #[test]
     fn only_changes_of_the_extract_are_reported() {
-        let (mut machine, mut objects) =
-            (WatchMachine::new(|object| object.uid().to_owned()), CachedObjects::new());
+        let mut machine = WatchMachine::new(|object| object.uid().to_owned());
+        let mut objects = CachedObjects::new();
         let mut changes_at = |revision| {
             let event = Event::Modified(pod("x", revision));
             let changes = machine.step(&mut objects, WatchResult::Received(event, revision.to_string()));

@@ -49,8 +49,10 @@ pub(super) struct SavedCopy<T> {
 
 impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> SavedCopy<T> {
     pub(super) fn new(folder: &CopyFolder, file_name: &str, cache: &Cache<T>) -> Self {
-        let (objects, list_state) = (Arc::clone(&cache.objects), cache.list_state.clone());
-        let (path, free_blocks) = (folder.path.join(file_name), Arc::clone(&folder.free_blocks));
+        let objects = Arc::clone(&cache.objects);
+        let list_state = cache.list_state.clone();
+        let path = folder.path.join(file_name);
+        let free_blocks = Arc::clone(&folder.free_blocks);
         Self { path, free_blocks, blocks: Vec::new(), objects, synced: cache.task.synced.clone(), list_state }
     }
 
@@ -102,8 +104,10 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> SavedCopy<T> {
 
     /// After an error there is no file, so that no older copy is served.
     async fn save(&mut self) -> io::Result<()> {
-        let (path, objects) = (self.path.clone(), Arc::clone(&self.objects));
-        let (free_blocks, blocks) = (Arc::clone(&self.free_blocks), std::mem::take(&mut self.blocks));
+        let path = self.path.clone();
+        let objects = Arc::clone(&self.objects);
+        let free_blocks = Arc::clone(&self.free_blocks);
+        let blocks = std::mem::take(&mut self.blocks);
         self.blocks = run_blocking(move || {
             let entries: Vec<CacheEntry<T>> = {
                 let objects = objects.read().unwrap_or_else(PoisonError::into_inner);

@@ -37,7 +37,8 @@ struct RaisedLimit {
 impl SilenceLimit {
     /// Waits for the master's part of a handshake.
     pub(super) async fn wait_for<T>(&self, answer: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-        let (mut answer, mut silent_ticks) = (pin!(answer), 0);
+        let mut answer = pin!(answer);
+        let mut silent_ticks = 0;
         loop {
             if let Ok(outcome) = timeout(TICK, &mut answer).await {
                 return outcome;
@@ -52,7 +53,8 @@ impl SilenceLimit {
         if silent_ticks < FIRST_LIMIT_TICKS {
             return Ok(());
         }
-        let (mut raised, now) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        let mut raised = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = Instant::now();
         let limit = raised.filter(|it| now < it.until).map_or(FIRST_LIMIT_TICKS, |it| it.ticks);
         let is_reached = silent_ticks >= limit;
         let ticks = if is_reached { MAX_LIMIT_TICKS.min(2 * limit) } else { limit };
@@ -159,7 +161,8 @@ mod tests {
     }
 
     async fn seconds_until_failure(limit: &Arc<SilenceLimit>) -> u64 {
-        let ((mut client, _master), start) = (ping(limit).await, Instant::now());
+        let (mut client, _master) = ping(limit).await;
+        let start = Instant::now();
         client.read_u8().await.expect_err("the master is silent");
         start.elapsed().as_secs()
     }

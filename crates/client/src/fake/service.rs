@@ -136,9 +136,11 @@ impl Resources for FakeResources {
         self.record_call("watch", &target).await?;
         let from = request.resource_version.parse().unwrap_or(0);
         self.store.since(from).map_err(|error| to_status(&error))?;
-        let (store, cancel) = (Arc::clone(&self.store), self.cancel.clone());
+        let store = Arc::clone(&self.store);
+        let cancel = self.cancel.clone();
         let (sender, receiver) = tokio::sync::mpsc::channel(16);
-        let (error_sender, cut_off) = (sender.clone(), self.shared.cut_off.clone());
+        let error_sender = sender.clone();
+        let cut_off = self.shared.cut_off.clone();
         tokio::spawn(async move {
             tokio::select! {
                 biased;

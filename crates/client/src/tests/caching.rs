@@ -83,7 +83,8 @@ async fn a_group_syncs_all_caches_and_reports_a_change_of_any() {
     let master = FakeMaster::start().await;
     master.store.put(config_map("a", "1"));
     let client = client_for(&[&master]);
-    let (mut group, cancel) = (CacheGroup::default(), CancellationToken::new());
+    let mut group = CacheGroup::default();
+    let cancel = CancellationToken::new();
     let secrets = group.start(&client, CacheSelection::all(("", "secrets")));
     let names =
         group.start_with(&client, CacheSelection::all(config_maps()), |object| object.name().to_owned());
@@ -98,8 +99,10 @@ async fn a_group_syncs_all_caches_and_reports_a_change_of_any() {
 
 #[tokio::test]
 async fn a_group_starts_from_its_copy_until_a_master_answers() {
-    let (mut first, folder) = (FakeMaster::start().await, tempfile::tempdir().expect("a folder"));
-    let (store, cancel) = (Arc::clone(&first.store), CancellationToken::new());
+    let mut first = FakeMaster::start().await;
+    let folder = tempfile::tempdir().expect("a folder");
+    let store = Arc::clone(&first.store);
+    let cancel = CancellationToken::new();
     let start = |client: &Client| {
         let mut group = CacheGroup::new(Some(folder.path().to_owned()));
         (group.start(client, CacheSelection::all(config_maps())), group)

@@ -45,7 +45,8 @@ async fn outcome(address: &str, trust: Trust) -> Result<(), Reason> {
 
 #[tokio::test]
 async fn only_the_right_authority_is_trusted() {
-    let (ours, foreign) = (authority(), authority());
+    let ours = authority();
+    let foreign = authority();
     let address = serve(&ours).await;
     assert_eq!(outcome(&address, Trust::Ca(ours.pem.clone().into())).await, Ok(()));
     // A certificate error fails at once, because a retry cannot succeed.

@@ -136,8 +136,12 @@ impl Client {
         mut message: ListRequest,
         extract: impl Fn(Object) -> T,
     ) -> Result<ObjectList<T>, ApiError> {
-        let (items, resource_version, kind, api_version) = Default::default();
-        let mut list = ObjectList { items, resource_version, kind, api_version };
+        let mut list = ObjectList {
+            items: Default::default(),
+            resource_version: Default::default(),
+            kind: Default::default(),
+            api_version: Default::default(),
+        };
         loop {
             let page = self.list_page(&message).await?;
             for object in page.items {

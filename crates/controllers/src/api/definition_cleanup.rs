@@ -41,7 +41,8 @@ impl Controller for DefinitionCleanup {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let (kinds, mut names) = (view.kinds(), view.names(DEFINITIONS));
+        let kinds = view.kinds();
+        let mut names = view.names(DEFINITIONS);
         names.retain(|name| kinds.by_definition(name).is_none_or(|kind| kind.definition().terminating));
         names.into_iter().map(|name| ObjectKey::new(DEFINITIONS, "", name)).collect()
     }

@@ -67,7 +67,9 @@ fn group_of(definition_name: &str) -> &str {
 /// The names in use, and the definitions that wait for some. Only those are decoded, since definitions
 /// are large.
 fn read_group(view: &dyn ClusterView, group: &str) -> (NameClaims, Vec<Object>) {
-    let (kinds, mut claims, mut pending) = (view.kinds(), NameClaims::built_in(group), Vec::new());
+    let kinds = view.kinds();
+    let mut claims = NameClaims::built_in(group);
+    let mut pending = Vec::new();
     for name in view.names(DEFINITIONS).iter().filter(|name| group_of(name) == group) {
         if let Some(settled) =
             kinds.by_definition(name).map(CustomKind::definition).filter(|it| it.has_all_names)

@@ -26,7 +26,8 @@ impl Controller for RoleAggregation {
     }
 
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
-        let (mut plan, roles) = (Plan::empty(), view.list(CLUSTER_ROLES, None));
+        let mut plan = Plan::empty();
+        let roles = view.list(CLUSTER_ROLES, None);
         for (role, rules) in effective_rules(&roles).filter(|(role, _)| is_pure_aggregate(role)) {
             if !cluster_role::RULES.get(role).map(Part::json).eq(rules.iter().copied()) {
                 let mut new = role.clone();

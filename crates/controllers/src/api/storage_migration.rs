@@ -46,7 +46,8 @@ impl Controller for StorageMigration {
         let Some(migration) = view.get(MIGRATIONS, "", &key.name).filter(|it| !has_ended(it)) else {
             return plan;
         };
-        let (group, plural) = (resource::GROUP.get(&migration), resource::RESOURCE.get(&migration));
+        let group = resource::GROUP.get(&migration);
+        let plural = resource::RESOURCE.get(&migration);
         let row = view.kinds().stored().find(|row| row.group() == group && row.plural() == plural).cloned();
         let is_new = metadata::CREATION_TIMESTAMP
             .find(&migration)
@@ -78,7 +79,8 @@ fn migrate(view: &dyn ClusterView, row: &Resource, migration: &mut Object, now: 
     if row.custom.is_none() {
         return end(migration, "Succeeded", String::new(), now);
     }
-    let (mut outdated, current) = (view.list(&row.storage_name(), None), row.api_version());
+    let mut outdated = view.list(&row.storage_name(), None);
+    let current = row.api_version();
     outdated.retain(|stored| stored.api_version() != current);
     if outdated.is_empty() {
         forget_earlier_versions(view, row, plan);

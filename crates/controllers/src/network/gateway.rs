@@ -50,7 +50,8 @@ impl Controller for Gateway {
     }
 
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
-        let (mut plan, kinds) = (Plan::empty(), GatewayKind::ALL.map(|kind| (kind, storage_name(kind))));
+        let mut plan = Plan::empty();
+        let kinds = GatewayKind::ALL.map(|kind| (kind, storage_name(kind)));
         let stored = || {
             kinds
                 .iter()
@@ -67,7 +68,8 @@ impl Controller for Gateway {
         let references = StoredReferences::new(view);
         let compiled = objects.compile(&services, &[], &references);
 
-        let (ingress, held) = (ingress_service(view), ingress_inputs::stored_ports(view));
+        let ingress = ingress_service(view);
+        let held = ingress_inputs::stored_ports(view);
         let ports =
             compiled.assign_ports(&held, ingress.as_ref().and_then(|it| it.annotation(SHARED_GATEWAY)));
         let mut statuses = compiled.statuses(|namespace, name| {

@@ -103,7 +103,8 @@ fn is_stale(view: &dyn ClusterView, address: &Object) -> bool {
 }
 
 fn publish(view: &dyn ClusterView, service: &Object, address: IpAddr, plan: &mut Plan) {
-    let (name, family) = (address.to_string(), IpFamily::of(address).name());
+    let name = address.to_string();
+    let family = IpFamily::of(address).name();
     match view.get(IP_ADDRESSES, "", &name) {
         Some(stored) if is_stale(view, &stored) => plan.delete(IP_ADDRESSES, &stored),
         Some(_) => return,

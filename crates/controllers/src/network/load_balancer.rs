@@ -102,7 +102,8 @@ impl Controller for LoadBalancer {
                     continue;
                 }
             }
-            let (mut grant, requested) = (owners.grant(service, &nodes), requested_address(service));
+            let mut grant = owners.grant(service, &nodes);
+            let requested = requested_address(service);
             if let Some(node) = grant.nodes.iter().find(|node| Some(node.address) == requested) {
                 grant.nodes = vec![node];
             } else if let Some(text) = service::spec::LOAD_BALANCER_IP.non_empty(service) {

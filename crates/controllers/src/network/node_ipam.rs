@@ -73,8 +73,8 @@ impl Controller for NodeIpam {
                 .collect::<Result<Vec<IpNet>, IpNet>>()
             {
                 Ok(added) => {
-                    let (mut new, cidrs) =
-                        (node.clone(), Vec::from_iter(had.iter().chain(&added).map(ToString::to_string)));
+                    let mut new = node.clone();
+                    let cidrs = Vec::from_iter(had.iter().chain(&added).map(ToString::to_string));
                     node::spec::POD_CIDR.set(&mut new, &cidrs[0]);
                     node::spec::POD_CIDRS.set(&mut new, cidrs);
                     plan.update(node, new);

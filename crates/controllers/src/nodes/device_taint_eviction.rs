@@ -100,7 +100,8 @@ struct EvictingTaint<'a> {
 
 fn evicting_taints<'a>(resource: &str, source: &'a Object) -> Vec<EvictingTaint<'a>> {
     let of_device = |device: &'a Device| {
-        let (driver, pool) = (spec::DRIVER.get(source), spec::pool::NAME.get(source));
+        let driver = spec::DRIVER.get(source);
+        let pool = spec::pool::NAME.get(source);
         let selector = [driver, pool, device::NAME.get(device)].map(Some);
         device::TAINTS.get(device).map(move |taint| EvictingTaint { selector, taint })
     };

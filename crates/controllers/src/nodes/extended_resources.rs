@@ -189,8 +189,8 @@ mod tests {
             "initContainers": [sidecar, user("init", "2")], "containers": [user("a", "1"), user("b", "1")],
         }));
         cluster.run_controllers(&[&ExtendedResources]);
-        let (pod, claim) =
-            (cluster.list(PODS, None).remove(0), cluster.list(RESOURCE_CLAIMS, None).remove(0));
+        let pod = cluster.list(PODS, None).remove(0);
+        let claim = cluster.list(RESOURCE_CLAIMS, None).remove(0);
         assert_eq!(pod.text(&["status", "extendedResourceClaimStatus", "resourceClaimName"]), claim.name());
         assert_eq!(
             (resource_claim::spec::devices::REQUESTS.get(&claim).len(), claim.controller_uid()),

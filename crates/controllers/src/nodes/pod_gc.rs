@@ -65,7 +65,8 @@ impl Controller for PodGc {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let (mut nodes, tracked) = (view.nodes_with_pods(), view.related(&ObjectLink::TrackedPods));
+        let mut nodes = view.nodes_with_pods();
+        let tracked = view.related(&ObjectLink::TrackedPods);
         let abandoned = tracked.iter().flat_map(|pod| tracking::abandoned_keys(view, PODS, pod));
         nodes.retain(|node| node_presence(view, node) != NodePresence::Present);
         let gone = nodes.into_iter().map(|node| ObjectKey::new(NODES, "", node));

@@ -93,7 +93,8 @@ fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
 /// Consumers other than pods remove their reservations themselves.
 fn is_in_use_by(view: &dyn ClusterView, claim: &Object, consumer: &ResourceClaimConsumerReference) -> bool {
     let is_pod = consumer::API_GROUP.get(consumer).is_empty() && consumer::RESOURCE.get(consumer) == PODS;
-    let (name, uid) = (consumer::NAME.get(consumer), consumer::UID.get(consumer));
+    let name = consumer::NAME.get(consumer);
+    let uid = consumer::UID.get(consumer);
     !is_pod || may_still_run(view, claim.namespace(), name, uid)
 }
 

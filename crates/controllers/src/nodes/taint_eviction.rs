@@ -206,7 +206,8 @@ fn allows_overlap(pod: &Object) -> bool {
 /// disabled.
 fn node_eviction_time(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Option<Timestamp> {
     unreachable_since(node)?;
-    let (settings, nodes) = (view.settings(), view.names(NODES).len());
+    let settings = view.settings();
+    let nodes = view.names(NODES).len();
     let not_ready = view.count_related(&ObjectLink::UnreadyNodes);
     let interval = DisruptionState::from_counts(not_ready, nodes).eviction_interval(nodes)?;
     let timeout_left = settings.eviction_timeout.saturating_sub(time_since_heartbeat(view, node, now));

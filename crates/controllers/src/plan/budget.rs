@@ -61,7 +61,8 @@ impl PlanBudget {
 /// Takes as many objects as one plan can create, and builds no further one. For a controller that needs
 /// them before it creates them.
 pub(crate) fn take_for_one_plan(mut objects: impl Iterator<Item = Object>) -> Vec<Object> {
-    let (mut taken, mut bytes) = (Vec::new(), 0);
+    let mut taken = Vec::new();
+    let mut bytes = 0;
     while bytes < MAX_PLAN_BYTES
         && let Some(object) = objects.next()
     {

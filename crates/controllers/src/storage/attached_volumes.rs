@@ -34,7 +34,8 @@ impl Controller for AttachedVolumes {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(node) = view.get(NODES, "", &key.name) else { return plan };
-        let (listed, volumes) = (node::status::VOLUMES_ATTACHED.get(&node), attached_volumes(view, &node));
+        let listed = node::status::VOLUMES_ATTACHED.get(&node);
+        let volumes = attached_volumes(view, &node);
         let entry = |volume: &Object| json!({"name": unique_name(volume), "devicePath": ""}).into();
         let is_foreign =
             |entry: &&AttachedVolume| !attached_volume::NAME.get(entry).starts_with(CSI_VOLUME_PREFIX);

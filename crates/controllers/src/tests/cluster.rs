@@ -201,7 +201,8 @@ impl TestCluster {
         &mut self,
         controllers: &[Box<dyn Controller>],
     ) -> BTreeSet<(usize, ObjectKey)> {
-        let (changes, mut keys) = (std::mem::take(&mut self.changes), BTreeSet::new());
+        let changes = std::mem::take(&mut self.changes);
+        let mut keys = BTreeSet::new();
         for (resource, object) in &changes {
             for (index, controller) in controllers.iter().enumerate() {
                 keys.extend(controller.keys(self, resource, object).into_iter().map(|key| (index, key)));

@@ -27,7 +27,8 @@ fn put_selecting(cluster: &mut TestCluster, api_version: &str, kind: &str, app: 
 
 /// A cluster with this many nodes and the pods of the system, and as many further pods, ReplicaSets and Events.
 fn cluster(size: usize) -> TestCluster {
-    let (mut cluster, controllers) = (TestCluster::new(), all());
+    let mut cluster = TestCluster::new();
+    let controllers = all();
     cluster.run_controllers(&controllers.iter().map(AsRef::as_ref).collect::<Vec<_>>());
     for name in (0..size).map(|number| format!("n{number}")) {
         cluster.put_node(&name);

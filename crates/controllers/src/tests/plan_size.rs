@@ -30,7 +30,8 @@ fn object(api_version: &str, kind: &str, name: &str, spec: Value) -> Value {
 
 /// A workload of each kind that wants two billion pods with this argument.
 fn workloads(argument: &str) -> [(&'static dyn Controller, Value); 5] {
-    let (labels, count) = (json!({"app": "a"}), i32::MAX);
+    let labels = json!({"app": "a"});
+    let count = i32::MAX;
     let containers = json!([{"name": "c", "args": [argument]}]);
     let template = json!({"metadata": {"labels": labels}, "spec": {"containers": containers}});
     let set = json!({"replicas": count, "selector": {"matchLabels": labels}, "template": template});

@@ -91,7 +91,8 @@ fn sync(
     mut report: StatusReport<'_>,
     plan: &mut Plan,
 ) {
-    let (autoscaler, now) = (report.autoscaler, report.now);
+    let autoscaler = report.autoscaler;
+    let now = report.now;
     let metrics = MetricSpec::list(view, autoscaler, target);
     let request = MeasurementRequest::new(autoscaler, target, &metrics);
     let memory = view.autoscalers().get(key);
@@ -130,7 +131,8 @@ fn rescale(
     mut report: StatusReport<'_>,
     plan: &mut Plan,
 ) {
-    let (autoscaler, ScalingDecision { replicas, reason }) = (report.autoscaler, decision);
+    let autoscaler = report.autoscaler;
+    let ScalingDecision { replicas, reason } = decision;
     history.record_change(target.replicas(), *replicas, report.now);
     report.rescale_begins(*replicas);
     report.write(plan);

@@ -47,7 +47,8 @@ impl Controller for DaemonSet {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let (namespace, owner) = (object.namespace(), controller_name(object, "DaemonSet"));
+        let namespace = object.namespace();
+        let owner = controller_name(object, "DaemonSet");
         match (resource, owner) {
             (DAEMON_SETS, _) if status::OBSERVED_GENERATION.get(object) == object.generation() => {
                 vec![ObjectKey::from_object(DAEMON_SETS, object)]
@@ -208,8 +209,12 @@ fn update_status(
     plan: &mut Plan,
 ) {
     let set = rollout.set;
-    let (mut desired, mut current, mut misscheduled, mut ready, mut available, mut updated) =
-        (0, 0, 0, 0, 0, 0);
+    let mut desired = 0;
+    let mut current = 0;
+    let mut misscheduled = 0;
+    let mut ready = 0;
+    let mut available = 0;
+    let mut updated = 0;
     for node_pods in nodes_by_name.values() {
         let pod = node_pods.active_pod();
         if node_pods.placement != Placement::Run {

@@ -24,7 +24,8 @@ impl SchemaChecker {
         if is_used(schema, LIST_MAP_KEYS) && list_type != "map" {
             self.reject(schema, LIST_TYPE, path, "must be map if x-kubernetes-list-map-keys is non-empty");
         }
-        let (items, items_path) = (json_schema::item_schema(schema), path.child(Field(ITEMS.name())));
+        let items = json_schema::item_schema(schema);
+        let items_path = path.child(Field(ITEMS.name()));
         match list_type {
             "set" => self.check_set_items(items, &items_path),
             "map" => self.check_map_keys(schema, path),
@@ -55,7 +56,8 @@ impl SchemaChecker {
     }
 
     fn check_map_keys(&mut self, schema: &JsonSchema, path: &FieldPath<'_>) {
-        let (items, keys) = (json_schema::item_schema(schema), LIST_MAP_KEYS.get(schema));
+        let items = json_schema::item_schema(schema);
+        let keys = LIST_MAP_KEYS.get(schema);
         self.require_type(items, "object", &path.child(Field(ITEMS.name())), IN_MAP_LIST);
         if keys.is_empty() {
             self.reject(schema, LIST_MAP_KEYS, path, "must not be empty if x-kubernetes-list-type is map");

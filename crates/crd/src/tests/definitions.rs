@@ -99,10 +99,11 @@ fn an_unchecked_schema_still_works() {
 #[test]
 fn the_deepest_schema_fits_the_stack() {
     let rule = format!("{}self > 1{}", "dyn(".repeat(245), ")".repeat(245));
-    let (mut schema, mut value) =
-        (json!({"type": "integer", "x-kubernetes-validations": [{"rule": rule}]}), json!(1));
+    let mut schema = json!({"type": "integer", "x-kubernetes-validations": [{"rule": rule}]});
+    let mut value = json!(1);
     for _ in 0..120 {
-        (schema, value) = (json!({"type": "array", "items": schema}), json!([value]));
+        schema = json!({"type": "array", "items": schema});
+        value = json!([value]);
     }
     let schema = json!({"type": "object", "properties": {"a": schema}});
     let test = move || {

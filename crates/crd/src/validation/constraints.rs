@@ -138,7 +138,8 @@ impl Constraint {
                 let order = compare(number, limit)?;
                 let direction = if side.is_lt() { "less" } else { "greater" };
                 let or_equal = if *is_exclusive { "" } else { " or equal to" };
-                let (is_met, limit) = (order == *side || order.is_eq() && !is_exclusive, limit.as_f64()?);
+                let is_met = order == *side || order.is_eq() && !is_exclusive;
+                let limit = limit.as_f64()?;
                 (!is_met).then(|| format!("be {direction} than{or_equal} {limit}"))
             }
             Self::MultipleOf(factor) if !is_multiple(number, factor)? => {

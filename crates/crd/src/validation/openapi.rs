@@ -98,7 +98,8 @@ impl OpenApiPass<'_> {
     }
 
     fn find_duplicates(&mut self, items: &[Value], keys: &[String]) -> PassResult<Vec<(usize, String)>> {
-        let (mut seen, mut duplicates) = (HashSet::new(), Vec::new());
+        let mut seen = HashSet::new();
+        let mut duplicates = Vec::new();
         for (index, item) in items.iter().enumerate() {
             duplicates.extend(seen.replace(identity(item, keys, self.budget)?).map(|shown| (index, shown)));
         }
@@ -112,7 +113,8 @@ impl OpenApiPass<'_> {
         value: &Value,
         path: &FieldPath<'_>,
     ) -> PassResult {
-        let (mut valid, mut closest) = (0, Vec::new());
+        let mut valid = 0;
+        let mut closest = Vec::new();
         for node in branches {
             let mut findings = Findings::default();
             OpenApiPass { budget: self.budget, findings: &mut findings }

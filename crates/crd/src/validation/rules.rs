@@ -111,7 +111,8 @@ pub(crate) fn resolve_field_path(mut rest: &str, mut schema: &JsonSchema) -> Opt
         let name = name.replace(r"\'", "'").replace(r"\\", r"\");
         let property = PROPERTIES.get(schema).json(&name);
         resolved.extend(if property.is_some() { [".", &name, ""] } else { ["[", &name, "]"] });
-        (rest, schema) = (after, JsonSchema::from_json(property.or(ADDITIONAL_PROPERTIES.find(schema))?));
+        schema = JsonSchema::from_json(property.or(ADDITIONAL_PROPERTIES.find(schema))?);
+        rest = after;
     }
     Some(resolved.strip_prefix('.').unwrap_or(&resolved).to_owned())
 }

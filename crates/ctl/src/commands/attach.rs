@@ -18,7 +18,8 @@ pub(crate) async fn run(session: &Session, args: &ProcessArgs, out: &mut Output)
     let pod = pod_lookup::find_pod(session, &args.pod).await?;
     let container = pod_lookup::select_container(&pod, &args.container, out)?;
     let spec = pod::find_container(&pod, &container).unwrap_or(Container::unset());
-    let (has_stdin, has_tty) = (container::STDIN.get(spec), container::TTY.get(spec));
+    let has_stdin = container::STDIN.get(spec);
+    let has_tty = container::TTY.get(spec);
     if args.stdin && !has_stdin {
         out.note(format!("error: container {container} has no stdin: its spec does not set `stdin: true`"))?;
     }

@@ -183,7 +183,8 @@ async fn who_am_i(session: &Session, out: &mut Output) -> Result<ExitCode> {
     let user = self_subject_review::status::USER_INFO
         .find(&response)
         .ok_or_else(|| anyhow!("the server returned no user information"))?;
-    let (name, groups) = (user_info::USERNAME.get(user), format_list(user_info::GROUPS.get(user)));
+    let name = user_info::USERNAME.get(user);
+    let groups = format_list(user_info::GROUPS.get(user));
     let rows = [vec!["Username".to_owned(), name.to_owned()], vec!["Groups".to_owned(), groups]];
     out.table(&["ATTRIBUTE", "VALUE"], &rows)?;
     Ok(ExitCode::SUCCESS)

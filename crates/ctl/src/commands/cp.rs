@@ -189,7 +189,8 @@ async fn collect_output(
     mut responses: Streaming<ExecResponse>,
     bytes: Option<mpsc::Sender<Bytes>>,
 ) -> Result<CommandResult> {
-    let (mut code, mut stderr) = (None, Vec::new());
+    let mut code = None;
+    let mut stderr = Vec::new();
     while let Some(response) = responses.message().await.map_err(|status| from_status(&status))? {
         match response.message {
             Some(exec_response::Message::Stdout(printed)) => {

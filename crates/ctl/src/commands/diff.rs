@@ -29,7 +29,8 @@ pub(crate) struct DiffArgs {
 /// Writes the live and the merged objects to temporary files and compares them.
 pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) -> Result<ExitCode> {
     let directory = private_dir::create("xctl-diff-")?;
-    let (live, merged) = (directory.path().join("LIVE"), directory.path().join("MERGED"));
+    let live = directory.path().join("LIVE");
+    let merged = directory.path().join("MERGED");
     for side in [&live, &merged] {
         std::fs::create_dir(side).context("cannot create a temporary directory")?;
     }

@@ -139,11 +139,13 @@ fn texts<'a>(schema: &'a Value, keyword: &str) -> Vec<&'a str> {
 }
 
 fn explain(resource: &Arc<Resource>, fields: &str, recursive: bool, columns: usize) -> Result<String> {
-    let (version, schemas) = (resource.version(), VersionSchemas::load(resource));
+    let version = resource.version();
+    let schemas = VersionSchemas::load(resource);
     let kind_schema = schemas
         .kind_schema(resource.kind(), resource.group())
         .ok_or_else(|| anyhow!("no schema found for {}", resource.qualified_name()))?;
-    let (mut schema, mut field) = (kind_schema, None);
+    let mut schema = kind_schema;
+    let mut field = None;
     for name in fields.split('.').filter(|name| !name.is_empty()) {
         let element = schemas.element_schema(schema);
         let known = element.pointer("/properties").and_then(Value::as_object);
@@ -152,7 +154,8 @@ fn explain(resource: &Arc<Resource>, fields: &str, recursive: bool, columns: usi
             let hint = similar_name(name, known).map(|similar| format!(" (did you mean {similar:?}?)"));
             bail!("field {name:?} does not exist{}", hint.unwrap_or_default())
         };
-        (schema, field) = (found, Some(name));
+        schema = found;
+        field = Some(name);
     }
     let mut text = String::new();
     if !resource.group().is_empty() {

@@ -142,7 +142,8 @@ async fn fetch_manifest_objects(
     let mut groups: Vec<(&'static Resource, Vec<Object>)> = Vec::new();
     for document in manifest::read_documents(session, &args.files).await? {
         let (resource, object) = document.map_err(|error| anyhow!(error))?;
-        let (namespace, name) = (object.namespace(), object.name());
+        let namespace = object.namespace();
+        let name = object.name();
         let live = if args.ignore_not_found {
             let Some(live) = session.client.find(resource, namespace, name).await? else { continue };
             live

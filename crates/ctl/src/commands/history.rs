@@ -94,7 +94,8 @@ async fn fetch(session: &Session, args: &HistoryArgs) -> Result<ChangeList> {
 }
 
 fn print_changes(session: &Session, changes: &[ObjectChange], out: &mut Output) -> Result<()> {
-    let (now, skipped) = (session.local_time(), usize::from(!session.namespace.is_empty()));
+    let now = session.local_time();
+    let skipped = usize::from(!session.namespace.is_empty());
     let row = |change: &ObjectChange| {
         let sender = if change.impersonator.is_empty() {
             String::new()

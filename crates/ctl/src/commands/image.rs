@@ -31,7 +31,8 @@ pub(crate) enum ImageCommand {
 /// A node that fails does not keep the others from their images.
 pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Output) -> Result<()> {
     let ImageCommand::Push { archive, selector } = command;
-    let (archive, name) = (&archive, archive.display());
+    let archive = &archive;
+    let name = archive.display();
     let found = archive.metadata().with_context(|| format!("cannot read {name}"))?;
     ensure!(found.is_file(), "{name} is not a file: write the archive with `docker save -o FILE`");
     let params = ListParams { label_selector: selector, ..ListParams::default() };
@@ -39,7 +40,8 @@ pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Outp
     ensure!(!nodes.is_empty(), "no nodes found");
     let pushes =
         nodes.iter().map(|node| async move { (node.name(), push(session, node.name(), archive).await) });
-    let (mut pushes, mut failed) = (stream::iter(pushes).buffered(PARALLEL_NODES), 0);
+    let mut pushes = stream::iter(pushes).buffered(PARALLEL_NODES);
+    let mut failed = 0;
     while let Some((node, pushed)) = pushes.next().await {
         failed += usize::from(pushed.is_err());
         match pushed {

@@ -85,7 +85,8 @@ fn split_port(to: &str) -> Result<(&str, Option<u16>)> {
 }
 
 fn address_of(pod: &Object) -> Result<IpAddr> {
-    let (address, name) = (pod::addresses(pod).next().filter(|_| !pod::is_terminal(pod)), pod.name());
+    let address = pod::addresses(pod).next().filter(|_| !pod::is_terminal(pod));
+    let name = pod.name();
     address.with_context(|| format!("pod {name} is not running: see `xctl why pod/{name}`"))
 }
 
@@ -196,7 +197,9 @@ impl ConnectionTrace<'_> {
 
     /// Tries ever shorter parts of a way that is open on paper.
     async fn find_cause(&self, to: SocketAddr, endpoint: SocketAddr, protocol: Protocol) -> Result<String> {
-        let (address, port, node) = (endpoint.ip(), endpoint.port(), pod::spec::NODE_NAME.get(&self.client));
+        let address = endpoint.ip();
+        let port = endpoint.port();
+        let node = pod::spec::NODE_NAME.get(&self.client);
         let reaches = async |from: &Object, address: IpAddr| {
             let outcome = self.probe(from, &address.to_string(), port, protocol).await?.outcome();
             anyhow::Ok(
@@ -211,7 +214,8 @@ impl ConnectionTrace<'_> {
         let Some(server) = self.facts.pod_at(address) else {
             return Ok(format!("check that {endpoint} listens, and that no firewall keeps out node {node}"));
         };
-        let (name, other) = (full_name(server), pod::spec::NODE_NAME.get(server));
+        let name = full_name(server);
+        let other = pod::spec::NODE_NAME.get(server);
         Ok(match reaches(server, address).await? {
             false if reaches(server, IpFamily::of(address).loopback()).await? => {
                 format!("pod {name} listens on localhost only: make it listen on all addresses")

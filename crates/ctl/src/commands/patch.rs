@@ -71,7 +71,8 @@ pub(crate) async fn run(session: &Session, args: &PatchArgs, out: &mut Output) -
             printer.print_change(&args.output_args, resource, before, "patched", out)?;
             continue;
         }
-        let (namespace, name) = (before.namespace(), before.name());
+        let namespace = before.namespace();
+        let name = before.name();
         let patch = parse_patch(&text, args.r#type, Some(resource))?;
         let after =
             writing.client.patch_subresource(resource, namespace, name, &args.subresource, &patch).await?;

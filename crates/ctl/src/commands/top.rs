@@ -116,7 +116,8 @@ async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) ->
         let share = |used: u64, total: i128| {
             if total > 0 { format!("{}%", i128::from(used) * 100 / total) } else { "<unknown>".to_owned() }
         };
-        let (cpu, memory) = (millicores(&usage), usage.memory_working_set_bytes);
+        let cpu = millicores(&usage);
+        let memory = usage.memory_working_set_bytes;
         let cells = vec![
             node.name,
             format!("{cpu}m"),

@@ -59,7 +59,8 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
         confirm(out).await?;
         renew_preconditions(&mut plan, session.plan_undo(&request).await?);
     }
-    let (session, mut failed) = (args.dry_run.writing_session(session), 0);
+    let session = args.dry_run.writing_session(session);
+    let mut failed = 0;
     for step in &plan.steps {
         let name = object_reference(&step.target);
         match execute(&session, step).await {
@@ -121,8 +122,9 @@ async fn confirm(out: &mut Output) -> Result<()> {
 }
 
 pub(crate) async fn execute(session: &Session, step: &UndoStep) -> Result<()> {
-    let (client, target, object) =
-        (&session.client, &step.target, Object::from_json(step.object.get().as_bytes())?);
+    let client = &session.client;
+    let target = &step.target;
+    let object = Object::from_json(step.object.get().as_bytes())?;
     let version = object.api_version().rsplit('/').next().unwrap_or_default();
     let [group, plural, version] =
         [&target.group, &target.resource, version].map(|text| text.to_owned().into());

@@ -136,7 +136,8 @@ impl Downloader {
 
 /// A failed connection may be temporary. An invalid certificate is permanent.
 fn connect_failure(url: &Url, error: &reqwest::Error) -> Result<FetchResponse> {
-    let (host, port) = (host_name(url), url.port_or_known_default().unwrap_or(443));
+    let host = host_name(url);
+    let port = url.port_or_known_default().unwrap_or(443);
     let cause = Chain::new(error).last().unwrap_or(error);
     let io_error = cause.downcast_ref::<io::Error>();
     // Without a proxy, the error of a TLS handshake is wrapped in another `io::Error`.

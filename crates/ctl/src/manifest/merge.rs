@@ -42,7 +42,8 @@ pub(crate) fn three_way_merge(manifest: &Object, live: &Object) -> Object {
     let original = original.map(|manifest| without_server_state(&manifest));
     let modified = with_last_applied(manifest);
     let facts = schema_table::for_kind(manifest.api_version(), manifest.kind());
-    let (original, modified) = (original.as_ref().map(Object::as_map), modified.as_map());
+    let original = original.as_ref().map(Object::as_map);
+    let modified = modified.as_map();
     let mut merged = merge_maps(original, modified, live.as_map().clone(), facts);
     // The server drops zero values, so they are no difference.
     if let Some(schema) = facts {

@@ -96,7 +96,8 @@ pub(crate) async fn relay_until_exit<T: Send + 'static>(
     } else {
         drop(sender);
     }
-    let (mut terminated, mut hung_up) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+    let mut terminated = signal(SignalKind::terminate())?;
+    let mut hung_up = signal(SignalKind::hangup())?;
     let mut code = None;
     loop {
         let message = tokio::select! {

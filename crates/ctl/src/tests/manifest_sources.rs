@@ -12,7 +12,8 @@ use super::{object, xctl};
 
 /// The same text in every supported encoding.
 fn encodings(text: &str) -> Vec<(&'static str, Vec<u8>)> {
-    let (marked, windows) = (format!("\u{feff}{text}"), text.replace('\n', "\r\n"));
+    let marked = format!("\u{feff}{text}");
+    let windows = text.replace('\n', "\r\n");
     let utf16 =
         |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
     vec![

@@ -90,7 +90,8 @@ async fn patch_status(cluster: &TestCluster, status: &Value) {
 #[tokio::test]
 async fn shows_rollout_progress_in_one_line() {
     let cluster = TestCluster::start().await;
-    let (sink, screen) = (CapturedOutput::default(), FakeTerminal::default());
+    let sink = CapturedOutput::default();
+    let screen = FakeTerminal::default();
     let drawn = screen.clone();
     let out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()))
         .with_screen(move || ProgressDrawTarget::term_like(Box::new(drawn.clone())));

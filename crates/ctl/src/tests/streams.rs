@@ -154,10 +154,8 @@ async fn run_prints_logs_of_a_short_container_before_deletion() {
 async fn streams_address_the_pod_by_uid() {
     let (agent, mut requested_uids) = mpsc::unbounded_channel();
     let client = start_api_server_with(Some(FakeAgent(agent))).await;
-    let (metadata, containers) = (
-        json!({"name": "web", "namespace": "default"}),
-        json!([{"name": "a", "image": "example.com/web:1"}]),
-    );
+    let metadata = json!({"name": "web", "namespace": "default"});
+    let containers = json!([{"name": "a", "image": "example.com/web:1"}]);
     let pod = object(
         &json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": containers}}),
     );

@@ -81,8 +81,8 @@ impl ClusterData {
 
     /// The objects of a kind in a namespace, or in all for `""`.
     pub(super) fn objects(&self, kind: &Resource, namespace: &str) -> Loaded<Objects> {
-        let (mut watches, key) =
-            (lock(&self.watches), |namespace: &str| (kind.qualified_name(), namespace.to_owned()));
+        let mut watches = lock(&self.watches);
+        let key = |namespace: &str| (kind.qualified_name(), namespace.to_owned());
         let is_covered = watches.get(&key("")).is_some_and(|all| all.cache.is_synced());
         let watched = if is_covered { "" } else { namespace };
         let watch = watches.entry(key(watched)).or_insert_with(|| self.watch(kind, watched));
@@ -105,7 +105,8 @@ impl ClusterData {
         let selection = CacheSelection { namespace: namespace.to_owned(), ..CacheSelection::all(kind) };
         let (cache, mut changes) =
             Cache::start_with(self.session.client.clone(), selection, without_managed_fields);
-        let (changed, mut list_state) = (self.changed.clone(), cache.list_state());
+        let changed = self.changed.clone();
+        let mut list_state = cache.list_state();
         let signal = tokio::spawn(async move {
             loop {
                 tokio::select! {
@@ -128,8 +129,9 @@ impl ClusterData {
     where
         F: Future<Output = anyhow::Result<T>> + Send + 'static,
     {
-        let (mut polls, key, now) =
-            (lock(&self.polls), format!("{} {key}", std::any::type_name::<T>()), Instant::now());
+        let mut polls = lock(&self.polls);
+        let key = format!("{} {key}", std::any::type_name::<T>());
+        let now = Instant::now();
         let poll = polls.entry(key.clone()).or_insert(PolledValue {
             value: Err(Unavailable::Loading),
             used_at: now,
@@ -140,8 +142,8 @@ impl ClusterData {
         poll.used_at = now;
         let value = poll.value.clone().map(|value| value.downcast().expect("the key names the type"));
         if poll.due_at.take_if(|due_at| *due_at <= now).is_some() {
-            let (data, fetched) =
-                (self.clone(), tokio::spawn(fetch(self.session.clone(), value.clone().ok())));
+            let data = self.clone();
+            let fetched = tokio::spawn(fetch(self.session.clone(), value.clone().ok()));
             tokio::spawn(async move {
                 let outcome = fetched.await.unwrap_or_else(|panic| Err(panic.into()));
                 if let Some(poll) = lock(&data.polls).get_mut(&key) {

@@ -108,8 +108,8 @@ impl<'a> PageFrame<'a> {
 
     /// The object of an object's view.
     pub(super) fn subject(&self) -> Loaded<(Kind, Arc<Object>)> {
-        let (kind, [namespace, name]) =
-            (self.kind(self.route.get("kind"))?, ["ns", "name"].map(|it| self.route.get(it).to_owned()));
+        let kind = self.kind(self.route.get("kind"))?;
+        let [namespace, name] = ["ns", "name"].map(|it| self.route.get(it).to_owned());
         let key = format!("{} {namespace} {name}", kind.qualified_name());
         let get = |session: Session, _| async move {
             Ok(without_managed_fields(session.client.get(kind, &namespace, &name).await?))

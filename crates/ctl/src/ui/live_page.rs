@@ -42,12 +42,15 @@ pub(super) async fn serve(
     route: Route,
     mut socket: WebSocket,
 ) -> Result<(), axum::Error> {
-    let (mut state, mut changed, opened_at) =
-        (PageState::default(), data.changed.subscribe(), Instant::now());
+    let mut state = PageState::default();
+    let mut changed = data.changed.subscribe();
+    let opened_at = Instant::now();
     if route.get("tab") == "logs" {
         state.stream = PodStream::follow_log(&data.session, &route);
     }
-    let (mut shown, mut earliest, mut due) = (String::new(), opened_at, opened_at);
+    let mut shown = String::new();
+    let mut earliest = opened_at;
+    let mut due = opened_at;
     loop {
         tokio::select! {
             () = sleep_until(due) => {

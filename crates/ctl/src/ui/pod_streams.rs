@@ -61,10 +61,12 @@ pub(super) struct PodStream {
 impl PodStream {
     /// Reads the log again whenever it ends, since the container may start later, or once more.
     pub(super) fn follow_log(session: &Session, route: &Route) -> Self {
-        let (session, route) = (session.clone(), route.clone());
+        let session = session.clone();
+        let route = route.clone();
         let pauses = stream::iter([Duration::ZERO]).chain(stream::repeat(REOPEN_PAUSE));
         let attempts = pauses.then(move |pause| {
-            let (session, route) = (session.clone(), route.clone());
+            let session = session.clone();
+            let route = route.clone();
             async move {
                 sleep(pause).await;
                 match open_log(&session, &route).await {
@@ -106,7 +108,8 @@ impl PodStream {
             (Some(PodOutput::Bytes(bytes)), Some(terminal)) => terminal.process(&bytes),
             (Some(PodOutput::Bytes(bytes)), None) => {
                 if std::mem::take(&mut self.is_log_outdated) {
-                    (self.log, self.end) = (VecDeque::new(), None);
+                    self.log = VecDeque::new();
+                    self.end = None;
                 }
                 self.log.extend(bytes);
                 self.log.drain(..self.log.len().saturating_sub(KEPT_LOG_BYTES));
@@ -125,7 +128,8 @@ impl PodStream {
                 ProcessInput::Stdin(keys.into())
             }
             TerminalInput::Size(rows, columns) => {
-                let (rows, columns) = (cells(rows), cells(columns));
+                let rows = cells(rows);
+                let columns = cells(columns);
                 screen.set_size(rows, columns);
                 ProcessInput::Resize(TerminalSize { rows: rows.get().into(), columns: columns.get().into() })
             }

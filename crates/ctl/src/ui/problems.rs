@@ -73,8 +73,8 @@ pub(super) fn explain(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loa
         Some(watched) => Some(watched?),
     };
     frame.poll(object.uid(), RECENT, |session, _| {
-        let (session, object) =
-            (Session { namespace_is_forced: true, ..session.in_namespace_of(object) }, object.clone());
+        let session = Session { namespace_is_forced: true, ..session.in_namespace_of(object) };
+        let object = object.clone();
         beside_rendering(async move {
             let Some(watched) = watched else { return explain_object(&session, kind, object.name()).await };
             let mut facts = watched.facts(&session);
@@ -97,7 +97,8 @@ async fn survey(
     before: Arc<Vec<Problem>>,
 ) -> Result<Vec<Problem>> {
     let mut facts = watched.facts(&session);
-    let (mut problems, mut undetailed) = (watched.problems(&facts), Vec::new());
+    let mut problems = watched.problems(&facts);
+    let mut undetailed = Vec::new();
     for problem in &mut problems {
         match before
             .iter()

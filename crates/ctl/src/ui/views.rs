@@ -63,7 +63,8 @@ pub(super) fn page(frame: &PageFrame<'_>, state: &PageState) -> Markup {
 }
 
 fn header(frame: &PageFrame<'_>) -> Markup {
-    let (route, is_map) = (frame.route, frame.route.view == "map");
+    let route = frame.route;
+    let is_map = frame.route.view == "map";
     let chosen = if is_map { map::namespace(frame) } else { frame.namespace().unwrap_or_default() };
     let target = Route::parse(if route.view == "object" { "list" } else { &route.view })
         .with("kind", route.get("kind"));
@@ -92,9 +93,11 @@ fn header(frame: &PageFrame<'_>) -> Markup {
 }
 
 fn menu(frame: &PageFrame<'_>) -> Markup {
-    let (route, chosen) = (frame.route, frame.route.get("ns"));
+    let route = frame.route;
+    let chosen = frame.route.get("ns");
     let listable = |word: &'static str| {
-        let (kind, namespace) = (frame.kind(word).ok()?, frame.namespace().ok()?);
+        let kind = frame.kind(word).ok()?;
+        let namespace = frame.namespace().ok()?;
         frame.may("list", kind, [namespace, "", ""]).then_some((word, kind))
     };
     html! {

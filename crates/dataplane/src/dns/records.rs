@@ -54,7 +54,8 @@ pub struct Addresses {
 
 impl Addresses {
     pub(super) fn collect(addresses: impl IntoIterator<Item = IpAddr>) -> Self {
-        let (mut v4, mut v6) = (BTreeSet::new(), BTreeSet::new());
+        let mut v4 = BTreeSet::new();
+        let mut v6 = BTreeSet::new();
         for address in addresses {
             match address {
                 IpAddr::V4(address) => drop(v4.insert(address)),

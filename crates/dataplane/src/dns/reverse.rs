@@ -18,7 +18,8 @@ pub(super) struct ReverseZone {
 
 impl ReverseZone {
     pub(super) fn for_network(network: IpNet) -> Self {
-        let (family, bits) = (IpFamily::of(network.addr()), to_bits(network.addr()));
+        let family = IpFamily::of(network.addr());
+        let bits = to_bits(network.addr());
         let label_bits = family.pick(8, 4);
         let whole = (1..=network.prefix_len() / label_bits).rev();
         let digits =

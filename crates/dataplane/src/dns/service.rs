@@ -76,7 +76,8 @@ impl DnsService {
 impl DnsPort {
     /// `None` for a port without a name or with an invalid number, which has no SRV record.
     pub(super) fn new(name: &str, protocol: &str, number: i64) -> Option<Self> {
-        let (protocol, number) = (Protocol::parse(protocol)?, port_number(number)?);
+        let protocol = Protocol::parse(protocol)?;
+        let number = port_number(number)?;
         (!name.is_empty()).then(|| Self { name: name.to_ascii_lowercase().into(), protocol, number })
     }
 }

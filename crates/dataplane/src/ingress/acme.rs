@@ -72,7 +72,8 @@ impl CertificateWishes {
     /// Reads all Ingresses, Gateways and ListenerSets, of any class. `is_held` tells whether a namespace has got a
     /// host's certificate, or has the host exclusively.
     pub fn new(objects: impl Iterator<Item = Object>, is_held: impl Fn(&str, &str) -> bool) -> Self {
-        let (mut owners, mut asking) = (HashMap::new(), Vec::new());
+        let mut owners = HashMap::new();
+        let mut asking = Vec::new();
         for object in objects {
             let age = (
                 object::metadata::CREATION_TIMESTAMP.text(&object).to_owned(),
@@ -89,7 +90,8 @@ impl CertificateWishes {
         asking.sort_by(|(one, ..), (other, ..)| one.cmp(other));
         let mut wishes = Self::default();
         for (_, object, hosts) in asking {
-            let (mut problems, admitter) = (BTreeSet::new(), admitting_namespace(&object));
+            let mut problems = BTreeSet::new();
+            let admitter = admitting_namespace(&object);
             for (host, secret) in hosts.iter().filter_map(|(host, secret)| Some((host, secret.as_ref()?))) {
                 // A Gateway lends the names below its wildcards to its ListenerSets.
                 let wildcards =

@@ -65,7 +65,8 @@ impl IngressTable {
     /// # Errors
     /// If the patterns of the host would take too long.
     pub fn find(&self, host: &str, path: &str) -> Result<Option<&Arc<IngressBackend>>, ErrorReason> {
-        let (host, mut budget) = (normalize_host(host), MatchBudget::default());
+        let host = normalize_host(host);
+        let mut budget = MatchBudget::default();
         let mut find_as_spelled = |path: &str| {
             let normalized = normalize_path(path);
             self.find_in_scopes(&host, |rules| rules.find(path, &normalized, &mut budget))

@@ -205,7 +205,8 @@ fn read_cors(reader: &mut AnnotationReader<'_>) -> Option<CorsPolicy> {
         header::ACCESS_CONTROL_MAX_AGE,
         reader.number("cors-max-age").unwrap_or(CORS_MAX_AGE_SECONDS).into(),
     );
-    let (name, form) = ("cors-allow-origin", "a list of origins such as https://example.com");
+    let name = "cors-allow-origin";
+    let form = "a list of origins such as https://example.com";
     let origins = reader.text(name).filter(|list| !split_list(list).any(|origin| origin == "*")).map(|_| {
         let parse = |list| split_list(list).map(parse_origin).collect();
         reader.read_or_report(name, form, "no origin is allowed", parse).unwrap_or_default()

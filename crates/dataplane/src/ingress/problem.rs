@@ -32,7 +32,8 @@ pub struct IngressProblem {
 
 impl IngressProblem {
     pub(super) fn new(ingress: &Object, reason: &'static str, message: String) -> Self {
-        let (namespace, name) = (ingress.namespace().to_owned(), ingress.name().to_owned());
+        let namespace = ingress.namespace().to_owned();
+        let name = ingress.name().to_owned();
         Self { namespace, ingress: name, reason, message }
     }
 }

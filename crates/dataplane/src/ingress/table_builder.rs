@@ -134,7 +134,8 @@ struct IngressBuilder<'b, 'a> {
 
 impl<'b, 'a> IngressBuilder<'b, 'a> {
     fn new(shared: &'b mut TableBuilder<'a>, ingress: &'a Object, rank: usize) -> Self {
-        let (namespace, name) = (ingress.namespace().to_owned(), ingress.name().to_owned());
+        let namespace = ingress.namespace().to_owned();
+        let name = ingress.name().to_owned();
         let template = IngressBackend { rank, ..IngressBackend::new(namespace, name, Arc::default()) };
         Self {
             shared,

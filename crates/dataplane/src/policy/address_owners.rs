@@ -47,7 +47,8 @@ impl AddressOwners {
             .into_iter()
             .flatten()
             .max_by_key(|pod| (&pod.created_at, &pod.namespace, &pod.name));
-        let (old, new) = (self.owners.remove(&address), self.local.get(&address).or(newest).cloned());
+        let old = self.owners.remove(&address);
+        let new = self.local.get(&address).or(newest).cloned();
         if let Some(old) = &old
             && let Some(pods) = self.by_namespace.get_mut(&old.namespace)
         {

@@ -83,8 +83,8 @@ impl NetworkPolicy {
     /// Reads any stored ClusterNetworkPolicy.
     #[must_use]
     pub fn from_cluster_object(policy: Object) -> Self {
-        let (name, revision) =
-            (policy.name().to_owned(), policy.resource_version().parse().unwrap_or_default());
+        let name = policy.name().to_owned();
+        let revision = policy.resource_version().parse().unwrap_or_default();
         let spec = ClusterPolicy::deserialize(policy.into_value()).unwrap_or_default().spec;
         let subjects = match read_peer(&spec.subject).as_deref() {
             Some([PeerMatch::Pods(group)]) => Some(group.clone()),
@@ -115,8 +115,8 @@ impl NetworkPolicy {
 
 fn read_rule(rule: &Value, has_unknown_parts: &mut bool) -> PolicyRule {
     let RuleSpec { action, to, protocols, .. } = RuleSpec::deserialize(rule).unwrap_or_default();
-    let (peers, ports) =
-        (Vec::from_iter(to.iter().map(read_peer)), Vec::from_iter(protocols.iter().map(read_ports)));
+    let peers = Vec::from_iter(to.iter().map(read_peer));
+    let ports = Vec::from_iter(protocols.iter().map(read_ports));
     let is_unknown = peers.is_empty() || peers.contains(&None) || ports.contains(&None);
     *has_unknown_parts |= is_unknown;
     if is_unknown && action != RuleAction::Accept {

@@ -149,7 +149,8 @@ impl PolicyCompiler {
 
     /// The rules for the present state.
     pub fn compile(&mut self) -> NodeRules {
-        let (mut rules, mut measured) = (self.compile_cluster_policies(), BTreeSet::new());
+        let mut rules = self.compile_cluster_policies();
+        let mut measured = BTreeSet::new();
         let judges_all = self.has_baseline();
         for (name, NamespacePolicies { by_name, selection }) in &mut self.policies {
             let Some(pods) = self.index.pods.by_namespace.get(name) else { continue };
@@ -197,7 +198,8 @@ fn select(
 ) -> PolicySelection {
     let by_address: BTreeSet<_> =
         all.values().filter(|(_, it)| it.admits_by_address()).map(|(_, it)| &it.subjects).collect();
-    let (mut isolated, mut selected) = (BTreeSet::new(), vec![false; all.len()]);
+    let mut isolated = BTreeSet::new();
+    let mut selected = vec![false; all.len()];
     for (address, pod) in pods {
         let selects = |subjects: &PodGroup| subjects.member(*address, pod).is_some();
         let judged: &[PolicyDirection] = match local.contains_key(address) {
@@ -212,7 +214,8 @@ fn select(
                     && policy.rules(*direction).is_some()
                     && selects(&policy.subjects)
                 {
-                    (is_isolated, *is_selected) = (true, true);
+                    is_isolated = true;
+                    *is_selected = true;
                 }
             }
             isolated.extend(is_isolated.then_some((*direction, *address)));
@@ -232,7 +235,8 @@ fn count_fitting<'a>(
     policies: &'a [NumberedPolicy],
     index: &mut GroupIndex,
 ) -> (usize, BTreeSet<&'a PodGroup>) {
-    let (mut size, mut measured) = (0, BTreeSet::new());
+    let mut size = 0;
+    let mut measured = BTreeSet::new();
     let fitting = policies.iter().take_while(|(_, policy)| {
         size += MATCH_SIZE * (1 + policy.match_count());
         policy.groups().all(|group| {

@@ -35,10 +35,8 @@ impl GroupIndex {
 
     /// Sets the members of a group that no selector of pods defines.
     pub(super) fn assign(&mut self, group: &PodGroup, addresses: impl Iterator<Item = IpAddr>) {
-        let (id, members) = (
-            self.members(group).id,
-            Arc::new(addresses.map(|address| SocketAddr::new(address, 0)).collect()),
-        );
+        let id = self.members(group).id;
+        let members = Arc::new(addresses.map(|address| SocketAddr::new(address, 0)).collect());
         self.groups.insert(group.clone(), GroupMembers { id, members });
     }
 

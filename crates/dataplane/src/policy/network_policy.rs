@@ -111,7 +111,8 @@ impl NetworkPolicy {
     /// Reads any stored policy.
     #[must_use]
     pub fn from_object(policy: &Object) -> Self {
-        let (namespace, types) = (policy.namespace(), spec::POLICY_TYPES.get(policy));
+        let namespace = policy.namespace();
+        let types = spec::POLICY_TYPES.get(policy);
         let has_type = |name: &str, by_default: bool| {
             types.texts().any(|it| it == name) || types.is_empty() && by_default
         };
@@ -196,8 +197,8 @@ fn read_rule(
     peers: Items<'_, NetworkPolicyPeer>,
     ports: Items<'_, NetworkPolicyPort>,
 ) -> PolicyRule {
-    let (any_peer, any_port) =
-        (peers.is_empty().then_some(PeerMatch::Any), ports.is_empty().then_some(PortMatch::Any));
+    let any_peer = peers.is_empty().then_some(PeerMatch::Any);
+    let any_port = ports.is_empty().then_some(PortMatch::Any);
     PolicyRule {
         action: RuleAction::Accept,
         peers: peers.flat_map(|peer| read_peer(namespace, peer)).chain(any_peer).collect(),
@@ -223,7 +224,8 @@ fn read_block(peer: &NetworkPolicyPeer) -> Option<Vec<PeerMatch>> {
     let (mut first, last) = bounds(peer::ip_block::CIDR.get(peer))?;
     let mut exceptions: Vec<_> = peer::ip_block::EXCEPT.get(peer).map(bounds).collect::<Option<_>>()?;
     exceptions.sort_unstable();
-    let (family, mut ranges) = (IpFamily::of(first), Vec::new());
+    let family = IpFamily::of(first);
+    let mut ranges = Vec::new();
     for (start, end) in exceptions.into_iter().filter(|(start, _)| family.has(*start) && *start <= last) {
         if first < start {
             ranges.push(PeerMatch::Addresses(first..=family.address(to_bits(start) - 1)));

@@ -61,8 +61,8 @@ fn describe(rules: &NodeRules) -> String {
                     PortMatch::Named(_, group) => members(group),
                     other => format!("{other:?}"),
                 });
-                let (peers, ports) =
-                    (peers.collect::<Vec<_>>().join(" "), ports.collect::<Vec<_>>().join(" "));
+                let peers = peers.collect::<Vec<_>>().join(" ");
+                let ports = ports.collect::<Vec<_>>().join(" ");
                 writeln!(
                     text,
                     "  {name} {direction:?} of {}: [{peers}] on [{ports}]",
@@ -224,7 +224,8 @@ proptest! {
 
     #[test]
     fn changes_lead_to_the_rules_of_the_last_state(steps in steps()) {
-        let (mut following, mut fresh) = (PolicyCompiler::default(), PolicyCompiler::default());
+        let mut following = PolicyCompiler::default();
+        let mut fresh = PolicyCompiler::default();
         for (index, step) in steps.iter().enumerate() {
             apply(&mut following, *step);
             following.compile();
@@ -258,7 +259,8 @@ fn tiers_decide_in_their_order_and_unknown_peers_fail_closed() {
     };
     let connection =
         Connection { client: end("web", 1), server: end("db", 2), protocol: crate::Protocol::Tcp, port: 82 };
-    let (all, domain) = (json!({"namespaces": {}}), json!({"domainNames": ["example.test"]}));
+    let all = json!({"namespaces": {}});
+    let domain = json!({"domainNames": ["example.test"]});
     let of_cluster = |tier: &str, priority: u8, action: &str, peer: &Value| {
         let rule = json!({"action": action, "to": [peer], "protocols": [{"destinationNamedPort": "db"}]});
         let spec = json!({"tier": tier, "priority": priority, "subject": all, "egress": [rule]});

@@ -52,7 +52,8 @@ fn format_table(services: &[Object], slices: &[Object]) -> String {
                 .collect();
             words.join(" ")
         };
-        let (from_outside, from_inside) = (list(&port.outside_endpoints), list(&port.inside_endpoints));
+        let from_outside = list(&port.outside_endpoints);
+        let from_inside = list(&port.inside_endpoints);
         let node_port =
             port.node_port.map(|n| format!("\n  {n} -> {from_outside}; from inside {from_inside}"));
         let outside = [("external", &port.external_addresses), ("balanced", &port.load_balancer_addresses)];

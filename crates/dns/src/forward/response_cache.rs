@@ -65,7 +65,8 @@ mod tests {
 
     #[test]
     fn responses_expire_and_old_ones_are_evicted() {
-        let (mut cache, now) = (ResponseCache::default(), Instant::now());
+        let mut cache = ResponseCache::default();
+        let now = Instant::now();
         let response = |ttl, bytes| Arc::new(UpstreamResponse::for_test(now, ttl, bytes));
         cache.insert(question(0), response(10, 100));
         assert!(cache.get(&question(0), now + Duration::from_secs(9)).is_some());

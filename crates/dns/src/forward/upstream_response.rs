@@ -237,7 +237,8 @@ mod tests {
     /// The cache time of a response to an A query that consists of these records.
     fn cache_seconds_for(alias: Option<u32>, address: Option<u32>, soa_ttls: Option<(u32, u32)>) -> u32 {
         let name = |text| Name::from_ascii(text).expect("a name");
-        let (queried, other) = (name("www.test."), name("other.test."));
+        let queried = name("www.test.");
+        let other = name("other.test.");
         let mut message = Message::query();
         message.add_query(Query::query(queried.clone(), RecordType::A));
         if let Some(ttl) = alias {

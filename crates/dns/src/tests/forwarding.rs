@@ -48,12 +48,13 @@ impl TestUpstream {
         let (udp, tcp) = bind_udp_and_tcp().await;
         let address = udp.local_addr().expect("bound");
         let query_count = Arc::new(AtomicUsize::new(0));
-        let (counter, mut tasks) = (Arc::clone(&query_count), JoinSet::new());
+        let counter = Arc::clone(&query_count);
+        let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             let mut buffer = [0; 2048];
             while let Ok((length, peer)) = udp.recv_from(&mut buffer).await {
                 let before = counter.fetch_add(1, Ordering::Relaxed);
-                if matches!(behavior, UpstreamBehavior::LosesEveryOtherQuery) && before % 2 == 0 {
+                if matches!(behavior, UpstreamBehavior::LosesEveryOtherQuery) && before.is_multiple_of(2) {
                     continue;
                 }
                 for answer in answers(behavior, &buffer[..length]) {
@@ -101,8 +102,8 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
         UpstreamBehavior::Fails => answer.metadata.response_code = ResponseCode::ServFail,
         UpstreamBehavior::AnswersNxDomain => {
             answer.metadata.response_code = ResponseCode::NXDomain;
-            let (server, zone) =
-                (Name::from_ascii("ns.test.").expect("a name"), Name::from_ascii("test.").expect("a name"));
+            let server = Name::from_ascii("ns.test.").expect("a name");
+            let zone = Name::from_ascii("test.").expect("a name");
             let soa = SOA::new(server.clone(), server, 1, 2, 3, 4, 20);
             answer.add_authority(Record::from_rdata(zone, 600, RData::SOA(soa)));
         }
@@ -122,7 +123,8 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
         | UpstreamBehavior::LosesEveryOtherQuery
         | UpstreamBehavior::IgnoresOneName => drop(answer.add_answer(address(1))),
         UpstreamBehavior::SendsForgedResponses => {
-            let (mut other_id, mut other_name) = (answer.clone(), answer.clone());
+            let mut other_id = answer.clone();
+            let mut other_name = answer.clone();
             other_id.metadata.id = !answer.metadata.id;
             other_id.add_answer(address(66));
             other_name.queries[0].set_name(Name::from_ascii("bank.test.").expect("a name"));
@@ -215,10 +217,8 @@ async fn a_truncated_response_is_better_than_none() {
 
 #[tokio::test]
 async fn a_silent_upstream_is_avoided() {
-    let (silent, failing) = (
-        TestUpstream::start(UpstreamBehavior::Silent).await,
-        TestUpstream::start(UpstreamBehavior::Fails).await,
-    );
+    let silent = TestUpstream::start(UpstreamBehavior::Silent).await;
+    let failing = TestUpstream::start(UpstreamBehavior::Fails).await;
     let good = TestUpstream::start(UpstreamBehavior::Answers).await;
     let resolver = resolver(vec![silent.address, failing.address, good.address]);
     for name in ["a", "b", "c"] {
@@ -241,10 +241,12 @@ async fn a_lost_query_is_repeated() {
 #[tokio::test]
 async fn repeated_queries_without_a_response_do_not_block_others() {
     let upstream = TestUpstream::start(UpstreamBehavior::IgnoresOneName).await;
-    let (resolver, mut clients) = (resolver(vec![upstream.address]), JoinSet::new());
+    let resolver = resolver(vec![upstream.address]);
+    let mut clients = JoinSet::new();
     let started = Arc::new(AtomicUsize::new(0));
     for _ in 0..2000 {
-        let (resolver, query) = (Arc::clone(&resolver), bytes(&query("A dead.test.")));
+        let resolver = Arc::clone(&resolver);
+        let query = bytes(&query("A dead.test."));
         let started = Arc::clone(&started);
         clients.spawn(async move {
             started.fetch_add(1, Ordering::Relaxed);
@@ -276,8 +278,10 @@ async fn without_upstreams_cluster_names_still_resolve() {
 async fn forwarding_loops_end() {
     let looped = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
     let resolver = resolver(vec![looped.local_addr().expect("bound")]);
-    let (loop_target, query_count) = (Arc::clone(&resolver), Arc::new(AtomicUsize::new(0)));
-    let (counter, mut tasks) = (Arc::clone(&query_count), JoinSet::new());
+    let loop_target = Arc::clone(&resolver);
+    let query_count = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&query_count);
+    let mut tasks = JoinSet::new();
     tasks.spawn(async move {
         let mut buffer = [0; 2048];
         while let Ok((length, _)) = looped.recv_from(&mut buffer).await {
@@ -310,14 +314,12 @@ async fn a_response_that_is_cut_anywhere_is_asked_for_over_tcp() {
 #[tokio::test]
 async fn only_the_resolvers_of_the_nearest_zone_are_asked() {
     let start = TestUpstream::start;
-    let (host, corp, lab) = (
-        start(UpstreamBehavior::Answers).await,
-        start(UpstreamBehavior::Answers).await,
-        start(UpstreamBehavior::Fails).await,
-    );
+    let host = start(UpstreamBehavior::Answers).await;
+    let corp = start(UpstreamBehavior::Answers).await;
+    let lab = start(UpstreamBehavior::Fails).await;
     let resolver = resolver(vec![host.address]);
-    let (nested, root) =
-        (format!("corp={}, lab.corp={}", corp.address, lab.address), format!(".={}", corp.address));
+    let nested = format!("corp={}, lab.corp={}", corp.address, lab.address);
+    let root = format!(".={}", corp.address);
     for (zones, name, expected) in [
         (&nested, "a.CORP", [0, 1, 0]),
         (&nested, "lab.corp", [0, 0, 1]),

@@ -89,7 +89,8 @@ async fn wait_until(what: &'static str, condition: impl Fn() -> bool + Send + 's
 async fn it_follows_changes_and_survives_without_masters() {
     let mut master = FakeMaster::start().await;
     master.store.put(service("web", "10.43.0.5"));
-    let (config, stop) = (config(0), CancellationToken::new());
+    let config = config(0);
+    let stop = CancellationToken::new();
     let server = tokio::spawn(serve(client_for(&[&master]), config.clone(), stop.clone()));
     let address = config.listen;
     let answers = move |name: &str, part: &'static str| {
@@ -124,9 +125,11 @@ async fn without_a_complete_list_it_is_alive_but_not_ready() {
     let mut master = FakeMaster::start().await;
     let client = client_for(&[&master]);
     master.stop().await;
-    let (config, stop) = (config(1), CancellationToken::new());
+    let config = config(1);
+    let stop = CancellationToken::new();
     let server = tokio::spawn(serve(client, config.clone(), stop.clone()));
-    let (probe_config, address) = (config.clone(), config.listen);
+    let probe_config = config.clone();
+    let address = config.listen;
     wait_until("liveness", move || is_healthy(&probe_config, "/healthz")).await;
     let ready = tokio::task::spawn_blocking(move || {
         (
@@ -145,7 +148,8 @@ async fn without_a_complete_list_it_is_alive_but_not_ready() {
 async fn bad_tcp_clients_are_closed() {
     let master = FakeMaster::start().await;
     master.store.put(service("web", "10.43.0.5"));
-    let (config, stop) = (config(2), CancellationToken::new());
+    let config = config(2);
+    let stop = CancellationToken::new();
     let server = tokio::spawn(serve(client_for(&[&master]), config.clone(), stop.clone()));
     let address = config.listen;
     let resolves = move || {

@@ -19,8 +19,9 @@ impl History {
 
     /// Its time is its revision.
     fn change(&mut self, namespace: impl ToString, name: impl ToString, kib: u32) {
-        let (namespace, name, revision) =
-            (namespace.to_string(), name.to_string(), self.records.len() as u64 + 1);
+        let namespace = namespace.to_string();
+        let name = name.to_string();
+        let revision = self.records.len() as u64 + 1;
         let mut record = HistoryRecord { revision, namespace, name, ..Default::default() };
         record.author.time_ms = revision.cast_signed();
         self.add(record, kib);
@@ -37,7 +38,8 @@ impl History {
     /// The changes and the gaps that a reader of one object finds.
     fn count(&self, namespace: &str, name: &str, from: u64) -> [usize; 2] {
         [RecordSelection::Changes, RecordSelection::Gaps].map(|selection| {
-            let (namespace, name) = (Some(namespace.into()), Some(name.into()));
+            let namespace = Some(namespace.into());
+            let name = Some(name.into());
             let first = self.index.select(&HistoryQuery {
                 selection,
                 namespace,

@@ -63,7 +63,8 @@ impl AccessCheck<'_> {
                 "the handshake did not ask for a client certificate",
             ));
         }
-        let (bundle, chain) = (self.credential(&check.issuers)?, self.client.certificate.as_deref());
+        let bundle = self.credential(&check.issuers)?;
+        let chain = self.client.certificate.as_deref();
         let is_valid = chain.map(|chain| chain.is_valid(&bundle, check.depth)).transpose()?;
         let verdict = match (is_valid, check.demand) {
             (Some(true), _) => "SUCCESS",
@@ -105,7 +106,8 @@ mod tests {
     type Identity = CertifiedIssuer<'static, KeyPair>;
 
     fn issue(serial: u64, is_ca: bool, issuer: Option<&Identity>) -> Identity {
-        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
+        let mut params = CertificateParams::default();
+        let key = KeyPair::generate().expect("a key");
         params.distinguished_name.push(DnType::CommonName, serial.to_string());
         params.serial_number = Some(serial.into());
         params.is_ca = if is_ca { IsCa::Ca(BasicConstraints::Unconstrained) } else { IsCa::NoCa };
@@ -131,7 +133,8 @@ mod tests {
 
     #[test]
     fn a_revocation_reaches_an_open_connection() {
-        let (root, past) = (issue(1, true, None), date_time_ymd(2020, 1, 1));
+        let root = issue(1, true, None);
+        let past = date_time_ymd(2020, 1, 1);
         let chain = PresentedChain::new(&[issue(2, false, Some(&root)).der().clone()]).expect("a chain");
         let is_valid_without = |serial: u64| {
             let revoked = RevokedCertParams {

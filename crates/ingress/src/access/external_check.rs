@@ -23,8 +23,8 @@ impl AccessCheck<'_> {
         rule: &IngressBackend,
         check: &ExternalCheck,
     ) -> Result<(), ErrorReason> {
-        let (server, mut question) =
-            (rule.check_server.get().ok_or(NO_SERVER)?, check.question(&self.request())?);
+        let server = rule.check_server.get().ok_or(NO_SERVER)?;
+        let mut question = check.question(&self.request())?;
         let routed = RoutedRequest { head: &question, is_https: true, ..self.request() };
         let Ok(RouteDecision::Forward(plan)) = server.decide(&routed, &self.handler.table.load()) else {
             return Err(NO_SERVER);

@@ -97,7 +97,9 @@ mod tests {
 
     #[test]
     fn a_burst_is_followed_by_the_rate() {
-        let (counters, start, key) = (ClientCounters::new(), Instant::now(), (0, [192, 0, 2, 1].into()));
+        let counters = ClientCounters::new();
+        let start = Instant::now();
+        let key = (0, [192, 0, 2, 1].into());
         let rate = RequestRate { interval: Duration::from_millis(500), credit: Duration::from_secs(5) };
         let admitted = |second| {
             (0..100)

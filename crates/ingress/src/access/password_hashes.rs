@@ -26,7 +26,8 @@ pub(super) fn matches(hash: &str, password: &[u8]) -> bool {
 
 fn md5_crypt(password: &[u8], prefix: &str, salt_text: &str) -> String {
     let salt_text = &salt_text[..salt_text.floor_char_boundary(8)];
-    let (salt, md5) = (salt_text.as_bytes(), |parts: &[&[u8]]| Md5::digest(parts.concat()));
+    let salt = salt_text.as_bytes();
+    let md5 = |parts: &[&[u8]]| Md5::digest(parts.concat());
     let filler =
         Vec::from_iter(md5(&[password, salt, password]).iter().copied().cycle().take(password.len()));
     let length_bits = (0..usize::BITS - password.len().leading_zeros())

@@ -79,7 +79,8 @@ fn find_user(users: &str, headers: &HeaderMap) -> Option<(String, Vec<u8>)> {
     let (_, encoded) = field.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))?;
     let decoded = BASE64_STANDARD.decode(encoded.trim()).ok()?;
     let mut parts = decoded.splitn(2, |byte| *byte == b':');
-    let (user, password) = (parts.next()?, parts.next()?);
+    let user = parts.next()?;
+    let password = parts.next()?;
     let (_, hash) =
         users.lines().filter_map(|line| line.split_once(':')).find(|(name, _)| name.as_bytes() == user)?;
     Some((hash.to_owned(), password.to_vec()))

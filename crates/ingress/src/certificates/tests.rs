@@ -43,9 +43,10 @@ fn table() -> IngressTable {
 
 #[test]
 fn unknown_names_get_the_default_certificate() {
-    let (certificates, mut cache) =
-        (Certificates::new().expect("a certificate is generated"), CertificateCache::default());
-    let ((certificate, key), (_, other)) = (generate_key_pair(), generate_key_pair());
+    let certificates = Certificates::new().expect("a certificate is generated");
+    let mut cache = CertificateCache::default();
+    let (certificate, key) = generate_key_pair();
+    let (_, other) = generate_key_pair();
     let good = secret("good", "1", &certificate, &key);
     let bad = secret("bad", "1", &certificate, &other);
     certificates.update(&table(), &mut cache, |name| {
@@ -61,14 +62,15 @@ fn unknown_names_get_the_default_certificate() {
 
 #[test]
 fn only_changed_secrets_are_parsed_again() {
-    let (certificates, mut cache) =
-        (Certificates::new().expect("a certificate is generated"), CertificateCache::default());
+    let certificates = Certificates::new().expect("a certificate is generated");
+    let mut cache = CertificateCache::default();
     let update = |cache: &mut CertificateCache, version: &str, (certificate, key): &(String, String)| {
         let good = secret("good", version, certificate, key);
         certificates.update(&table(), cache, |name| (name.1 == "good").then(|| Arc::clone(&good)));
         certificates.find(&table(), "a.com")
     };
-    let (first, second) = (generate_key_pair(), generate_key_pair());
+    let first = generate_key_pair();
+    let second = generate_key_pair();
     let before = update(&mut cache, "1", &first);
     assert!(Arc::ptr_eq(&before, &update(&mut cache, "1", &first)));
     let after = update(&mut cache, "2", &second);

@@ -70,7 +70,9 @@ fn handle_request(
     client: ClientInfo,
     request: Request<Incoming>,
 ) -> ResponseFuture {
-    let (handler, shared, upgrade_slot) = (Arc::clone(handler), Arc::clone(shared), Arc::clone(upgrade_slot));
+    let handler = Arc::clone(handler);
+    let shared = Arc::clone(shared);
+    let upgrade_slot = Arc::clone(upgrade_slot);
     // This must precede hyper's next read, so that invalid data after this request cannot abort it.
     let running = shared.start_request();
     let request = Box::new(request);
@@ -90,10 +92,12 @@ fn handle_request(
 
 async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: ClientInfo) {
     let handler = Arc::clone(&context.handler);
-    let (shared, upgrade_slot) = (Arc::clone(guard.shared()), Arc::new(UpgradeSlot::default()));
+    let shared = Arc::clone(guard.shared());
+    let upgrade_slot = Arc::new(UpgradeSlot::default());
     let service = {
-        let (handler, upgrade_slot, client) =
-            (Arc::clone(&context.handler), Arc::clone(&upgrade_slot), client.clone());
+        let handler = Arc::clone(&context.handler);
+        let upgrade_slot = Arc::clone(&upgrade_slot);
+        let client = client.clone();
         service_fn(move |request| handle_request(&handler, &shared, &upgrade_slot, client.clone(), request))
     };
     let mut builder = http1::Builder::new();
@@ -126,7 +130,8 @@ async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: Cl
 }
 
 async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: ClientInfo) {
-    let (shared, upgrade_slot) = (Arc::clone(guard.shared()), Arc::new(UpgradeSlot::default()));
+    let shared = Arc::clone(guard.shared());
+    let upgrade_slot = Arc::new(UpgradeSlot::default());
     let state = Arc::clone(&shared);
     let service = {
         let handler = Arc::clone(&context.handler);
@@ -198,7 +203,8 @@ async fn send_rejection(
 async fn linger(guard: &mut RequestGuard) -> io::Result<()> {
     guard.shutdown().await?;
     guard.pass_everything(&[]);
-    let (mut remaining, mut scratch) = (LINGER_BYTES, [0; 4096]);
+    let mut remaining = LINGER_BYTES;
+    let mut scratch = [0; 4096];
     while remaining > 0 {
         match guard.read(&mut scratch).await? {
             0 => break,

@@ -31,7 +31,8 @@ impl GatewaySockets {
 
     /// A socket that cannot be opened is tried again with the next table.
     pub(crate) fn follow_table(&mut self) {
-        let (table, mut old) = (self.listener.context.handler.table.load(), std::mem::take(&mut self.tasks));
+        let table = self.listener.context.handler.table.load();
+        let mut old = std::mem::take(&mut self.tasks);
         for (&number, port) in table.gateway_ports.iter().filter(|(number, _)| !is_shared_port(**number)) {
             let key = (number, port.protocol == PortProtocol::Udp);
             match old.remove(&key).map_or_else(|| self.open(key), Ok) {
@@ -42,7 +43,8 @@ impl GatewaySockets {
     }
 
     fn open(&self, (number, is_udp): (u16, bool)) -> io::Result<AbortOnDropHandle<()>> {
-        let (address, listener) = (SocketAddr::new(self.address, number), self.listener.clone());
+        let address = SocketAddr::new(self.address, number);
+        let listener = self.listener.clone();
         Ok(AbortOnDropHandle::new(if is_udp {
             tokio::spawn(
                 DatagramRelay::bind(address, listener.context.handler, Arc::clone(&self.flow_slots))?.run(),

@@ -24,7 +24,8 @@ const MAX_VALIDATIONS: NonZeroUsize = NonZeroUsize::new(64).expect("not zero");
 
 /// Returns the ClientHello, and all bytes that were read. The caller bounds the time.
 pub(super) async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, Vec<u8>)> {
-    let (mut acceptor, mut bytes) = (Acceptor::default(), Vec::with_capacity(USUAL_HELLO_BYTES));
+    let mut acceptor = Acceptor::default();
+    let mut bytes = Vec::with_capacity(USUAL_HELLO_BYTES);
     loop {
         let length = stream.read_buf(&mut bytes).await?;
         if length == 0 || bytes.len() > MAX_HELLO_BYTES {

@@ -56,8 +56,9 @@ impl Listener {
             match accepted {
                 Ok(((stream, peer), slot)) => {
                     // An IPv6 socket shows IPv4 clients in another form.
-                    let (peer, context, abort) =
-                        (peer.ip().to_canonical(), self.context.clone(), self.abort.clone());
+                    let peer = peer.ip().to_canonical();
+                    let context = self.context.clone();
+                    let abort = self.abort.clone();
                     self.connections.spawn(async move {
                         abort.run_until_cancelled_owned(serve_client(context, stream, peer, pod_port)).await;
                         drop(slot);

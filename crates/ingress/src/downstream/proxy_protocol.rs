@@ -35,7 +35,8 @@ pub(super) async fn read_header(stream: &mut TcpStream) -> io::Result<Option<Pro
 }
 
 async fn read_text(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
-    let (mut line, mut length) = ([0; MAX_TEXT_BYTES], 0);
+    let mut line = [0; MAX_TEXT_BYTES];
+    let mut length = 0;
     while length < MAX_TEXT_BYTES && !line[..length].ends_with(b"\n") {
         let rest = &mut line[length..];
         let available = stream.peek(rest).await?;

@@ -97,7 +97,8 @@ impl<'a> Reception<'a> {
     }
 
     fn find_relay(&self, name: &str, protocol: ListenerProtocol) -> Option<StreamRelay> {
-        let (table, pod_port) = (self.handler.table.load(), self.arrival.pod_port);
+        let table = self.handler.table.load();
+        let pod_port = self.arrival.pod_port;
         let backend = Arc::clone(match table.gateway_for(pod_port, name) {
             Some(port) => port
                 .listener(name)
@@ -115,7 +116,8 @@ impl<'a> Reception<'a> {
 
     fn choose_config(&mut self, name: &str, hello: &ClientHello<'_>) -> io::Result<Arc<ServerConfig>> {
         let RequestHandler { table, certificates, tls_configs, .. } = self.handler;
-        let (table, is_http) = (table.load(), self.relay.is_none());
+        let table = table.load();
+        let is_http = self.relay.is_none();
         let certificate = match table.gateway_for(self.arrival.pod_port, name) {
             None => {
                 self.arrival.validation =

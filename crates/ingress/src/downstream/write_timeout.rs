@@ -53,7 +53,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_timeout_restarts_after_each_write() {
-        let (mut write_timeout, mut outcomes) = (WriteTimeout::default(), Vec::new());
+        let mut write_timeout = WriteTimeout::default();
+        let mut outcomes = Vec::new();
         for (after, is_accepted) in
             [(0, false), (59, false), (0, true), (0, false), (59, false), (2, false), (0, false)]
         {

@@ -88,7 +88,8 @@ impl ChunkParser {
             }
             (ChunkState::Extension, byte) => self.accept_line_byte(byte, ChunkState::Extension)?,
             (ChunkState::SizeEnd, b'\n') => {
-                (self.digits, self.line_bytes) = (0, 0);
+                self.digits = 0;
+                self.line_bytes = 0;
                 if self.size == 0 { ChunkState::TrailerStart } else { ChunkState::Data }
             }
             (ChunkState::DataReturn, b'\r') => ChunkState::DataEnd,
@@ -183,7 +184,8 @@ mod tests {
             let mut cuts: Vec<usize> = cuts.into_iter().map(|cut| cut.min(bytes.len())).collect();
             cuts.push(bytes.len());
             cuts.sort_unstable();
-            let (mut scanner, mut taken) = (ChunkParser::new(), 0);
+            let mut scanner = ChunkParser::new();
+            let mut taken = 0;
             for cut in cuts {
                 taken += scanner.advance(&bytes[taken..cut.max(taken)]).expect("well formed");
             }

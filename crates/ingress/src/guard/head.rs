@@ -92,7 +92,8 @@ impl HeadScanner {
                 return refuse(400, "a line ends without a carriage return");
             };
             let first = self.line == 0;
-            (self.line, self.searched) = (end + 1, end + 1);
+            self.line = end + 1;
+            self.searched = end + 1;
             if self.line > MAX_HEAD_BYTES {
                 return refuse(431, "the head is too long");
             }
@@ -169,7 +170,8 @@ impl HeadScanner {
         }
         let body =
             if self.chunked { BodyFraming::Chunked } else { BodyFraming::Length(self.length.unwrap_or(0)) };
-        let (upgrade, later_version) = (self.upgrade, self.later_version);
+        let upgrade = self.upgrade;
+        let later_version = self.later_version;
         Ok(ScanResult::Request(RequestHead { len: self.line, body, upgrade, later_version }))
     }
 }

@@ -56,7 +56,8 @@ fn convert_to_http2(head: &mut request::Parts, has_tls: bool) -> Option<()> {
     let mut parts = std::mem::take(&mut head.uri).into_parts();
     parts.scheme = Some(if has_tls { Scheme::HTTPS } else { Scheme::HTTP });
     parts.authority = Some(Authority::try_from(head.headers.remove(header::HOST)?.as_bytes()).ok()?);
-    (head.uri, head.version) = (Uri::from_parts(parts).ok()?, Version::HTTP_2);
+    head.uri = Uri::from_parts(parts).ok()?;
+    head.version = Version::HTTP_2;
     head.headers.insert(header::TE, HeaderValue::from_static("trailers"));
     Some(())
 }

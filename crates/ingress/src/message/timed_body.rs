@@ -69,7 +69,8 @@ impl TimedBody {
             }
             return Poll::Ready(frame.map(|frame| frame.map_err(BodyError::from)));
         }
-        let (timeout, expiry) = (self.timeout, self.next_expiry());
+        let timeout = self.timeout;
+        let expiry = self.next_expiry();
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(expiry)));
         timer.as_mut().poll(context).map(|()| Some(Err(BodyError::TimedOut(timeout))))
     }

@@ -61,8 +61,8 @@ impl DatagramRelay {
 
     /// Never returns.
     pub(crate) async fn run(mut self) {
-        let (mut buffer, mut sweeps) =
-            (Vec::with_capacity(MAX_DATAGRAM_BYTES), tokio::time::interval(IDLE_PERIOD));
+        let mut buffer = Vec::with_capacity(MAX_DATAGRAM_BYTES);
+        let mut sweeps = tokio::time::interval(IDLE_PERIOD);
         loop {
             buffer.clear();
             tokio::select! {

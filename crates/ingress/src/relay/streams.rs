@@ -60,9 +60,10 @@ impl StreamRelay {
         let mut endpoint = try_endpoints(&handler.suspects, &self.backend.endpoints, start, connect).await?;
         endpoint.write_all(&self.first_bytes).await.map_err(|_| INTERRUPTED)?;
         drop(self);
-        let ((from_client, to_client), (from_endpoint, to_endpoint)) = (split(transport), split(endpoint));
-        let (mut upload, mut download) =
-            (pin!(pass_on(from_client, to_endpoint)), pin!(pass_on(from_endpoint, to_client)));
+        let (from_client, to_client) = split(transport);
+        let (from_endpoint, to_endpoint) = split(endpoint);
+        let mut upload = pin!(pass_on(from_client, to_endpoint));
+        let mut download = pin!(pass_on(from_endpoint, to_client));
         let bytes = tokio::select! {
             sent = &mut upload => {
                 sent?;

@@ -85,8 +85,8 @@ async fn a_remembered_password_ends_with_its_hash() {
 
 #[tokio::test]
 async fn each_key_of_a_password_map_is_a_user() {
-    let (app, annotations) =
-        (TestEndpoint::Echo("app").run().await, format!("{BASIC} auth-secret-type=auth-map"));
+    let app = TestEndpoint::Echo("app").run().await;
+    let annotations = format!("{BASIC} auth-secret-type=auth-map");
     let ingress =
         TestIngress::start(table(&[app.address], &annotations, "{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=\n"));
     let known = format!("Authorization: Basic {}\r\n", BASE64_STANDARD.encode("auth:secret"));
@@ -122,8 +122,9 @@ async fn only_a_2xx_of_the_external_check_lets_a_request_pass() {
 
 #[tokio::test]
 async fn client_certificates_are_judged_for_each_request() {
-    let (app, known, stranger) =
-        (TestEndpoint::Echo("app").run().await, TestIdentity::new(), TestIdentity::new());
+    let app = TestEndpoint::Echo("app").run().await;
+    let known = TestIdentity::new();
+    let stranger = TestIdentity::new();
     for (setting, expected) in [
         ("verify-client=on", ["success", "400", "400"]),
         ("verify-client=optional", ["success", "400", "none"]),
@@ -150,7 +151,8 @@ async fn client_certificates_are_judged_for_each_request() {
 
 #[tokio::test]
 async fn passthrough_leaves_the_handshake_to_the_endpoint() {
-    let (app, identity) = (TestEndpoint::Echo("app").run().await, TestIdentity::new());
+    let app = TestEndpoint::Echo("app").run().await;
+    let identity = TestIdentity::new();
     let inner = TestIngress::start(table(&[app.address], "auth-tls-secret=ca", &identity.pem));
     let outer = TestIngress::start(table(&[inner.https], "ssl-passthrough=true", ""));
     assert_eq!(connect_tls(outer.https, Some(&identity)).await.get("a.com", "/").await.status, 200);

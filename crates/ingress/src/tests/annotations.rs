@@ -73,7 +73,8 @@ async fn only_listed_origins_get_cors_fields_and_also_with_errors() {
 
 #[tokio::test]
 async fn a_session_holds_on_every_ingress_while_its_endpoint_exists() {
-    let (a, b) = (TestEndpoint::Echo("a").run().await, TestEndpoint::Echo("b").run().await);
+    let a = TestEndpoint::Echo("a").run().await;
+    let b = TestEndpoint::Echo("b").run().await;
     let start = |endpoints: &[_]| {
         TestIngress::with_nginx_annotations(endpoints, "affinity=cookie session-cookie-name=s")
     };

@@ -25,7 +25,8 @@ async fn text_is_compressed_for_clients_that_accept_it() {
         table.compresses = true;
         let ingress = TestIngress::start(table);
         for version in ["--http1.1", "--http2-prior-knowledge"] {
-            let (field, url) = (format!("Accept-Encoding: {accepted}"), ingress.http.to_string());
+            let field = format!("Accept-Encoding: {accepted}");
+            let url = ingress.http.to_string();
             let output = Command::new("curl")
                 .args(["-si", "--noproxy", "*", "--compressed", version, "-H", &field, &url])
                 .output()

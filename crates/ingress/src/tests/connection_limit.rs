@@ -35,7 +35,8 @@ async fn requests_beyond_the_connection_limit_get_503() {
 
 #[tokio::test]
 async fn a_websocket_holds_its_connection() {
-    let (a, ws) = (TestEndpoint::Echo("a").run().await, TestEndpoint::WebSocket.run().await);
+    let a = TestEndpoint::Echo("a").run().await;
+    let ws = TestEndpoint::WebSocket.run().await;
     let ingress = TestIngress::start_with(table(&[("a.com", &[a.address]), ("ws.com", &[ws.address])]), 1);
     let mut client = ingress.connect().await;
     client

@@ -99,7 +99,8 @@ impl TestGateway {
             if self.protocol == "UDP" { "UDP" } else { "TCP" },
         );
         let compiled = GatewayObjects::new(&resources).compile(&services, &slices, identity);
-        let (ports, mut table) = (compiled.assign_ports(&PodPorts::default(), None), IngressTable::default());
+        let ports = compiled.assign_ports(&PodPorts::default(), None);
+        let mut table = IngressTable::default();
         compiled.add_to(&mut table, &ports);
         ingress.server.set_table(table, |_| Some(Arc::clone(&identity.secret)));
         SocketAddr::new(ingress.http.ip(), ports.of_gateway("")[0].1)
@@ -140,7 +141,8 @@ pub(super) async fn connect_tls(
 
 /// Whether a request inside TLS gets a 200.
 async fn is_served_over_tls(address: SocketAddr, identity: Option<&TestIdentity>) -> bool {
-    let (mut client, mut start) = (connect_tls(address, identity).await, [0; 12]);
+    let mut client = connect_tls(address, identity).await;
+    let mut start = [0; 12];
     client.send(&post("")).await;
     client.0.read_exact(&mut start).await.is_ok() && &start == b"HTTP/1.1 200"
 }
@@ -151,7 +153,8 @@ async fn a_retry_takes_the_body_to_the_next_endpoint() {
     for bad in
         [TestEndpoint::HangUp, TestEndpoint::Responds("HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n")]
     {
-        let (bad, rule) = (bad.run().await, json!({"retry": {"codes": [503], "backoff": "0s"}}));
+        let bad = bad.run().await;
+        let rule = json!({"retry": {"codes": [503], "backoff": "0s"}});
         let (_ingress, address) =
             TestGateway { rule, ..TestGateway::new("HTTP", &[bad.address, good.address]) }
                 .start(&TestIdentity::new());
@@ -163,8 +166,8 @@ async fn a_retry_takes_the_body_to_the_next_endpoint() {
 
 #[tokio::test]
 async fn a_silent_mirror_gets_short_bodies_and_delays_nobody() {
-    let (main, mirror) =
-        (TestEndpoint::Echo("main").run().await, TcpListener::bind("127.0.0.1:0").await.expect("a port"));
+    let main = TestEndpoint::Echo("main").run().await;
+    let mirror = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let mut gateway = TestGateway::new("HTTP", &[main.address]);
     gateway.rule = json!({"filters": [{"requestMirror": {"backendRef": {"kind": "Service", "name": "s1", "port": 80}}}]});
     gateway.services.push(vec![mirror.local_addr().expect("bound")]);
@@ -172,7 +175,8 @@ async fn a_silent_mirror_gets_short_bodies_and_delays_nobody() {
     for body in [&"long".repeat(20_000), "short"] {
         assert!(exchange(address, body).await.ends_with(body));
     }
-    let (mut stream, mut copy) = (mirror.accept().await.expect("a copy").0, Vec::new());
+    let mut stream = mirror.accept().await.expect("a copy").0;
+    let mut copy = Vec::new();
     while !copy.ends_with(b"\r\n\r\nshort") {
         copy.push(stream.read_u8().await.expect("the short body"));
     }
@@ -182,7 +186,8 @@ async fn a_silent_mirror_gets_short_bodies_and_delays_nobody() {
 async fn a_deadline_also_ends_a_body() {
     let half = TestEndpoint::Responds("HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nhalf");
     for (endpoint, limit, end) in [(TestEndpoint::Silent, "0s5ms", "in time\n"), (half, "2s", "half")] {
-        let (endpoint, rule) = (endpoint.run().await, json!({"timeouts": {"request": limit}}));
+        let endpoint = endpoint.run().await;
+        let rule = json!({"timeouts": {"request": limit}});
         let (_ingress, address) =
             TestGateway { rule, ..TestGateway::new("HTTP", &[endpoint.address]) }.start(&TestIdentity::new());
         let answer = exchange(address, "").await;
@@ -192,8 +197,9 @@ async fn a_deadline_also_ends_a_body() {
 
 #[tokio::test]
 async fn certificates_are_checked_in_both_directions() {
-    let (identity, stranger, endpoint) =
-        (TestIdentity::new(), TestIdentity::new(), TestEndpoint::Echo("a").run().await);
+    let identity = TestIdentity::new();
+    let stranger = TestIdentity::new();
+    let endpoint = TestEndpoint::Echo("a").run().await;
     let bundle = json!([{"kind": "ConfigMap"}]);
     let tls = json!({"frontend": {"default": {"validation": {"caCertificateRefs": bundle}}}});
     let (_inner, inner) =
@@ -205,10 +211,8 @@ async fn certificates_are_checked_in_both_directions() {
     }
 
     // One server throughout, which keeps the first connection in its pool.
-    let (mut outer, presenting) = (
-        TestIngress::start_at_own_address(),
-        json!({"backend": {"clientCertificateRef": {"kind": "Secret"}}}),
-    );
+    let mut outer = TestIngress::start_at_own_address();
+    let presenting = json!({"backend": {"clientCertificateRef": {"kind": "Secret"}}});
     for (name, issuer, tls, expected) in [
         ("a.com", &identity, &presenting, 200),
         ("b.com", &identity, &presenting, 502),
@@ -224,7 +228,8 @@ async fn certificates_are_checked_in_both_directions() {
 
 #[tokio::test]
 async fn relayed_bytes_arrive_unchanged_and_outlive_their_route() {
-    let (identity, endpoint) = (TestIdentity::new(), TestEndpoint::Echo("a").run().await);
+    let identity = TestIdentity::new();
+    let endpoint = TestEndpoint::Echo("a").run().await;
     let (_terminating, address) = TestGateway::new("TLS", &[endpoint.address]).start(&identity);
     assert!(is_served_over_tls(address, None).await);
     let (mut ingress, address) = TestGateway::new("TCP", &[endpoint.address]).start(&identity);
@@ -238,15 +243,17 @@ async fn relayed_bytes_arrive_unchanged_and_outlive_their_route() {
 #[tokio::test]
 async fn a_flow_keeps_its_endpoint_while_the_route_has_it() {
     let bind = async || UdpSocket::bind("127.0.0.1:0").await.expect("a port");
-    let (client, servers) = (bind().await, [bind().await, bind().await]);
+    let client = bind().await;
+    let servers = [bind().await, bind().await];
     let endpoints = servers.each_ref().map(|it| it.local_addr().expect("bound"));
-    let (mut ingress, identity, mut sources) =
-        (TestIngress::start_at_own_address(), TestIdentity::new(), Vec::new());
+    let mut ingress = TestIngress::start_at_own_address();
+    let identity = TestIdentity::new();
+    let mut sources = Vec::new();
     for (ready, server) in
         [(&endpoints[..1], &servers[0]), (&endpoints[..], &servers[0]), (&endpoints[1..], &servers[1])]
     {
-        let (address, mut buffer) =
-            (TestGateway::new("UDP", ready).apply(&mut ingress, &identity), vec![0; 65_536]);
+        let address = TestGateway::new("UDP", ready).apply(&mut ingress, &identity);
+        let mut buffer = vec![0; 65_536];
         client.send_to(&vec![1; 60_000], address).await.expect("sent");
         let (length, source) = server.recv_from(&mut buffer).await.expect("relayed");
         server.send_to(&buffer[..length], source).await.expect("sent");

@@ -13,7 +13,8 @@ async fn closed_port() -> SocketAddr {
 
 #[tokio::test]
 async fn one_client_connection_reaches_several_hosts() {
-    let (a, b) = (TestEndpoint::Echo("a").run().await, TestEndpoint::Echo("b").run().await);
+    let a = TestEndpoint::Echo("a").run().await;
+    let b = TestEndpoint::Echo("b").run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[a.address]), ("b.com", &[b.address])]));
     let mut client = ingress.connect().await;
     for (host, name) in [("a.com", "a"), ("b.com", "b"), ("A.com:80", "a")] {
@@ -51,10 +52,8 @@ async fn pipelined_requests_with_bodies_are_served_in_order() {
     let mut answers = Vec::new();
     for _ in 0..3 {
         let body = client.response().await.body;
-        let (first, last) = (
-            body.lines().nth(1).unwrap_or_default().to_owned(),
-            body.lines().last().unwrap_or_default().to_owned(),
-        );
+        let first = body.lines().nth(1).unwrap_or_default().to_owned();
+        let last = body.lines().last().unwrap_or_default().to_owned();
         answers.push((first, last));
     }
     let answer_at = |index: usize| (answers[index].0.as_str(), answers[index].1.as_str());
@@ -126,11 +125,9 @@ async fn endpoints_get_the_real_client_address() {
 
 #[tokio::test]
 async fn failures_have_their_status() {
-    let (silent, garbage, hang_up) = (
-        TestEndpoint::Silent.run().await,
-        TestEndpoint::Garbage.run().await,
-        TestEndpoint::HangUp.run().await,
-    );
+    let silent = TestEndpoint::Silent.run().await;
+    let garbage = TestEndpoint::Garbage.run().await;
+    let hang_up = TestEndpoint::HangUp.run().await;
     let closed_port = closed_port().await;
     let ingress = TestIngress::start(table(&[
         ("empty.com", &[]),
@@ -165,8 +162,9 @@ async fn a_content_length_beside_chunks_is_ignored() {
 
 #[tokio::test]
 async fn a_failed_connect_moves_to_another_endpoint() {
-    let (a, b, closed_port) =
-        (TestEndpoint::Echo("a").run().await, TestEndpoint::Echo("b").run().await, closed_port().await);
+    let a = TestEndpoint::Echo("a").run().await;
+    let b = TestEndpoint::Echo("b").run().await;
+    let closed_port = closed_port().await;
     let ingress = TestIngress::start(table(&[("a.com", &[closed_port, a.address, b.address])]));
     let mut counts = std::collections::BTreeMap::new();
     let mut client = ingress.connect().await;
@@ -202,7 +200,8 @@ async fn websockets_are_relayed_in_both_directions() {
 
 #[tokio::test]
 async fn open_connections_use_a_new_table() {
-    let (a, b) = (TestEndpoint::Echo("a").run().await, TestEndpoint::Echo("b").run().await);
+    let a = TestEndpoint::Echo("a").run().await;
+    let b = TestEndpoint::Echo("b").run().await;
     let mut ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
     let mut client = ingress.connect().await;
     assert!(client.get("a.com", "/").await.body.starts_with("a\n"));

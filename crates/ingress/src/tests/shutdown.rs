@@ -11,7 +11,8 @@ use super::test_ingress::{TestIngress, table};
 async fn running_requests_finish_and_close_their_connection() {
     let a = TestEndpoint::Echo("a").run().await;
     let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
-    let (mut busy, mut idle) = (ingress.connect().await, ingress.connect().await);
+    let mut busy = ingress.connect().await;
+    let mut idle = ingress.connect().await;
     assert_eq!(idle.get("a.com", "/").await.status, 200);
     busy.send("POST / HTTP/1.1\r\nHost: a.com\r\nContent-Length: 2\r\n\r\no").await;
     let address = ingress.http;

@@ -90,7 +90,8 @@ pub(super) fn service_objects<'a>(
     all: impl Iterator<Item = &'a [SocketAddr]>,
     protocol: &str,
 ) -> [Vec<Arc<Object>>; 2] {
-    let (mut services, mut slices) = (Vec::new(), Vec::new());
+    let mut services = Vec::new();
+    let mut slices = Vec::new();
     for (index, endpoints) in all.enumerate() {
         let name = format!("s{index}");
         let metadata =

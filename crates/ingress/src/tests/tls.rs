@@ -63,8 +63,8 @@ async fn handshake(
 async fn a_new_certificate_applies_to_new_handshakes_only() {
     let a = TestEndpoint::Echo("a").run().await;
     let mut ingress = TestIngress::start(table(&[]));
-    let ((first_pem, first_key, first), (second_pem, second_key, second)) =
-        (certificate("a.com"), certificate("a.com"));
+    let (first_pem, first_key, first) = certificate("a.com");
+    let (second_pem, second_key, second) = certificate("a.com");
     handshake(&ingress, &first, b"http/1.1").await.expect_err("the default certificate is not trusted");
     ingress.server.set_table(tls_table(a.address), |_| Some(secret("1", &first_pem, &first_key)));
     let mut client = RawClient(handshake(&ingress, &first, b"http/1.1").await.expect("trusted"));
@@ -89,7 +89,9 @@ where
     let connection = tokio::spawn(connection);
     let request = http::Request::get(format!("{scheme}://a.com/two")).body(()).expect("a request");
     let response = send.send_request(request, true).expect("sent").0.await.expect("answered");
-    let (status, mut body, mut bytes) = (response.status().as_u16(), response.into_body(), Vec::new());
+    let status = response.status().as_u16();
+    let mut body = response.into_body();
+    let mut bytes = Vec::new();
     while let Some(data) = body.data().await {
         bytes.extend_from_slice(&data.expect("data"));
     }

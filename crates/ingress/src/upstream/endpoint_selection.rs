@@ -109,7 +109,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn suspects_are_tried_last_until_they_expire() {
-        let (suspects, all) = (SuspectEndpoints::default(), endpoints());
+        let suspects = SuspectEndpoints::default();
+        let all = endpoints();
         let choose = |random_start, attempt| suspects.choose(&all, random_start, attempt);
         assert_eq!([choose(0, 0), choose(1, 0), choose(5, 1)], [Some(all[0]), Some(all[1]), Some(all[0])]);
         suspects.add(all[1], Instant::now());

@@ -53,7 +53,8 @@ impl EndpointTls {
         address: IpAddr,
         is_http2: bool,
     ) -> io::Result<TlsStream<EndpointStream>> {
-        let (mut config, mut name) = (UNVERIFIED.clone(), ServerName::from(address));
+        let mut config = UNVERIFIED.clone();
+        let mut name = ServerName::from(address);
         config.alpn_protocols.extend(is_http2.then(|| b"h2".to_vec()));
         if let Some(demands) = self.verification.clone() {
             name = demands.server_name.clone().try_into().map_err(io::Error::other)?;

@@ -41,7 +41,8 @@ pub(crate) struct EndpointExchange<'a> {
 impl<'a> EndpointExchange<'a> {
     /// For a request of the ingress itself.
     pub(crate) fn new(handler: &'a Arc<RequestHandler>, backend: &'a IngressBackend, pod_port: u16) -> Self {
-        let (policy, first_endpoint) = (&backend.policy, rand::random::<u32>() as usize);
+        let policy = &backend.policy;
+        let first_endpoint = rand::random::<u32>() as usize;
         Self {
             handler,
             policy,
@@ -138,10 +139,13 @@ fn send_on(
     request: Request<RequestBody>,
 ) -> impl Future<Output = Result<Result<Response<Incoming>, UnsentRequest>, ErrorReason>> {
     lease.upload = request.body().upload();
-    let (PooledConnection { sender, timer, .. }, upload) = (&mut *lease.connection, &lease.upload);
-    let (response, started) = (sender.try_send_request(request), Instant::now());
+    let PooledConnection { sender, timer, .. } = &mut *lease.connection;
+    let upload = &lease.upload;
+    let response = sender.try_send_request(request);
+    let started = Instant::now();
     async move {
-        let (mut response, mut now) = (pin!(response), started);
+        let mut response = pin!(response);
+        let mut now = started;
         loop {
             timer.as_mut().reset(next_check(timeouts, upload, started, now)?);
             tokio::select! {

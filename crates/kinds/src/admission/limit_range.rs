@@ -181,7 +181,8 @@ impl RequestedAmounts {
     }
 
     fn min_violation(&self, name: &str, min: Quantity) -> Option<String> {
-        let (request, limit) = (self.requests.get(name), self.limits.get(name));
+        let request = self.requests.get(name);
+        let limit = self.limits.get(name);
         match (request, limit) {
             (None, _) => Some(".  No request is specified".to_owned()),
             (Some(request), _) if *request < min => Some(format!(", but request is {request}")),
@@ -192,7 +193,8 @@ impl RequestedAmounts {
 
     /// `noun` says whether the request or the limit is compared.
     fn max_violation(&self, name: &str, max: Quantity, noun: &str) -> Option<String> {
-        let (request, limit) = (self.requests.get(name), self.limits.get(name));
+        let request = self.requests.get(name);
+        let limit = self.limits.get(name);
         match (limit, request) {
             (None, _) => Some(format!(".  No {noun} is specified")),
             (Some(limit), _) if *limit > max => Some(format!(", but {noun} is {limit}")),

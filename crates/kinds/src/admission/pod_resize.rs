@@ -47,7 +47,8 @@ pub fn record_held_resources(new: &mut Object, old: &Object) {
 #[must_use]
 pub fn node_shortage(new: &Object, old: &Object, node: &Object) -> Option<String> {
     let allocatable = Resources::from_quantities(node::status::ALLOCATABLE.get(node));
-    let (new, old) = (requests(new), requests(old));
+    let new = requests(new);
+    let old = requests(old);
     let amounts = [
         ("cpu", new.cpu_millis, old.cpu_millis, allocatable.cpu_millis),
         ("memory", new.memory_bytes, old.memory_bytes, allocatable.memory_bytes),

@@ -130,7 +130,8 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
 
 /// The `requests` or `limits` of a pod with its overhead, and at least those from before a resize.
 pub(super) fn pod_total(pod: &Object, field: Requirement) -> ResourceList {
-    let (mut total, mut overhead) = (total(pod, field), amounts(&pod::spec::OVERHEAD.get(pod)));
+    let mut total = total(pod, field);
+    let mut overhead = amounts(&pod::spec::OVERHEAD.get(pod));
     // The overhead does not create a limit where there is none.
     overhead.retain(|name, _| field == REQUESTS || total.contains_key(name));
     add(&mut total, &overhead);
@@ -302,12 +303,13 @@ pub fn charge(
     let mut exceeded: [Vec<String>; 3] = Default::default();
     for (name, limit) in &hard {
         let zero = Quantity::from_value(0);
-        let (old, new) =
-            (before.get(name).copied().unwrap_or(zero), after.get(name).copied().unwrap_or(zero));
+        let old = before.get(name).copied().unwrap_or(zero);
+        let new = after.get(name).copied().unwrap_or(zero);
         if new <= old {
             continue;
         }
-        let (added, current) = (new - old, used.get(name).copied().unwrap_or(zero));
+        let added = new - old;
+        let current = used.get(name).copied().unwrap_or(zero);
         if current + added > *limit {
             for (reported, amount) in exceeded.iter_mut().zip([added, current, *limit]) {
                 reported.push(format!("{name}={amount}"));

@@ -103,7 +103,8 @@ fn parse_range(text: &str) -> Result<Range<i64>, String> {
         index.map_err(|_| format!("cannot convert string to integer for index: {text:?}"))
     };
     let Some((first, last)) = text.split_once('-') else { return parse(text).map(|index| index..index + 1) };
-    let (first, last) = (parse(first)?, parse(last)?);
+    let first = parse(first)?;
+    let last = parse(last)?;
     check_order(first, last)?;
     Ok(first..last + 1)
 }

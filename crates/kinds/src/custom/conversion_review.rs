@@ -65,7 +65,8 @@ impl ConversionReview<'_> {
 
     fn check_envelope(&self, answer: &xebec_model::ConversionReview) -> Result<(), String> {
         let response = review::RESPONSE.find(answer).ok_or("no response provided")?;
-        let (expected, uid) = (self.api_version(), response::UID.get(response));
+        let expected = self.api_version();
+        let uid = response::UID.get(response);
         // Webhooks of v1beta1 need not repeat the type and the uid.
         if expected.ends_with("/v1") {
             if review::API_VERSION.get(answer) != expected || review::KIND.get(answer) != "ConversionReview" {

@@ -18,7 +18,8 @@ pub(super) struct CustomStrategy {
 
 impl CustomStrategy {
     pub(super) fn new(version: &CustomVersion, has_status: bool) -> Self {
-        let (schema, scale) = (version.schema.clone(), version.scale.clone());
+        let schema = version.schema.clone();
+        let scale = version.scale.clone();
         Self { schema, scale, selectable_fields: version.selectable_fields.clone(), has_status }
     }
 

@@ -46,7 +46,8 @@ pub struct KindDefinition {
 
 impl KindDefinition {
     pub(super) fn from_object(object: &Object, source: Option<SchemaSource<'_>>) -> Option<Self> {
-        let (spec, accepted) = (crd::SPEC.find(object)?, crd::status::ACCEPTED_NAMES.find(object)?);
+        let spec = crd::SPEC.find(object)?;
+        let accepted = crd::status::ACCEPTED_NAMES.find(object)?;
         if !is_established(object) || storage_name(object).is_none() || names::KIND.get(accepted).is_empty() {
             return None;
         }
@@ -118,7 +119,8 @@ pub fn is_established(definition: &Object) -> bool {
 /// never gives access to built-in objects or internal records, and never deletes them.
 #[must_use]
 pub fn storage_name(definition: &Object) -> Option<String> {
-    let (group, plural) = (crd::spec::GROUP.get(definition), crd::spec::names::PLURAL.get(definition));
+    let group = crd::spec::GROUP.get(definition);
+    let plural = crd::spec::names::PLURAL.get(definition);
     let is_built_in = resource_table::served().any(|row| row.group() == group && row.plural() == plural);
     (group.contains('.') && !is_built_in).then(|| format!("{group}/{plural}"))
 }

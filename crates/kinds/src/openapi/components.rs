@@ -26,7 +26,8 @@ pub(super) fn for_resources(rows: &[Arc<Resource>]) -> Map<String, Value> {
     for row in rows {
         roots.extend(row.schema());
         roots.extend(row.subresources.iter().filter_map(|name| subresource_schema(name)));
-        let (object, list) = (BodyType::new(row, row.kind()), BodyType::new(row, &row.list_kind()));
+        let object = BodyType::new(row, row.kind());
+        let list = BodyType::new(row, &row.list_kind());
         if !resource_table::is_review(row) {
             schemas.insert(list.name, list_schema(row, &object, &list.kind));
         }

@@ -32,7 +32,8 @@ impl Strategy for ApiService {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::in_object(object, api_service::SPEC), Vec::new());
+        let spec = FieldRef::in_object(object, api_service::SPEC);
+        let mut errors = Vec::new();
         let name = format!("{}.{}", spec.get(spec::VERSION), spec.get(spec::GROUP));
         if object.name() != name {
             let why = format!("must be `spec.version+\".\"+spec.group`: {name:?}");
@@ -68,7 +69,8 @@ impl Strategy for ApiService {
 }
 
 fn validate_connection(spec: &FieldRef<'_, ApiServiceSpec>, errors: &mut Vec<FieldError>) {
-    let (service, insecure) = (spec.at(spec::SERVICE), spec.at(spec::INSECURE_SKIP_TLS_VERIFY));
+    let service = spec.at(spec::SERVICE);
+    let insecure = spec.at(spec::INSECURE_SKIP_TLS_VERIFY);
     let has_bundle = !spec.text_of(spec::CA_BUNDLE).is_empty();
     if !service.is_set() {
         errors.extend(

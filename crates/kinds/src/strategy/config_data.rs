@@ -52,7 +52,8 @@ pub(super) fn validate_update(new: &Object, old: &Object, fields: &[DataField]) 
         errors.push(FieldRef::in_object(new, config_map::IMMUTABLE).forbidden(why));
     }
     for &field in fields {
-        let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
+        let new = FieldRef::in_object(new, field);
+        let old = FieldRef::in_object(old, field);
         if new.value != old.value && !(new.is_empty() && old.is_empty()) {
             errors.push(new.forbidden(why));
         }

@@ -52,7 +52,8 @@ impl Strategy for CsiDriver {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::in_object(object, csi_driver::SPEC), Vec::new());
+        let spec = FieldRef::in_object(object, csi_driver::SPEC);
+        let mut errors = Vec::new();
         spec.at(csi_driver_spec::FS_GROUP_POLICY)
             .validate_one_of(&["File", "None", "ReadWriteOnceWithFSType"], &mut errors);
         for mode in spec.items(csi_driver_spec::VOLUME_LIFECYCLE_MODES) {
@@ -85,7 +86,8 @@ pub(crate) struct CsiNode;
 
 impl Strategy for CsiNode {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (mut names, mut errors) = (BTreeSet::new(), Vec::new());
+        let mut names = BTreeSet::new();
+        let mut errors = Vec::new();
         for driver in FieldRef::in_object(object, csi_node::spec::DRIVERS).elements() {
             let name = driver.at(csi_node_driver::NAME);
             name.require(driver_name, &mut errors);
@@ -143,7 +145,8 @@ impl Strategy for VolumeAttachment {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::in_object(object, volume_attachment::SPEC), Vec::new());
+        let spec = FieldRef::in_object(object, volume_attachment::SPEC);
+        let mut errors = Vec::new();
         spec.at(attachment::ATTACHER).require(driver_name, &mut errors);
         spec.at(attachment::NODE_NAME).require(name::dns_subdomain, &mut errors);
         let source = spec.at(attachment::SOURCE);

@@ -54,7 +54,8 @@ impl Strategy for Deployment {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        let (ready, desired) = (status::READY_REPLICAS.get(object), spec::REPLICAS.get(object));
+        let ready = status::READY_REPLICAS.get(object);
+        let desired = spec::REPLICAS.get(object);
         let mut columns = vec![
             Column::new("READY", format!("{ready}/{desired}")),
             Column::new("UP-TO-DATE", status::UPDATED_REPLICAS.get(object).to_string()),

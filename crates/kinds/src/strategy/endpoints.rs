@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn the_cell_does_not_combine_every_address_with_every_port() {
         let mut endpoints = Object::default();
-        let (addresses, ports) = (vec![json!({"ip": "10.0.0.1"}); 20_000], vec![json!({"port": 80}); 20_000]);
+        let addresses = vec![json!({"ip": "10.0.0.1"}); 20_000];
+        let ports = vec![json!({"port": 80}); 20_000];
         endpoints.set(&["subsets"], json!([{"addresses": addresses, "ports": ports}]));
         assert_eq!(
             Endpoints.columns(&endpoints, 0),

@@ -86,7 +86,8 @@ impl Strategy for EventV1 {
             validate_series(new, &mut errors);
         }
         for field in IMMUTABLE_FIELDS {
-            let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
+            let new = FieldRef::in_object(new, field);
+            let old = FieldRef::in_object(old, field);
             if !(new.is_empty() && old.is_empty()) {
                 new.validate_immutable(&old, &mut errors);
             }
@@ -110,7 +111,8 @@ fn validate_series(object: &Object, errors: &mut Vec<FieldError>) {
     if !series.is_set() {
         return;
     }
-    let (count, time) = (series.at(event_series::COUNT), series.at(event_series::LAST_OBSERVED_TIME));
+    let count = series.at(event_series::COUNT);
+    let time = series.at(event_series::LAST_OBSERVED_TIME);
     if count.int().unwrap_or_default() < 2 {
         errors.push(count.invalid("should be at least 2"));
     }

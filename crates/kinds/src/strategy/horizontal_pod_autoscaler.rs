@@ -50,7 +50,8 @@ impl Strategy for HorizontalPodAutoscaler {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        let (kind, name) = (hpa::spec::scale_target_ref::KIND, hpa::spec::scale_target_ref::NAME);
+        let kind = hpa::spec::scale_target_ref::KIND;
+        let name = hpa::spec::scale_target_ref::NAME;
         vec![
             Column::new("REFERENCE", format!("{}/{}", kind.get(object), name.get(object))),
             Column::new("TARGETS", targets(object)),
@@ -110,7 +111,8 @@ fn format_metric(metric: &MetricSpec, status: &MetricStatus) -> String {
         "External" => (None, metric_spec::external::TARGET, metric_status::external::CURRENT),
         _ => return "<unknown type>".to_owned(),
     };
-    let (target, current) = (target.get(metric), current.get(status));
+    let target = target.get(metric);
+    let current = current.get(status);
     let is_average = metric_target::AVERAGE_VALUE.is_set(target);
     let (desired, current, unit) = if is_average {
         (metric_target::AVERAGE_VALUE.json(target), metric_value_status::AVERAGE_VALUE.json(current), "")
@@ -125,7 +127,8 @@ fn format_metric(metric: &MetricSpec, status: &MetricStatus) -> String {
         Some(Value::String(quantity)) => quantity.clone(),
         Some(number) => format!("{number}{unit}"),
     };
-    let (current, desired) = (format_value(current, "<unknown>"), format_value(desired, "<auto>"));
+    let current = format_value(current, "<unknown>");
+    let desired = format_value(desired, "<auto>");
     match resource {
         Some(name) => format!("{}: {current}/{desired}", name.get(metric)),
         None if is_average && kind != "Pods" => format!("{current}/{desired} (avg)"),

@@ -144,7 +144,8 @@ fn default_spec(job: &mut Object) {
 
 /// Generates the selector and the pod labels from the Job's uid.
 fn generate_selector(job: &mut Object) {
-    let (uid, name) = (job.uid().to_owned(), job.name().to_owned());
+    let uid = job.uid().to_owned();
+    let name = job.name().to_owned();
     let mut default_label = |labels: Field<Object, Map<Text>>, key, value| {
         if labels.get(job).text(key).is_empty() {
             labels.insert(job, key, value);

@@ -78,8 +78,9 @@ fn validate_ports(ports: Vec<FieldRef<'_, NetworkPolicyPort>>, errors: &mut Vec<
 }
 
 fn validate_peer(peer: &FieldRef<'_, NetworkPolicyPeer>, errors: &mut Vec<FieldError>) {
-    let (block, pods, namespaces) =
-        (peer.at(peer::IP_BLOCK), peer.at(peer::POD_SELECTOR), peer.at(peer::NAMESPACE_SELECTOR));
+    let block = peer.at(peer::IP_BLOCK);
+    let pods = peer.at(peer::POD_SELECTOR);
+    let namespaces = peer.at(peer::NAMESPACE_SELECTOR);
     if block.is_set() && (pods.is_set() || namespaces.is_set()) {
         errors.push(peer.forbidden("may not specify both ipBlock and another peer"));
     } else if !block.is_set() && !pods.is_set() && !namespaces.is_set() {

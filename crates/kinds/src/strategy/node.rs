@@ -64,7 +64,8 @@ impl Strategy for Node {
             node::spec::POD_CIDRS.untyped(),
             node::spec::PROVIDER_ID.untyped(),
         ] {
-            let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
+            let new = FieldRef::in_object(new, field);
+            let old = FieldRef::in_object(old, field);
             if !old.is_empty() && new.value != old.value && !gains_family(new.value, old.value) {
                 let why = "node updates may not change it except from \"\" to valid";
                 errors.push(new.forbidden(why));

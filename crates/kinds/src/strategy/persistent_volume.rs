@@ -48,7 +48,8 @@ impl Strategy for PersistentVolume {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::in_object(object, persistent_volume::SPEC), Vec::new());
+        let spec = FieldRef::in_object(object, persistent_volume::SPEC);
+        let mut errors = Vec::new();
         validate_access_modes(&spec.at(persistent_volume_spec::ACCESS_MODES), &mut errors);
         validate_capacity(&spec.at(persistent_volume_spec::CAPACITY), &mut errors);
         validate_reclaim_policy(
@@ -65,7 +66,8 @@ impl Strategy for PersistentVolume {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let (new_spec, old_spec) = (persistent_volume::SPEC.get(new), persistent_volume::SPEC.get(old));
+        let new_spec = persistent_volume::SPEC.get(new);
+        let old_spec = persistent_volume::SPEC.get(old);
         if immutable_source(new_spec, old_spec) != immutable_source(old_spec, old_spec) {
             let why = "Forbidden: spec.persistentvolumesource is immutable after creation";
             errors.push(FieldError::forbidden("spec.persistentvolumesource", why));

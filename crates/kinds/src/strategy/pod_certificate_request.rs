@@ -45,8 +45,8 @@ impl Strategy for PodCertificateRequest {
         }
         spec.at(spec::SIGNER_NAME).validate_unless_empty(qualified_signer, &mut errors);
         validate_user_annotations(&spec.at(spec::UNVERIFIED_USER_ANNOTATIONS), &mut errors);
-        let (expiration, range) =
-            (spec.at(spec::MAX_EXPIRATION_SECONDS), expiration_range(spec.get(spec::SIGNER_NAME)));
+        let expiration = spec.at(spec::MAX_EXPIRATION_SECONDS);
+        let range = expiration_range(spec.get(spec::SIGNER_NAME));
         if expiration.int().is_some_and(|seconds| !range.contains(&seconds)) {
             let (min, max) = range.into_inner();
             errors.push(expiration.invalid(&format!("must be in the range [{min}, {max}]")));

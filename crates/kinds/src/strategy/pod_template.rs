@@ -114,7 +114,8 @@ pub(super) fn validate_label_selector(
 /// Checks that `spec.selector` does not change.
 pub(super) fn validate_selector_unchanged(new: &Object, old: &Object) -> Vec<FieldError> {
     let selector = |object| FieldRef::in_object(object, workload::spec::SELECTOR);
-    let (new, old) = (selector(new), selector(old));
+    let new = selector(new);
+    let old = selector(old);
     let changed = !is_same_selector(new.value, old.value);
     changed.then(|| new.invalid("field is immutable")).into_iter().collect()
 }

@@ -57,12 +57,13 @@ impl Strategy for ResourceQuota {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        let (hard, used) =
-            (resource_quota::status::HARD.get(object), resource_quota::status::USED.get(object));
+        let hard = resource_quota::status::HARD.get(object);
+        let used = resource_quota::status::USED.get(object);
         let amount = |list: &Entries<'_, Quantity>, name: &str| {
             list.json(name).and_then(Value::as_str).unwrap_or("0").to_owned()
         };
-        let (mut requests, mut limits) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
+        let mut limits = Vec::new();
         for name in hard.keys() {
             let text = format!("{name}: {}/{}", amount(&used, name), amount(&hard, name));
             if name.starts_with("limits") { limits.push(text) } else { requests.push(text) }

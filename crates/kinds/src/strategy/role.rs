@@ -33,7 +33,8 @@ fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for rule in FieldRef::in_object(role, role::RULES).elements() {
         rule.at(policy_rule::VERBS).require_value_with("verbs must contain at least one value", &mut errors);
-        let (groups, resources) = (rule.at(policy_rule::API_GROUPS), rule.at(policy_rule::RESOURCES));
+        let groups = rule.at(policy_rule::API_GROUPS);
+        let resources = rule.at(policy_rule::RESOURCES);
         let urls = rule.at(policy_rule::NON_RESOURCE_URLS);
         if !urls.is_empty() {
             if namespaced {

@@ -61,7 +61,8 @@ impl Strategy for RoleBinding {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let (new, old) = (FieldRef::in_object(new, ROLE_REF), FieldRef::in_object(old, ROLE_REF));
+        let new = FieldRef::in_object(new, ROLE_REF);
+        let old = FieldRef::in_object(old, ROLE_REF);
         let changed = new.value != old.value;
         changed.then(|| new.invalid("cannot change roleRef")).into_iter().collect()
     }

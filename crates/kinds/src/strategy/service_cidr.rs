@@ -16,7 +16,8 @@ pub(crate) struct ServiceCidr;
 impl Strategy for ServiceCidr {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let field = FieldRef::in_object(object, service_cidr::spec::CIDRS);
-        let (ranges, mut errors) = (field.elements(), Vec::new());
+        let ranges = field.elements();
+        let mut errors = Vec::new();
         ranges.iter().for_each(|range| range.validate(network, &mut errors));
         match ranges.as_slice() {
             [] => errors.push(field.required("at least one CIDR required")),
@@ -29,7 +30,8 @@ impl Strategy for ServiceCidr {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let [new, old] = [new, old].map(|object| FieldRef::in_object(object, service_cidr::spec::CIDRS));
-        let (now, before) = (new.elements(), old.elements());
+        let now = new.elements();
+        let before = old.elements();
         let is_kept =
             before.len() <= now.len() && before.iter().zip(&now).all(|(old, new)| old.text() == new.text());
         if is_kept { Vec::new() } else { vec![new.invalid("field is immutable")] }

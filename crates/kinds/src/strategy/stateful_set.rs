@@ -102,17 +102,16 @@ impl Strategy for StatefulSet {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        let (ready, desired) = (status::READY_REPLICAS.get(object), spec::REPLICAS.get(object));
+        let ready = status::READY_REPLICAS.get(object);
+        let desired = spec::REPLICAS.get(object);
         let [containers, images, _] = wide_columns(object);
         vec![Column::new("READY", format!("{ready}/{desired}")), containers, images]
     }
 }
 
 fn validate_update_strategy(set: &Object, errors: &mut Vec<FieldError>) {
-    let (kind, rolling) = (
-        FieldRef::in_object(set, update_strategy::TYPE),
-        FieldRef::in_object(set, update_strategy::ROLLING_UPDATE),
-    );
+    let kind = FieldRef::in_object(set, update_strategy::TYPE);
+    let rolling = FieldRef::in_object(set, update_strategy::ROLLING_UPDATE);
     kind.require_one_of(&["OnDelete", "RollingUpdate"], errors);
     if kind.is(StatefulSetUpdateType::OnDelete) && rolling.is_set() {
         return errors.push(rolling.invalid("only allowed for updateStrategy 'RollingUpdate'"));

@@ -35,7 +35,8 @@ impl Strategy for StorageClass {
             storage_class::PROVISIONER.untyped(),
             storage_class::RECLAIM_POLICY.untyped(),
         ] {
-            let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
+            let new = FieldRef::in_object(new, field);
+            let old = FieldRef::in_object(old, field);
             if new.value != old.value && !(new.is_empty() && old.is_empty()) {
                 errors.push(new.forbidden(&format!("updates to {field} are forbidden.")));
             }

@@ -10,7 +10,8 @@ use xebec_model::{WebhookClientConfig, service_reference, webhook_client_config}
 use crate::field_ref::FieldRef;
 
 pub(super) fn validate_config(config: &FieldRef<'_, WebhookClientConfig>, errors: &mut Vec<FieldError>) {
-    let (url, service) = (config.at(webhook_client_config::URL), config.at(webhook_client_config::SERVICE));
+    let url = config.at(webhook_client_config::URL);
+    let service = config.at(webhook_client_config::SERVICE);
     if url.is_set() == service.is_set() {
         errors.push(config.required("exactly one of url or service is required"));
     } else if url.is_set() {

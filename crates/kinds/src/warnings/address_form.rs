@@ -18,7 +18,8 @@ pub(super) fn check_address(field: &FieldRef<'_, Text>, warnings: &mut Vec<Strin
 
 /// Warns about a range that is not in canonical form, or that has bits after its prefix.
 pub(super) fn check_range(field: &FieldRef<'_, Text>, warnings: &mut Vec<String>) {
-    let (path, text) = (&field.path, field.text());
+    let path = &field.path;
+    let text = field.text();
     let Some(range) = parse_range(text) else { return };
     let canonical = range.trunc().to_string();
     if range != range.trunc() {

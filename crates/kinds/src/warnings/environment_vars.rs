@@ -11,7 +11,8 @@ use crate::field_ref::FieldRef;
 pub(super) fn check(container: &FieldRef<'_, Container>, warnings: &mut Vec<String>) {
     let mut names = BTreeSet::new();
     for variable in container.items(container::ENV) {
-        let (name, value) = (variable.get(env_var::NAME), variable.get(env_var::VALUE));
+        let name = variable.get(env_var::NAME);
+        let value = variable.get(env_var::VALUE);
         if names.insert(name) {
             continue;
         }

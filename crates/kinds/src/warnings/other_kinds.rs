@@ -131,7 +131,8 @@ fn check_volume(volume: &Object, warnings: &mut Vec<String>) {
 fn check_quota(quota: &Object, warnings: &mut Vec<String>) {
     let hard = resource_quota::spec::HARD.get(quota);
     for resource in ["cpu", "memory", "ephemeral-storage"] {
-        let (requests, limits) = (format!("requests.{resource}"), format!("limits.{resource}"));
+        let requests = format!("requests.{resource}");
+        let limits = format!("limits.{resource}");
         let requested = hard.get(&requests).or_else(|| hard.get(resource));
         if let (Some(requested), Some(limit)) = (requested, hard.get(&limits))
             && requested > limit

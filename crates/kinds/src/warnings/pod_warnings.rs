@@ -141,7 +141,8 @@ fn check_label_selector(selector: &FieldRef<'_, LabelSelectorSpec>, warnings: &m
 
 /// Checks the field that identifies an item of a list. `seen` collects its values.
 fn check_item_key<'a>(key: &FieldRef<'a, Text>, seen: &mut BTreeSet<&'a str>, warnings: &mut Vec<String>) {
-    let (path, text) = (&key.path, key.text());
+    let path = &key.path;
+    let text = key.text();
     if text.is_empty() {
         warnings.push(format!("{path} is empty"));
     } else if !seen.insert(text) {

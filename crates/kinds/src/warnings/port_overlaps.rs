@@ -54,7 +54,8 @@ pub(super) fn check(containers: &[FieldRef<'_, Container>], warnings: &mut Vec<S
 
 /// The bindings by which later ports find this one.
 fn port_bindings<'a>(port: &FieldRef<'a, ContainerPort>) -> Vec<PortBinding<'a>> {
-    let (number, address) = (port.get(container_port::HOST_PORT), port.get(container_port::HOST_IP));
+    let number = port.get(container_port::HOST_PORT);
+    let address = port.get(container_port::HOST_IP);
     let extra = match (number, address) {
         (0, _) => Some(PortBinding::Pod),
         (_, "") => None,
@@ -65,7 +66,8 @@ fn port_bindings<'a>(port: &FieldRef<'a, ContainerPort>) -> Vec<PortBinding<'a>>
 
 /// The bindings that conflict with this port, with the kind of conflict; the worst first.
 fn overlaps<'a>(port: &FieldRef<'a, ContainerPort>) -> [(PortBinding<'a>, &'static str); 3] {
-    let (number, address) = (port.get(container_port::HOST_PORT), port.get(container_port::HOST_IP));
+    let number = port.get(container_port::HOST_PORT);
+    let address = port.get(container_port::HOST_IP);
     // One port is on a specific address of the node, the other on all addresses.
     let ambiguous =
         if address.is_empty() { PortBinding::NodeAddress(number) } else { PortBinding::Node(number, "") };

@@ -28,7 +28,8 @@ pub async fn rotate_keys(
     let overlap_seconds = u32::try_from(overlap.as_secs()).unwrap_or(u32::MAX);
     let begun = client.rotate_keys(RotateKeysRequest { envelope, overlap_seconds, force }).await;
     begun.map_err(|status| call_error(config, &status))?;
-    let (mut reported, mut answered_at) = (String::new(), Instant::now());
+    let mut reported = String::new();
+    let mut answered_at = Instant::now();
     loop {
         match ask_status(config).await {
             Ok(status) if status.progress.is_empty() => return Ok(status.advice),
@@ -36,7 +37,8 @@ pub async fn rotate_keys(
                 if status.progress != reported {
                     report(&status.progress);
                 }
-                (reported, answered_at) = (status.progress, Instant::now());
+                reported = status.progress;
+                answered_at = Instant::now();
             }
             Err(error) if answered_at.elapsed() > SILENCE_TIMEOUT => return Err(error),
             Err(_) => {}

@@ -43,7 +43,8 @@ impl LocalMaster {
             .await
             .map_err(|_| silence_error(config, &format!("no answer within {TIMEOUT:?}")))?
             .map_err(|error| silence_error(config, &xebec_rpc::error::with_causes(&error)))?;
-        let (own_id, cluster_id) = (identity.raft_id, identity.cluster_id);
+        let own_id = identity.raft_id;
+        let cluster_id = identity.cluster_id;
         let envelope = Some(Envelope { cluster_id, from: own_id, to: own_id });
         Ok(Self { client: HostClient::new(channel), envelope })
     }
@@ -61,7 +62,8 @@ pub(super) fn call_error(config: &MasterConfig, status: &Status) -> MasterError 
 }
 
 fn silence_error(config: &MasterConfig, why: &str) -> MasterError {
-    let (name, address) = (&config.name, &config.peer_address);
+    let name = &config.name;
+    let address = &config.peer_address;
     MasterError::Refused(format!(
         "the master {name} does not answer at peer_address = {address:?}: {why}: check that it is running on this host"
     ))

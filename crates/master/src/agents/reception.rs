@@ -46,7 +46,8 @@ impl HeartbeatReception {
     pub(super) fn record_tick(&mut self, now: Instant) -> Option<Duration> {
         let stall = self.stall(now);
         self.returned_since_tick = 0;
-        (self.last_break_end, self.last_tick) = (self.unbroken_since(now), now);
+        self.last_break_end = self.unbroken_since(now);
+        self.last_tick = now;
         stall
     }
 

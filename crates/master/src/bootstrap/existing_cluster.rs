@@ -41,7 +41,8 @@ pub(crate) fn can_join_existing(config: &MasterConfig) -> bool {
 
 /// The error for a bootstrap master of an existing cluster, with the possible solutions.
 pub(crate) fn second_cluster_error(config: &MasterConfig, evidence: &str) -> MasterError {
-    let (dir, name) = (config.data_dir.display(), &config.name);
+    let dir = config.data_dir.display();
+    let name = &config.name;
     MasterError::Refused(format!(
         "data_dir = {dir} contains no master data, but a cluster already exists ({evidence}): bootstrap \
          would create a second one; if the data disk is not mounted, mount it and restart; if the data is \

@@ -44,7 +44,8 @@ pub(crate) fn check_against_store(
     membership: &BootstrappedMaster,
     node: &RaftNode,
 ) -> Result<(), MasterError> {
-    let (own, members) = (&membership.identity, node.members());
+    let own = &membership.identity;
+    let members = node.members();
     let why = if stored_cluster_id(&node.state()).is_some_and(|id| id != own.cluster_id) {
         "cluster_id is not that of the cluster in the databases"
     } else if members.iter().all(|known| known.raft_id != own.raft_id)

@@ -21,7 +21,8 @@ const DAMAGED_IDENTITY_FILE: &str = "meta.json.damaged";
 
 /// Writes the identity anew from the state, if it is lost. Otherwise the start goes on, and says what is wrong.
 pub(crate) async fn restore_identity(config: &MasterConfig) -> Result<(), MasterError> {
-    let (dir, name) = (&config.data_dir, &config.name);
+    let dir = &config.data_dir;
+    let name = &config.name;
     let is_lost = matches!(Identity::load(dir, name), Ok(None) | Err(IdentityError::Damaged { .. }));
     // A first start and a recovery have no identity yet.
     if !is_lost || FirstStart::is_marked(dir) || staging::is_staged(dir) {

@@ -59,7 +59,8 @@ impl FirstStart {
         // Not the process ID, which is always the same in a container.
         let suffix = rand::random::<u32>();
         for name in DATABASES {
-            let (path, aside) = (dir.join(name), dir.join(format!("{name}.aside-{suffix:08x}")));
+            let path = dir.join(name);
+            let aside = dir.join(format!("{name}.aside-{suffix:08x}"));
             if holds_data(&path)? {
                 tracing::warn!(aside = %aside.display(), "moving aside data of an interrupted first start");
                 fs::rename(&path, &aside).map_err(|source| MasterError::Io { path, source })?;

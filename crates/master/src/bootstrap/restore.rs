@@ -63,10 +63,13 @@ async fn install_archive(
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     set_cluster_id(&mut state, &identity.cluster_id);
     state = state.renumbered_after(revision_bound(state.revision(), taken_at_us, now.as_microsecond()));
-    let (dir, revision) = (&config.data_dir, state.revision());
+    let dir = &config.data_dir;
+    let revision = state.revision();
     encryption.apply(&config.name)?;
-    let (folder, cipher, raft_id, member) =
-        (dir.clone(), encryption.cipher(), identity.raft_id, member_from_config(config));
+    let folder = dir.clone();
+    let cipher = encryption.cipher();
+    let raft_id = identity.raft_id;
+    let member = member_from_config(config);
     let seed = move || xebec_raft::seed_databases(&folder, &cipher, raft_id, member, state, history);
     let seeded = tokio::task::spawn_blocking(seed).await.unwrap_or_else(|panic| Err(panic.into()));
     seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;

@@ -50,7 +50,8 @@ pub async fn recover(config: &MasterConfig, source: DataSource) -> Result<usize,
             ))
         },
     )?;
-    let (dir, objects) = (&config.data_dir, content.state.object_count());
+    let dir = &config.data_dir;
+    let objects = content.state.object_count();
     staging::store_beside_data(dir, content)
         .map_err(|error| MasterError::Refused(format!("{}: {error}", dir.display())))?;
     // With the identity, a start would discard the archive. Without it, the archive replaces the databases.
@@ -74,7 +75,9 @@ async fn read_content(
     config: &MasterConfig,
     source: DataSource,
 ) -> Result<(BackupContent, ClusterKeys), MasterError> {
-    let (dir, name, (mut identity, cipher)) = (&config.data_dir, &config.name, open_folder(config).await?);
+    let dir = &config.data_dir;
+    let name = &config.name;
+    let (mut identity, cipher) = open_folder(config).await?;
     let StoppedState { state, history } = match source {
         DataSource::StateOnly => xebec_raft::read_state_without_log(dir, name, &cipher)?,
         DataSource::StateAndLog => {

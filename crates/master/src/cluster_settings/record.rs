@@ -98,7 +98,8 @@ mod tests {
     #[test]
     fn setting_lasts_until_its_master_drops_it() {
         let timeout = |starts: &[_]| after(starts).expect("accepted").node_timeout_seconds;
-        let (seven, nine) = ("node_timeout_seconds = 7", "node_timeout_seconds = 9");
+        let seven = "node_timeout_seconds = 7";
+        let nine = "node_timeout_seconds = 9";
         assert_eq!(timeout(&[(1, seven), (3, "external_ip_ranges = []")]), Some(7));
         assert_eq!(timeout(&[(1, seven), (1, "")]), None);
         assert_eq!(timeout(&[(1, seven), (2, nine), (1, "")]), Some(9));

@@ -179,7 +179,8 @@ impl ClusterConfig {
 
     /// Checks that the pod network of a new cluster has room for a node, since it cannot grow later.
     pub(crate) fn check_room_for_nodes(&self) -> Result<(), String> {
-        let ([pods, _], node_prefix) = (self.networks()?, self.node_cidr_mask_size());
+        let [pods, _] = self.networks()?;
+        let node_prefix = self.node_cidr_mask_size();
         match pods.range(IpFamily::V4) {
             Some(range) if range.prefix_len() > node_prefix => Err(too_small(pods, node_prefix)),
             _ => Ok(()),
@@ -192,12 +193,13 @@ impl ClusterConfig {
             self.pod_cidr.get_or_insert_with(|| "fd42::/48".to_owned());
             self.service_cidr.get_or_insert_with(|| "fd43::/112".to_owned());
         }
-        let (networks, family) = (self.networks()?, IpFamily::of(master));
+        let networks = self.networks()?;
+        let family = IpFamily::of(master);
         if networks.iter().all(|network| family.has(network.primary().addr())) {
             return Ok(self);
         }
-        let (name, example) =
-            (family.name(), family.pick("10.42.0.0/16 and 10.43.0.0/16", "fd42::/48 and fd43::/112"));
+        let name = family.name();
+        let example = family.pick("10.42.0.0/16 and 10.43.0.0/16", "fd42::/48 and fd43::/112");
         Err(format!(
             "this master has an {name} address: begin cluster.pod_cidr and cluster.service_cidr with {name} \
              ranges, such as {example}"
@@ -233,7 +235,8 @@ impl ClusterConfig {
 
     /// `None` if the history is switched off.
     pub(crate) fn history_limits(&self) -> Result<Option<HistoryLimits>, String> {
-        let (days, size) = (self.history_days.unwrap_or(7), self.history_size.as_deref().unwrap_or("256Mi"));
+        let days = self.history_days.unwrap_or(7);
+        let size = self.history_size.as_deref().unwrap_or("256Mi");
         let bytes = parse_bytes(size).filter(|bytes| HISTORY_BYTES.contains(bytes)).ok_or_else(|| {
             format!("cluster.history_size = {size:?}: expected 16Mi to 4Gi; history_days = 0 switches it off")
         })?;

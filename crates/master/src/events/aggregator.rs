@@ -95,7 +95,8 @@ mod tests {
 
     #[test]
     fn events_are_combined_from_the_tenth_message_on() {
-        let (event_aggregator, now) = (EventAggregator::default(), Timestamp::UNIX_EPOCH);
+        let event_aggregator = EventAggregator::default();
+        let now = Timestamp::UNIX_EPOCH;
         let later = now.checked_add(jiff::SignedDuration::from_secs(601)).expect("in range");
         let aggregated = |set: &str, numbers: std::ops::Range<usize>, now: Timestamp| {
             numbers
@@ -111,7 +112,8 @@ mod tests {
 
     #[test]
     fn groups_are_bounded() {
-        let (event_aggregator, now) = (EventAggregator::default(), Timestamp::UNIX_EPOCH);
+        let event_aggregator = EventAggregator::default();
+        let now = Timestamp::UNIX_EPOCH;
         for set in 0..2 * MAX_GROUPS {
             event_aggregator.should_aggregate(&event(&set.to_string(), 0), now);
         }

@@ -13,7 +13,8 @@ const COMPONENT: &str = "apiserver";
 /// Records the calls that fail from now on. Runs until it is dropped.
 pub(crate) fn record(api: Arc<ApiServer>) -> impl Future<Output = ()> {
     let mut failures = api.admission_control().webhook_failures();
-    let (recorder, context) = (EventRecorder::new(api), RequestContext::internal(COMPONENT));
+    let recorder = EventRecorder::new(api);
+    let context = RequestContext::internal(COMPONENT);
     async move {
         loop {
             match failures.recv().await {

@@ -51,7 +51,8 @@ const REMINDER: Duration = Duration::from_secs(900);
 
 /// Runs until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    let (mut revisions, api) = (term.context.revisions.clone(), &term.context.api);
+    let mut revisions = term.context.revisions.clone();
+    let api = &term.context.api;
     let mut issuer =
         CertificateIssuer { term: &term, reported: BTreeSet::new(), reported_since: Instant::now() };
     loop {
@@ -85,7 +86,8 @@ struct CertificateIssuer<'a> {
 impl CertificateIssuer<'_> {
     /// Runs at most one order. Returns the time until the next is due.
     async fn step(&mut self) -> Result<Duration, ApiError> {
-        let (storage, now) = (AcmeStorage(self.term), self.term.context.clock.now().as_second());
+        let storage = AcmeStorage(self.term);
+        let now = self.term.context.clock.now().as_second();
         let mut ledger = storage.ledger();
         let CertificateWishes { wanted, mut problems } = self.read_wishes(&ledger);
         let settings = match AcmeSettings::from_secret(storage.settings().as_ref()) {
@@ -150,7 +152,8 @@ impl CertificateIssuer<'_> {
         key: &str,
         certificate: &WantedCertificate,
     ) -> Result<(), ApiError> {
-        let (storage, now) = (AcmeStorage(self.term), || self.term.context.clock.now().as_second());
+        let storage = AcmeStorage(self.term);
+        let now = || self.term.context.clock.now().as_second();
         // The CA hears nothing from a leader that cannot write.
         ledger.begin(key, certificate, now());
         storage.save_ledger(&ledger).await?;
@@ -175,7 +178,8 @@ impl CertificateIssuer<'_> {
     async fn report(&mut self, problems: Vec<(Object, String)>) {
         let mut known = std::mem::take(&mut self.reported);
         if self.reported_since.elapsed() >= REMINDER {
-            (known, self.reported_since) = (BTreeSet::new(), Instant::now());
+            known = BTreeSet::new();
+            self.reported_since = Instant::now();
         }
         for (object, message) in problems {
             let key = (object.uid().to_owned(), message.clone());

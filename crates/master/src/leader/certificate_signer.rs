@@ -21,7 +21,8 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// Signs requests until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    let (mut revisions, mut done) = (term.context.revisions.clone(), 0);
+    let mut revisions = term.context.revisions.clone();
+    let mut done = 0;
     loop {
         let state = term.context.api.state();
         let is_done = state.changed_at(REQUESTS) <= done || answer_changed(&term, &state, done).await;

@@ -29,8 +29,10 @@ const MAX_CONCURRENT_ATTEMPTS: usize = 32;
 
 /// Runs until the term ends. Calls in progress are dropped then, and the next leader repeats them.
 pub(crate) async fn run(term: LeaderTerm) {
-    let (view, mut queue) = (LiveView::new(&term), CallQueue::new());
-    let (mut revisions, mut seen) = (term.context.revisions.clone(), Arc::new(State::default()));
+    let view = LiveView::new(&term);
+    let mut queue = CallQueue::new();
+    let mut revisions = term.context.revisions.clone();
+    let mut seen = Arc::new(State::default());
     let mut attempts = FuturesUnordered::new();
     loop {
         revisions.borrow_and_update();

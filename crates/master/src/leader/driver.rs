@@ -166,14 +166,15 @@ impl ControllerDriver {
             return;
         }
         self.view.kinds = self.view.term.context.api.kinds(&state);
-        let (earlier, objects) =
-            (std::mem::replace(&mut self.view.state, state.clone()), self.view.term.objects.clone());
+        let earlier = std::mem::replace(&mut self.view.state, state.clone());
+        let objects = self.view.term.objects.clone();
         let read_changes = || state_changes::changes_since(&earlier, &state, &objects);
         let Some(changes) = read_changes() else {
             self.view.index = ObjectIndex::from_state(&state);
             return self.add_all();
         };
-        let (mut held, mut bytes) = (Vec::new(), 0);
+        let mut held = Vec::new();
+        let mut bytes = 0;
         for change in changes {
             self.view.index.apply_change(&change);
             bytes += object_tree_bytes(&change.object);
@@ -209,15 +210,18 @@ impl ControllerDriver {
     fn reconcile(&mut self, work: WorkItem, now: Instant) -> Duration {
         self.view.controller_index = work.0;
         self.view.reads.set(0);
-        let (controller, started_at) = (&self.controllers[work.0], Instant::now());
-        let (name, time_of_day) = (controller.name(), self.view.term.context.clock.now());
+        let controller = &self.controllers[work.0];
+        let started_at = Instant::now();
+        let name = controller.name();
+        let time_of_day = self.view.term.context.clock.now();
         let plan = panics::catch(|| controller.reconcile(&self.view, &work.1, time_of_day));
         let used = started_at.elapsed();
         self.queue.charge(&work, used);
         match plan {
             Some(plan) => self.follow_plan(work, name, plan, now),
             None => {
-                let (term, key) = (self.view.term.clone(), work.1.clone());
+                let term = self.view.term.clone();
+                let key = work.1.clone();
                 let span = reconcile_span(name, &key);
                 self.plans.start(
                     work,
@@ -240,7 +244,8 @@ impl ControllerDriver {
             self.view.refusals.remove(&work);
             return self.queue.finish(work, WorkOutcome::Done(plan.requeue_after), now);
         }
-        let (term, key) = (self.view.term.clone(), work.1.clone());
+        let term = self.view.term.clone();
+        let key = work.1.clone();
         let span = reconcile_span(controller, &key);
         self.plans.start(work, plan.size_bytes(), execute_plan(term, controller, key, plan).instrument(span));
     }

@@ -119,7 +119,8 @@ mod tests {
         let put = |(name, json): (&str, &'static str)| {
             Operation::Put(Key::new(EVENTS, "default", name), json.into())
         };
-        let (normal, warning) = (r#"{"type":"Normal"}"#, r#"{"type":"Warning"}"#);
+        let normal = r#"{"type":"Normal"}"#;
+        let warning = r#"{"type":"Warning"}"#;
         let expired = r#"{"lastTimestamp":"2020-01-01T00:00:00Z","type":"Warning"}"#;
         let operations =
             [("e", warning), ("d", normal), ("c", warning), ("b", normal), ("a", expired)].map(put).into();

@@ -22,7 +22,8 @@ pub(crate) async fn execute(
 ) -> Result<(), ApiError> {
     let api = &term.context.api;
     let context = RequestContext::system(component, term.number);
-    let (mut creates, mut pod_batch) = (Vec::new(), 1);
+    let mut creates = Vec::new();
+    let mut pod_batch = 1;
     for action in actions {
         if let Action::Create(object) = action {
             let is_pod = object.kind() == "Pod";

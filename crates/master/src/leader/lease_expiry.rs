@@ -28,7 +28,8 @@ pub(crate) async fn run(term: LeaderTerm) {
     let mut losses = NodeLosses::default();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let (nodes, listening_since) = (silent_nodes(&term), (term.context.listening_since)());
+        let nodes = silent_nodes(&term);
+        let listening_since = (term.context.listening_since)();
         for node in losses.find_fenced(nodes, listening_since, Instant::now()) {
             if let Err(error) = Box::pin(execute(&term, COMPONENT, mark_fenced(&term, node))).await {
                 tracing::warn!(%error, "failed to mark a node as fenced; will retry");
@@ -105,7 +106,8 @@ mod tests {
     /// The first second at which the node counts as fenced. `observe` gives the node if it is silent, and the
     /// second since which the leader listens.
     fn fenced_at(observe: impl Fn(u64) -> (Option<Object>, u64)) -> Option<u64> {
-        let (mut losses, start) = (NodeLosses::default(), Instant::now());
+        let mut losses = NodeLosses::default();
+        let start = Instant::now();
         let at = |second| start + Duration::from_secs(second);
         (0..1000).find(|second| {
             let (node, listening_since) = observe(*second);

@@ -45,7 +45,9 @@ impl MetricFetches {
                 memories.entry(key.clone()).or_default().history = Some(history)
             }
             AutoscalerTask::Measure(request) if self.running.insert(key.clone()) => {
-                let (term, work, slots) = (term.clone(), work.clone(), self.slots.clone());
+                let term = term.clone();
+                let work = work.clone();
+                let slots = self.slots.clone();
                 self.tasks.spawn(async move {
                     let _slot = slots.acquire().await;
                     (work, Box::pin(measure(&term, request)).await)

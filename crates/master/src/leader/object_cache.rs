@@ -126,7 +126,8 @@ mod tests {
     fn an_object_is_decoded_once_until_others_push_it_out() {
         let cache = ObjectCache::default();
         let read = |revision| cache.read(&entry(revision, MAX_JSON_BYTES / 3)).expect("JSON");
-        let (first, second) = (read(1), read(2));
+        let first = read(1);
+        let second = read(2);
         assert_eq!((first.resource_version(), second.resource_version()), ("1", "2"));
         assert!(is_shared(&first, &read(1)));
         read(3);
@@ -137,7 +138,8 @@ mod tests {
     async fn an_object_goes_once_nobody_reads_it() {
         let cache = Arc::new(ObjectCache::default());
         let read = |revision| cache.read(&entry(revision, 1)).expect("JSON");
-        let (used, unused) = (read(1), read(2));
+        let used = read(1);
+        let unused = read(2);
         for _ in 0..2 {
             tokio::time::timeout(EXPIRY_INTERVAL * 3 / 2, cache.clone().expire())
                 .await

@@ -10,7 +10,9 @@ use xebec_api::object::Object;
 pub(super) fn contain<T>(component: &str, object: &Object, work: impl FnOnce() -> T) -> Option<T> {
     let result = catch(work);
     if result.is_none() {
-        let (kind, namespace, name) = (object.kind(), object.namespace(), object.name());
+        let kind = object.kind();
+        let namespace = object.namespace();
+        let name = object.name();
         tracing::error!(component, kind, namespace, name, "panicked on an object; skipping it");
     }
     result

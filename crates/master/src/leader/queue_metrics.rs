@@ -27,9 +27,14 @@ pub(crate) struct QueueMetrics {
 impl QueueMetrics {
     pub(crate) fn new(registry: &mut Registry) -> Self {
         let histogram: fn() -> Histogram = || Histogram::new(exponential_buckets(1e-4, 10.0, 6));
-        let (adds, retries, depth) = Default::default();
         let [waiting, working] = [histogram; 2].map(Family::new_with_constructor);
-        let metrics = Self { adds, retries, depth, waiting, working };
+        let metrics = Self {
+            adds: Default::default(),
+            retries: Default::default(),
+            depth: Default::default(),
+            waiting,
+            working,
+        };
         registry.register("workqueue_adds", "Keys that were queued", metrics.adds.clone());
         registry.register("workqueue_retries", "Keys that failed", metrics.retries.clone());
         registry.register("workqueue_depth", "Keys that wait", metrics.depth.clone());

@@ -57,7 +57,8 @@ impl RunningPlans {
         execution: impl Future<Output = PlanOutcome> + Send + 'static,
     ) {
         let load = self.by_namespace.entry(work.1.namespace.clone()).or_default();
-        (load.plans, load.bytes) = (load.plans + 1, load.bytes + bytes);
+        load.plans += 1;
+        load.bytes += bytes;
         self.tasks.spawn(async move { (work, bytes, execution.await) });
     }
 
@@ -88,7 +89,8 @@ mod tests {
     #[tokio::test]
     async fn full_namespace_leaves_room_for_others() {
         for (bytes, expected) in [(0, MAX_PLANS_PER_NAMESPACE), (MAX_PLAN_BYTES, 8), (1 << 30, 1)] {
-            let (mut plans, mut started) = (RunningPlans::default(), 0);
+            let mut plans = RunningPlans::default();
+            let mut started = 0;
             while plans.has_room_for("busy") {
                 plans.start((started, ObjectKey::new("pods", "busy", "a")), bytes, async { Ok(None) });
                 started += 1;

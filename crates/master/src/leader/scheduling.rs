@@ -123,15 +123,18 @@ impl Scheduler {
         self.cache.take_events().iter().for_each(|event| self.queue.wake(event));
         let now = self.term.since.elapsed();
         if now >= self.next_repeat {
-            (self.next_repeat, self.repeats_events) = (now + EVENT_REPEAT_INTERVAL, true);
+            self.next_repeat = now + EVENT_REPEAT_INTERVAL;
+            self.repeats_events = true;
             self.queue.wake_all();
         }
     }
 
     /// Schedules some pods and starts their writes. Returns false if none was ready.
     fn pass(&mut self) -> bool {
-        let (metrics, started_at) = (&self.term.scheduler_metrics, Instant::now());
-        let (now, limit) = (self.term.since.elapsed(), MAX_PODS_PER_PASS.min(self.writes.free_slots()));
+        let metrics = &self.term.scheduler_metrics;
+        let started_at = Instant::now();
+        let now = self.term.since.elapsed();
+        let limit = MAX_PODS_PER_PASS.min(self.writes.free_slots());
         self.queue.end_backoffs(now);
         let turns = (0..limit).take_while(|count| *count == 0 || started_at.elapsed() < MAX_TIME_PER_PASS);
         let pods = turns.map_while(|_| self.queue.pop());

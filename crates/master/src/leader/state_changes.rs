@@ -29,7 +29,8 @@ pub(crate) fn changes_since<'a>(
     cache: &'a ObjectCache,
 ) -> Option<impl Iterator<Item = ObjectChange>> {
     let resources = state.changed_resources(earlier.revision()).ok()?;
-    let (mut events, mut compared) = (Vec::new(), Vec::new());
+    let mut events = Vec::new();
+    let mut compared = Vec::new();
     for resource in resources.filter(|resource| !resource.starts_with(INTERNAL_PREFIX)) {
         match state.events(resource, earlier.revision()) {
             Ok(more) => events.extend(more),
@@ -69,7 +70,8 @@ fn compare_states<'a>(
     resource: &'a str,
     cache: &'a ObjectCache,
 ) -> impl Iterator<Item = ObjectChange> {
-    let (mut before, mut differing) = (earlier.list(resource, None).peekable(), Vec::new());
+    let mut before = earlier.list(resource, None).peekable();
+    let mut differing = Vec::new();
     for (namespace, name, entry) in state.list(resource, None) {
         while let Some((.., gone)) = before.next_if(|old| (old.0, old.1) < (namespace, name)) {
             differing.push((Some(gone), None));

@@ -47,7 +47,8 @@ fn leading(term: Option<u64>) -> Leadership {
 }
 
 fn term(api: &Arc<ApiServer>) -> LeaderTerm {
-    let (context, cancellation) = (leader_context(api), CancellationToken::new());
+    let context = leader_context(api);
+    let cancellation = CancellationToken::new();
     LeaderTerm {
         number: 1,
         since: Instant::now(),
@@ -62,7 +63,8 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
 }
 
 fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
-    let (store, (sender, revisions)) = (api.store().clone(), watch::channel(0));
+    let store = api.store().clone();
+    let (sender, revisions) = watch::channel(0);
     tokio::spawn(async move { wakeups::relay(&*store, sender).await });
     Arc::new(LeaderContext {
         api: api.clone(),
@@ -132,7 +134,8 @@ impl TestCluster {
             let scheduled = xebec_model::condition::find(pod, "PodScheduled");
             let message =
                 scheduled.and_then(|scheduled| scheduled.json()["message"].as_str()).unwrap_or_default();
-            let (name, node) = (pod.text(&["metadata", "generateName"]), pod.text(&["spec", "nodeName"]));
+            let name = pod.text(&["metadata", "generateName"]);
+            let node = pod.text(&["spec", "nodeName"]);
             let name = name.rsplitn(3, '-').last().unwrap_or_default();
             format!("{name} on {node:?} {message}").trim().to_owned()
         };
@@ -179,7 +182,8 @@ async fn a_deleted_definition_takes_its_objects_and_their_dependents() {
     cluster.create(definition).await;
     cluster.settle().await;
     cluster.create_json(json!({"apiVersion": "a.io/v2", "kind": "Boat", "metadata": {"name": "a"}})).await;
-    let (boats, mut log) = (cluster.list("a.io/boats", ""), config_map("default", "log"));
+    let boats = cluster.list("a.io/boats", "");
+    let mut log = config_map("default", "log");
     log["metadata"]["ownerReferences"] =
         json!([{"apiVersion": "a.io/v2", "kind": "Boat", "name": "a", "uid": boats[0].uid()}]);
     cluster.create_json(log).await;

@@ -19,9 +19,12 @@ const ROUTINE_RESOURCES: [&str; 4] = ["configmaps", "coordination.k8s.io/leases"
 
 /// Passes on the revisions of a store until it stops. Must run on the store's threads.
 pub(super) async fn relay(store: &dyn Store, loops: watch::Sender<u64>) {
-    let (mut revisions, mut gathering) = (store.revisions(), pin!(sleep(Duration::ZERO)));
+    let mut revisions = store.revisions();
+    let mut gathering = pin!(sleep(Duration::ZERO));
     loop {
-        let (state, now, known) = (store.state(), Instant::now(), *loops.borrow());
+        let state = store.state();
+        let now = Instant::now();
+        let known = *loops.borrow();
         let is_new = state.revision() != known;
         let is_held = is_new && now < gathering.deadline() && is_routine(&state, known);
         if is_new && !is_held {
@@ -55,7 +58,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_a_stream_of_routine_changes_gathers() {
-        let (store, (sender, mut loops)) = (Arc::new(MemoryStore::default()), watch::channel(0));
+        let store = Arc::new(MemoryStore::default());
+        let (sender, mut loops) = watch::channel(0);
         let followed = store.clone();
         tokio::spawn(async move { relay(&*followed, sender).await });
         let mut delays = Vec::new();

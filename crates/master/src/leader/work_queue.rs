@@ -174,7 +174,8 @@ mod tests {
 
     #[test]
     fn namespaces_share_the_time() {
-        let (mut queue, now) = (WorkQueue::new(()), Instant::now());
+        let mut queue = WorkQueue::new(());
+        let now = Instant::now();
         ["a1", "a2", "a3", "b1", "b2", "b3", "b4", "c1"].into_iter().for_each(|key| queue.add(key));
         let mut order = Vec::new();
         while let Some(key) = queue.pop_where(now, |namespace| namespace != "c") {

@@ -79,7 +79,8 @@ impl ManifestFolder {
                 {
                     let mut file = known.remove(&path).unwrap_or_default();
                     if file.version != version_of(&found) {
-                        (file.version, file.is_read) = (version_of(&found), false);
+                        file.version = version_of(&found);
+                        file.is_read = false;
                     } else if !file.is_read
                         && let Err(error) = file.read(&path, &found)
                     {

@@ -22,7 +22,8 @@ struct TestMasters {
 impl TestMasters {
     async fn start() -> Self {
         let api = Arc::new(ApiServer::new(Arc::new(MemoryStore::default()), ApiServerSettings::default()));
-        let (admin, dir) = (RequestContext::internal("admin"), tempfile::tempdir().expect("a folder"));
+        let admin = RequestContext::internal("admin");
+        let dir = tempfile::tempdir().expect("a folder");
         xebec_apiserver::system_objects::reconcile(&api, &admin).await.expect("created");
         let tasks = ["m1", "m2"].map(|master| {
             fs::create_dir(dir.path().join(master)).expect("a folder");

@@ -24,7 +24,8 @@ pub(super) fn load_settings(config: &MasterConfig) -> Result<ApiServerSettings, 
 
 /// Reconciles the system objects once. It needs a leader, so the master serves in the meantime.
 pub(super) async fn reconcile_defaults(api: Arc<ApiServer>) {
-    let (context, mut delay) = (RequestContext::internal("bootstrap"), FIRST_RETRY_DELAY);
+    let context = RequestContext::internal("bootstrap");
+    let mut delay = FIRST_RETRY_DELAY;
     while let Err(error) = xebec_apiserver::system_objects::reconcile(&api, &context).await {
         // Early failures are normal: the other masters start too.
         if delay == MAX_RETRY_DELAY {

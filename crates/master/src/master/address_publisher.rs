@@ -15,7 +15,8 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Publishes every change of the masters' addresses and of the CAs, and replaces a certificate that was revoked.
 pub(super) async fn publish_changes(shared: Arc<MasterContext>) {
-    let (mut published, mut key_changes) = (None, shared.keys.subscribe());
+    let mut published = None;
+    let mut key_changes = shared.keys.subscribe();
     loop {
         key_changes.mark_unchanged();
         let current = (

@@ -29,7 +29,9 @@ pub(super) async fn prepare_folder(
     peers: &TcpListener,
     stop: &CancellationToken,
 ) -> Result<BootstrappedMaster, MasterError> {
-    let (config, plan, stop) = (config.clone(), plan.clone(), stop.child_token());
+    let config = config.clone();
+    let plan = plan.clone();
+    let stop = stop.child_token();
     let peers = peers.as_fd().try_clone_to_owned().map_err(system_error)?;
     let prepare = move || {
         if let Some(cipher) = plan.present_cipher() {
@@ -65,7 +67,8 @@ async fn run_agreement(
     peers: std::net::TcpListener,
     stop: &CancellationToken,
 ) -> Result<(), MasterError> {
-    let (peers, mut tasks) = (TcpListener::from_std(peers).map_err(system_error)?, JoinSet::new());
+    let peers = TcpListener::from_std(peers).map_err(system_error)?;
+    let mut tasks = JoinSet::new();
     let replica = start_replica(
         config,
         membership,

@@ -84,7 +84,8 @@ async fn wait_for_state(
     node: &RaftNode,
 ) -> Result<(), MasterError> {
     if let MembershipOrigin::Founder(keys) = &membership.origin {
-        let (identity, cipher) = (&membership.identity, SealingKey::new(&membership.sealing_key)?);
+        let identity = &membership.identity;
+        let cipher = SealingKey::new(&membership.sealing_key)?;
         node.bootstrap(bootstrap::member_from_config(config)).await?;
         let mut transaction = keys.bootstrap_transaction(&identity.cluster_id, &cipher)?;
         let settings = config.founding_settings().map_err(MasterError::Refused)?;
@@ -119,7 +120,8 @@ async fn wait_until_rebuilt(node: &RaftNode) -> Result<(), MasterError> {
 }
 
 async fn wait_for_first_entries(node: &RaftNode) -> Result<(), MasterError> {
-    let (mut revisions, mut deadline) = (node.revisions(), Instant::now() + JOIN_TIMEOUT);
+    let mut revisions = node.revisions();
+    let mut deadline = Instant::now() + JOIN_TIMEOUT;
     while timeout_at(deadline, revisions.wait_for(|revision| *revision > 0)).await.is_err() {
         if !node.is_receiving_snapshot() {
             let why = format!(

@@ -32,7 +32,8 @@ impl Collector for StoreMetrics {
         let Some(master) = self.0.upgrade() else { return Ok(()) };
         let StoreStatistics { report, limit_bytes, lag, leader_changes, syncs, sync_time } =
             master.node.statistics();
-        let (leadership, state) = (master.node.leadership().borrow().clone(), master.node.state());
+        let leadership = master.node.leadership().borrow().clone();
+        let state = master.node.state();
         let mut add = |name: &str, help: &str, metric: &dyn EncodeMetric| {
             metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
         };
@@ -88,8 +89,10 @@ impl Collector for StoreMetrics {
 }
 
 fn encode_certificate_ends(master: &MasterContext, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let (name, help) = ("xebec_certificate_expiration_timestamp_seconds", "When a certificate expires");
-    let (keys, mut family) = (master.keys(), encoder.encode_descriptor(name, help, None, MetricType::Gauge)?);
+    let name = "xebec_certificate_expiration_timestamp_seconds";
+    let help = "When a certificate expires";
+    let keys = master.keys();
+    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     let [client_port, peer_port] = master.ports.each_ref().map(|port| port.certificate.expires_at());
     for (certificate, end) in [
         ("ca", expires_at(keys.authority().der())),

@@ -159,7 +159,8 @@ async fn master_renews_the_certificates_of_both_its_ports() {
     let before = names.map(|name| (read(&format!("{name}.key")), read(&format!("{name}.crt"))));
     key_upkeep::adopt(&master.shared, master.shared.keys()).expect("renewed");
     for (name, (old_key, old_certificate)) in names.into_iter().zip(before) {
-        let (key, certificate) = (read(&format!("{name}.key")), read(&format!("{name}.crt")));
+        let key = read(&format!("{name}.key"));
+        let certificate = read(&format!("{name}.crt"));
         assert!(key != old_key && certificate != old_certificate, "{name}: key and certificate are new");
         assert_eq!(user(&certificate).name, user(&old_certificate).name, "{name}: the subject is unchanged");
         ServingCertificate::new(&key, &certificate, ca).expect("valid key pair");

@@ -33,7 +33,9 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
         return;
     };
     let announcer = AddressAnnouncer::start();
-    let (mut table, mut confirmed_at, mut has_failed) = (None, None::<Instant>, false);
+    let mut table = None;
+    let mut confirmed_at = None::<Instant>;
+    let mut has_failed = false;
     while !shared.stop.is_cancelled() {
         let Ok(synced) = spawn_blocking(move || sync_table(table, shared_address, own)).await else { break };
         if let Err(error) = &synced
@@ -41,7 +43,8 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
         {
             tracing::error!(%error, "cannot serve cluster.virtual_ip: it needs root and nftables");
         }
-        (has_failed, table) = (synced.is_err(), synced.ok());
+        has_failed = synced.is_err();
+        table = synced.ok();
         if let Ok(Ok(())) = timeout(CHECK_INTERVAL, shared.node.barrier()).await {
             confirmed_at = Some(Instant::now());
         }
@@ -68,15 +71,16 @@ fn sync_table(
     let to = |rule: Expressions, address: SocketAddr| {
         to_port(destination(rule, address.ip().into()), address.port())
     };
-    let (redirect, redirected) =
-        (to(transport(family, TCP), shared).dnat(own), to(tcp_syn(family), own).has_dnat());
+    let redirect = to(transport(family, TCP), shared).dnat(own);
+    let redirected = to(tcp_syn(family), own).has_dnat();
     let rules = [
         (PREROUTING, redirect.clone()),
         (OUTPUT, redirect),
         (INPUT, has_host_socket(redirected.clone()).accept()),
         (INPUT, redirected.drop()),
     ];
-    let (mut transaction, rule_count) = (NftTransaction::new(VIRTUAL_IP_TABLE), rules.len());
+    let mut transaction = NftTransaction::new(VIRTUAL_IP_TABLE);
+    let rule_count = rules.len();
     transaction.replace_table(&[PREROUTING, OUTPUT, INPUT]);
     for (chain, rule) in rules {
         transaction.append_rule(chain.name, &rule.into_attributes());

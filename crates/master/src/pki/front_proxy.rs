@@ -25,8 +25,8 @@ const ED25519_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70
 pub(crate) fn issue_front_proxy(keys: &ClusterKeys) -> Result<FrontProxy, MasterError> {
     let mut client = named(FrontProxy::COMMON_NAME, KeyUsagePurpose::DigitalSignature);
     client.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    let (key, (ca, ca_key)) =
-        (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?, derive_ca(keys.authority())?);
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let (ca, ca_key) = derive_ca(keys.authority())?;
     let proxy_ca = |authority| derive_ca(authority).and_then(|(ca, key)| Ok(ca.self_signed(&key)?.pem()));
     Ok(FrontProxy {
         client_ca: keys.accepted_authorities().map(CertificateAuthority::certificate).collect(),

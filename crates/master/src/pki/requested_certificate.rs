@@ -56,8 +56,8 @@ impl CertificateAuthority {
             .unwrap_or(MAX_LIFETIME_SECONDS)
             .clamp(0, MAX_LIFETIME_SECONDS);
         let validity = [-SKEW_SECONDS, seconds].map(|offset| now + SignedDuration::from_secs(offset));
-        let (issuer, serial) =
-            (self.subject().map_err(|error| error.to_string())?, serial_number(now, rand::random()));
+        let issuer = self.subject().map_err(|error| error.to_string())?;
+        let serial = serial_number(now, rand::random());
         let content = signed_content(&request, &issuer, &serial, validity, &extensions);
         let signature = KeyPair::from_pem(self.key()).and_then(|key| key.sign(&content));
         let signature = signature.map_err(|error| error.to_string())?;

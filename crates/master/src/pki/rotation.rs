@@ -187,13 +187,16 @@ mod tests {
 
     #[test]
     fn each_step_waits_for_all_members_and_for_its_pause() {
-        let (cipher, members) = (SealingKey::new(&SEALING_KEY).expect("a key"), BTreeSet::from([1, 2]));
-        let (mut state, mut now) = (State::default(), Timestamp::constant(1_800_000_000, 0));
+        let cipher = SealingKey::new(&SEALING_KEY).expect("a key");
+        let members = BTreeSet::from([1, 2]);
+        let mut state = State::default();
+        let mut now = Timestamp::constant(1_800_000_000, 0);
         let first = ClusterKeys::create("A", now).expect("keys");
         assert!(apply(&mut state, &first.bootstrap_transaction("c", &cipher).expect("sealed")));
         let mut output = describe(&state);
         for name in ["B", "C"] {
-            let (new, started) = (KeyGeneration::create(name, now).expect("keys"), now);
+            let new = KeyGeneration::create(name, now).expect("keys");
+            let started = now;
             let begin =
                 KeyRotation::begin(&new, &cipher, SignedDuration::from_secs(60), now).expect("sealed");
             assert!(apply(&mut state, &begin));

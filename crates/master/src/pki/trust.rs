@@ -98,7 +98,8 @@ mod tests {
     fn no_intermediate_speaks_for_a_ca() {
         let ca = CertificateAuthority::create("old", SystemClock.now()).expect("a CA");
         let issuer = Issuer::from_ca_cert_pem(ca.certificate(), KeyPair::from_pem(ca.key()).expect("a key"));
-        let (key, mut params) = (KeyPair::generate().expect("a key"), CertificateParams::default());
+        let key = KeyPair::generate().expect("a key");
+        let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let intermediate = params.signed_by(&key, &issuer.expect("an issuer")).expect("signed");
         let forger = CertificateAuthority::load(&intermediate.pem(), &key.serialize_pem()).expect("a CA");

@@ -83,7 +83,8 @@ pub(crate) async fn serve(
 ) {
     let (files, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
     let limiter = ConnectionLimiter::new(max_connections(files));
-    let (server, connections) = (Arc::new(server()), TaskTracker::new());
+    let server = Arc::new(server());
+    let connections = TaskTracker::new();
     loop {
         let stream = tokio::select! {
             stream = incoming.next() => stream,
@@ -91,7 +92,9 @@ pub(crate) async fn serve(
         };
         match stream {
             Some(Ok(mut stream)) => {
-                let (server, routes, stop) = (server.clone(), routes.clone(), stop.clone());
+                let server = server.clone();
+                let routes = routes.clone();
+                let stop = stop.clone();
                 let Some(permit) = acquire_permit(&limiter, &stream) else { continue };
                 let threads = assign_threads(&mut stream, node_threads);
                 let serving = async move { serve_connection(&server, stream, permit, routes, stop).await };
@@ -156,11 +159,13 @@ async fn serve_connection(
     // timeout.
     let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     let server = if http2 { server.clone().http2_only() } else { server.clone().http1_only() };
-    let (info, activity) = (stream.connect_info(), Arc::new(RequestActivity::default()));
+    let info = stream.connect_info();
+    let activity = Arc::new(RequestActivity::default());
     let stream = PermitStream::new(stream, permit.clone());
     let eviction = permit.eviction().clone();
     // A request that outlives the connection must not hold the permit.
-    let (permit, requests) = (Arc::downgrade(&permit), activity.clone());
+    let permit = Arc::downgrade(&permit);
+    let requests = activity.clone();
     let observer = {
         let permit = permit.clone();
         IdentityObserver::new(move || {
@@ -175,7 +180,8 @@ async fn serve_connection(
         request.extensions_mut().insert(observer.clone());
         request.extensions_mut().insert(certificate_user.clone());
         let router = if is_grpc(&request) { routes.grpc.clone() } else { routes.rest.clone() };
-        let (permit, requests) = (permit.clone(), requests.clone());
+        let permit = permit.clone();
+        let requests = requests.clone();
         async move {
             let response = router.oneshot(request).await;
             if requests.active_requests() > MAX_ANONYMOUS_REQUESTS
@@ -204,7 +210,8 @@ async fn serve_http<F>(
 {
     let requests = activity.clone();
     let service = hyper::service::service_fn(move |request: Request<IncomingBody>| {
-        let (active, response) = (requests.begin(), handler(request.map(Body::new)));
+        let active = requests.begin();
+        let response = handler(request.map(Body::new));
         async move { response.await.map(|response| response.map(|body| active.until_sent(body))) }
     });
     let connection = server.serve_connection_with_upgrades(TokioIo::new(stream), service);
@@ -259,7 +266,8 @@ mod tests {
     /// Serves a connection. Returns the client's end, and a task that yields its lifetime in seconds.
     fn connect(http2: bool, stop: &CancellationToken) -> (DuplexStream, tokio::task::JoinHandle<u64>) {
         let (client_end, server_end) = tokio::io::duplex(64 << 10);
-        let (stop, started_at) = (stop.clone(), tokio::time::Instant::now());
+        let stop = stop.clone();
+        let started_at = tokio::time::Instant::now();
         let served = tokio::spawn(async move {
             let server = if http2 { server().http2_only() } else { server().http1_only() };
             serve_http(&server, server_end, &Arc::default(), hello, stop).await;

@@ -102,7 +102,8 @@ pub(crate) fn accept(
     let (ready, incoming) = mpsc::channel(64);
     let acceptor = TlsAcceptor::from(Arc::new(config));
     let task = async move {
-        let (slots, mut pending) = (Arc::new(Semaphore::new(MAX_HANDSHAKES)), VecDeque::new());
+        let slots = Arc::new(Semaphore::new(MAX_HANDSHAKES));
+        let mut pending = VecDeque::new();
         loop {
             let accepted = async {
                 let slot = acquire_handshake_slot(&slots, &mut pending).await;
@@ -121,8 +122,9 @@ pub(crate) fn accept(
                     continue;
                 }
             };
-            let (acceptor, ready, cancellation) =
-                (acceptor.clone(), ready.clone(), Arc::new(CancellationToken::new()));
+            let acceptor = acceptor.clone();
+            let ready = ready.clone();
+            let cancellation = Arc::new(CancellationToken::new());
             pending.push_back(PendingHandshake {
                 since: Instant::now(),
                 cancellation: Arc::downgrade(&cancellation),

@@ -59,7 +59,8 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .add_service(v1::pods_server::PodsServer::new(PodsService::new(shared.api.clone())));
     let rest = rest::router(shared.api.clone());
     let grpc = guard(grpc.prepare().into_axum_router(), shared.api.clone());
-    let (stop, node_threads) = (shared.stop.clone(), shared.node_threads.clone());
+    let stop = shared.stop.clone();
+    let node_threads = shared.node_threads.clone();
     drop(shared);
     connections::serve(incoming, ClientRoutes { grpc, rest }, &node_threads, stop).await;
 }
@@ -96,7 +97,8 @@ pub(crate) async fn serve_peers(
 
 /// A connection may be older than a rotation of the keys. Masters have opened new ones by then.
 fn refuse_replaced_ca(request: Request<()>, node: &Weak<RaftNode>) -> Result<Request<()>, Status> {
-    let (chain, node) = (request.peer_certs().unwrap_or_default(), node.upgrade());
+    let chain = request.peer_certs().unwrap_or_default();
+    let node = node.upgrade();
     match chain.first().zip(node) {
         Some((certificate, node)) if is_of_replaced_ca(certificate, &node.state()) => {
             Err(Status::unauthenticated("the CA of this master's certificate was replaced"))

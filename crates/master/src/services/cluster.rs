@@ -251,14 +251,16 @@ impl MasterContext {
         };
         parse_address(&request.client_address)?;
         parse_address(&request.peer_address)?;
-        let (pod_cidr, service_cidr) = (request.pod_cidr, request.service_cidr);
+        let pod_cidr = request.pod_cidr;
+        let service_cidr = request.service_cidr;
         let networks = ClusterConfig { pod_cidr, service_cidr, ..ClusterConfig::default() };
         networks.check_networks_match(&self.config.cluster).map_err(bad_request)?;
         let mut config = (*self.config).clone();
         config.name.clone_from(&request.name);
         config.client_address.clone_from(&request.client_address);
         config.peer_address.clone_from(&request.peer_address);
-        let (members, member) = (self.node.members(), crate::bootstrap::member_from_config(&config));
+        let members = self.node.members();
+        let member = crate::bootstrap::member_from_config(&config);
         let is_new = members::is_new_member(&members, request.raft_id, &member)
             .map_err(|why| ApiError::new(Reason::AlreadyExists, why))?;
         let sign = |authority: &CertificateAuthority, csr: &str, port: MasterPort| {

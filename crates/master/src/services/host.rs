@@ -28,14 +28,15 @@ impl v1::host_server::Host for HostService {
         &self,
         request: Request<v1::IssueAdminRequest>,
     ) -> Result<Response<v1::IssueAdminResponse>, Status> {
-        let (from, request) = (request.remote_addr(), request.into_inner());
+        let from = request.remote_addr();
+        let request = request.into_inner();
         let shared = self.admit(request.envelope.as_ref())?;
         let keys = shared.keys();
         let issued = keys.authority().sign(&request.csr, &admin::certificate_purpose(), shared.now());
         let certificate = issued.map_err(|error| Status::invalid_argument(error.to_string()))?;
         tracing::info!(?from, "issued an admin certificate");
-        let (client_addresses, ca_certificate) =
-            (shared.config.kubeconfig_servers(&shared.master_addresses()), keys.client_bundle());
+        let client_addresses = shared.config.kubeconfig_servers(&shared.master_addresses());
+        let ca_certificate = keys.client_bundle();
         Ok(Response::new(v1::IssueAdminResponse { certificate, client_addresses, ca_certificate }))
     }
 

@@ -49,7 +49,8 @@ impl MasterContext {
             refuse_if_any(&state, "nodes", is_earlier, why, "upgrade them").await?;
         }
         self.finish_upgrade().await?;
-        let (name, now) = (uuid::Uuid::new_v4().to_string(), self.now());
+        let name = uuid::Uuid::new_v4().to_string();
+        let now = self.now();
         let begin = KeyGeneration::create(&name, now)
             .and_then(|new| KeyRotation::begin(&new, &SealingKey::new(&self.sealing_key)?, overlap, now));
         self.node.propose(&begin.map_err(internal_error)?).await.map_err(api_error)?;
@@ -81,8 +82,8 @@ impl MasterContext {
 
     pub(super) async fn retire_old_ca(&self, force: bool) -> Result<(), ApiError> {
         self.node.barrier().await.map_err(api_error)?;
-        let (state, is_rotating) =
-            (self.node.state(), || conflict("a rotation is in progress: wait for its end"));
+        let state = self.node.state();
+        let is_rotating = || conflict("a rotation is in progress: wait for its end");
         if KeyRotation::read(&state).is_some() {
             return Err(is_rotating());
         }

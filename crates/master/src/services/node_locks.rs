@@ -92,7 +92,8 @@ impl MasterContext {
     ) -> Result<(), ApiError> {
         for _ in 0..CHANGE_ATTEMPTS {
             self.node.barrier().await.map_err(api_error)?;
-            let (state, key) = (self.node.state(), NodeLock::key(name));
+            let state = self.node.state();
+            let key = NodeLock::key(name);
             let lock = decide(&state)?;
             let unchanged = match state.get(&key) {
                 Some(entry) => Precondition::AtRevision(key.clone(), entry.revision),

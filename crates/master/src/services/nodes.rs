@@ -152,14 +152,16 @@ impl NodesService {
             let why = format!("User {:?} is not a node agent", context.user.name);
             to_status(&ApiError::new(Reason::Forbidden, why))
         })?;
-        let (node, key) = (node.to_owned(), node_key::proven_by(&context.user).map(str::to_owned));
+        let node = node.to_owned();
+        let key = node_key::proven_by(&context.user).map(str::to_owned);
         Ok(NodeCaller { node, key, context })
     }
 }
 
 impl MasterContext {
     async fn join_node(&self, request: &v1::JoinNodeRequest) -> Result<v1::JoinNodeResponse, ApiError> {
-        let (name, now) = (request.node_name.as_str(), self.now());
+        let name = request.node_name.as_str();
+        let now = self.now();
         let token = self.check_token(&request.token, TokenUse::Node, now).await?;
         xebec_api::name::dns_subdomain(name)
             .map_err(|why| bad_request(format!("node_name = {name:?}: {why}")))?;
@@ -255,9 +257,10 @@ impl MasterContext {
     /// The first message to an agent, which it gets again after a change.
     pub(crate) fn describe_cluster(&self) -> v1::SessionDown {
         let settings = cluster_settings::stored(&self.node).unwrap_or_else(|_| self.config.cluster.clone());
-        let (pod_cidr, encrypt_pod_traffic) =
-            (settings.pod_cidr().to_owned(), settings.encrypt_pod_traffic.or(Some(false)));
-        let (client_addresses, ca_certificate) = (self.master_addresses(), self.keys().client_bundle());
+        let pod_cidr = settings.pod_cidr().to_owned();
+        let encrypt_pod_traffic = settings.encrypt_pod_traffic.or(Some(false));
+        let client_addresses = self.master_addresses();
+        let ca_certificate = self.keys().client_bundle();
         let masters = v1::Masters { client_addresses, pod_cidr, ca_certificate, encrypt_pod_traffic };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }

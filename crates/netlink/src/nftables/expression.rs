@@ -95,7 +95,8 @@ impl Expressions {
 
     /// Loads fields into [`R0`] and the registers behind it.
     pub fn load_fields(mut self, fields: &[PacketField]) -> Self {
-        let (family, mut to) = (self.family, R0);
+        let family = self.family;
+        let mut to = R0;
         for field in fields {
             let bytes = field.key_bytes(family);
             self = match field {

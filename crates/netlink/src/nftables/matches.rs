@@ -25,7 +25,8 @@ pub fn to_port(rule: Expressions, port: u16) -> Expressions {
 
 /// Matches the first packet of a TCP connection.
 pub fn tcp_syn(family: IpFamily) -> Expressions {
-    let (syn, ack) = (0x02, 0x10);
+    let syn = 0x02;
+    let ack = 0x10;
     let flags = transport(family, TCP).payload(Header::Transport, 13, 1, R0);
     flags.bitwise(R0, [syn | ack], [0]).equals(R0, &[syn])
 }

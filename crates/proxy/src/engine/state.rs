@@ -30,15 +30,14 @@ pub(crate) struct EngineState {
 
 impl EngineState {
     pub(crate) fn new(address: SocketAddr, udp_listener: OwnedFd, tcp_listeners: Vec<TcpListener>) -> Self {
-        let (connections, flows, affinities) = Default::default();
         Self {
             address,
             udp_listener,
             tcp_listeners,
             syn_log: None,
-            connections,
-            flows,
-            affinities,
+            connections: Default::default(),
+            flows: Default::default(),
+            affinities: Default::default(),
             leases: AddressLeases::new(),
             has_changed_port_reuse: false,
         }

@@ -46,7 +46,8 @@ const ENDPOINTS: [(&str, bool); 2] = [("10.42.0.2:8080", true), ("10.42.1.2:8080
 #[test]
 fn connections_reach_endpoints_from_pods_the_host_and_outside() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let remote_pod = net.serve("pod3", "10.42.1.2:8080");
     let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[..1])]);
     assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
@@ -86,7 +87,8 @@ fn connections_reach_endpoints_from_pods_the_host_and_outside() {
 #[test]
 fn the_kernel_tracks_no_connection_to_a_pod() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let remote_pod = net.serve("pod3", "10.42.1.2:8080");
     let outside = net.serve("outside", "10.99.0.9:7000");
     let engine = net.engine();
     let tracked = || {
@@ -140,7 +142,8 @@ fn addresses_without_a_service_are_refused() {
 #[test]
 fn a_preferred_local_endpoint_serves_until_it_fails() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let remote_pod = net.serve("pod3", "10.42.1.2:8080");
     let engine = net.engine();
     engine.apply(&[ServicePort { prefers_local: true, ..web(&ENDPOINTS) }]);
     for _ in 0..16 {

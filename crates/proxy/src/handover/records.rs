@@ -132,7 +132,8 @@ fn write_record(
 }
 
 fn read_record(mut stream: &UnixStream) -> io::Result<(HandoverRecord, impl Iterator<Item = OwnedFd>)> {
-    let (mut length, mut space) = ([0; 2], [MaybeUninit::uninit(); CONTROL_BYTES]);
+    let mut length = [0; 2];
+    let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let received =
         recvmsg(stream, &mut [IoSliceMut::new(&mut length)], &mut control, RecvFlags::CMSG_CLOEXEC)?;

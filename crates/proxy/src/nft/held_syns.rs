@@ -42,7 +42,8 @@ pub(super) fn install(pods: IpNet) -> Result<usize, NetlinkError> {
         (HOLD, hold(source(syn(), pods))),
         (HOLD, hold(syn().meta(Meta::InputName, R0).equals(R0, format!("{:\0<16}", "lo").as_bytes()))),
     ];
-    let (mut transaction, count) = (NftTransaction::new(proxy_table(family)), rules.len());
+    let mut transaction = NftTransaction::new(proxy_table(family));
+    let count = rules.len();
     transaction.add_expiring_set(ACCEPTED, family, ACCEPTED_TIME);
     transaction.add_base_chain(&PASS);
     transaction.add_base_chain(&HOLD);

@@ -87,7 +87,9 @@ pub(super) const CHAINS: [Chain; 4] = [
 
 /// Every rule with its chain, in order.
 pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 28] {
-    let (family, services, pods) = (settings.family(), settings.services, settings.pods);
+    let family = settings.family();
+    let services = settings.services;
+    let pods = settings.pods;
     let in_set = |set: NftSet<'_>| Expressions::for_family(family).lookup(set);
     let to_other_node = || {
         source(in_set(NODE_PORTS), pods)

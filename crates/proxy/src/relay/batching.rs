@@ -66,7 +66,8 @@ impl Drop for RaisedLowWater<'_> {
 
 #[allow(unsafe_code, reason = "nix has no SO_RCVLOWAT")]
 fn set_low_water(socket: &TcpStream, bytes: libc::c_int) -> nix::Result<()> {
-    let (value, length) = ((&raw const bytes).cast(), size_of_val(&bytes) as libc::socklen_t);
+    let value = (&raw const bytes).cast();
+    let length = size_of_val(&bytes) as libc::socklen_t;
     // SAFETY: the kernel reads `length` bytes at `value`, which outlives the call.
     let status =
         unsafe { libc::setsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_RCVLOWAT, value, length) };
@@ -82,7 +83,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_competing_one_way_transfers_are_batched() {
-        let ((first, second), counters) = (pair().await, Default::default());
+        let (first, second) = pair().await;
+        let counters = Default::default();
         let [upload, answers] = UnansweredBytes::for_both_directions(&counters);
         upload.record(ONE_WAY_BYTES);
         let turns = [&first, &first, &second, &first];

@@ -41,14 +41,16 @@ impl ConnectionHealth {
         // SAFETY: the structure is plain integers, for which zero is valid.
         let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
         let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-        let (socket, into) = (stream.as_fd().as_raw_fd(), (&raw mut info).cast());
+        let socket = stream.as_fd().as_raw_fd();
+        let into = (&raw mut info).cast();
         // SAFETY: the kernel writes no more than `length` bytes into the structure.
         let outcome =
             unsafe { libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, into, &raw mut length) };
         if outcome < 0 {
             return Err(io::Error::last_os_error());
         }
-        let (retransmits, probes) = (info.tcpi_retransmits, info.tcpi_probes);
+        let retransmits = info.tcpi_retransmits;
+        let probes = info.tcpi_probes;
         Ok(Self { silent_ms: info.tcpi_last_ack_recv, retransmits, probes })
     }
 

@@ -43,7 +43,8 @@ impl UnsentBytes {
 
     pub(crate) fn into_vec(self) -> io::Result<Vec<u8>> {
         let Some(pipe) = self.pipe else { return Ok(self.copied) };
-        let (mut bytes, mut filled) = (vec![0; pipe.pending], 0);
+        let mut bytes = vec![0; pipe.pending];
+        let mut filled = 0;
         while filled < bytes.len() {
             filled += rustix::io::read(pipe.read_end(), &mut bytes[filled..])?;
         }

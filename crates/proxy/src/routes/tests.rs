@@ -65,7 +65,8 @@ fn addresses_and_node_ports_are_separate_per_protocol() {
 /// only their source ranges.
 #[test]
 fn external_routes_depend_on_the_origin_of_a_client() {
-    let (one, all) = (&["10.42.0.2:1"][..], &["10.42.0.2:1", "10.42.1.2:1"][..]);
+    let one = &["10.42.0.2:1"][..];
+    let all = &["10.42.0.2:1", "10.42.1.2:1"][..];
     let web = ServicePort {
         external_addresses: vec![address("203.0.113.1:80")],
         load_balancer_addresses: vec![address("203.0.113.2:80")],

@@ -65,14 +65,15 @@ impl EventLoop {
         epoll.add(&listener, EpollEvent::new(EpollFlags::EPOLLIN, LISTENER_TOKEN))?;
         epoll.add(&signals.wake, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
         let flows = FlowTable::new(NonZeroUsize::new(limit).unwrap_or(NonZeroUsize::MIN));
-        let (routes, reply_sockets) = (forwarder.routes(), HashMap::new());
+        let routes = forwarder.routes();
+        let reply_sockets = HashMap::new();
         let batch = DatagramBatch::new(MAX_DATAGRAM_BYTES);
         Ok(Self { epoll, signals, listener, forwarder, routes, flows, reply_sockets, batch, swept_ms: 0 })
     }
 
     pub(super) fn attach(&mut self, DetachedFlow { key, endpoint, is_long_lived, socket }: DetachedFlow) {
-        let (flow, now_ms) =
-            (EndpointSocket { socket, backend: self.routes.backend(endpoint).track_connection() }, now_ms());
+        let flow = EndpointSocket { socket, backend: self.routes.backend(endpoint).track_connection() };
+        let now_ms = now_ms();
         if let Some(number) = self.add(key, flow, now_ms)
             && is_long_lived
         {
@@ -130,7 +131,8 @@ impl EventLoop {
         // An empty eventfd means that an earlier wake-up covered this one.
         let _ = self.signals.wake.read();
         self.routes = self.forwarder.routes();
-        let (routes, forwarder) = (&self.routes, &self.forwarder);
+        let routes = &self.routes;
+        let forwarder = &self.forwarder;
         let is_in_use = |key: FlowKey, flow: &EndpointSocket| {
             find_route(routes, forwarder, key).is_some_and(|route| route.has_endpoint(flow.backend.endpoint))
         };

@@ -51,7 +51,8 @@ impl<T> FlowEntry<T> {
 impl<T> FlowTable<T> {
     /// An empty table for at most `limit` flows.
     pub(super) fn new(limit: NonZeroUsize) -> Self {
-        let (short, long_lived) = (LruCache::unbounded(), LruCache::unbounded());
+        let short = LruCache::unbounded();
+        let long_lived = LruCache::unbounded();
         Self { entries: Slab::new(), short, long_lived, limit: limit.get() }
     }
 
@@ -129,7 +130,8 @@ impl<T> FlowTable<T> {
     }
 
     fn drop_if(&mut self, expired: impl Fn(&FlowEntry<T>) -> bool) {
-        let (short, long_lived) = (&mut self.short, &mut self.long_lived);
+        let short = &mut self.short;
+        let long_lived = &mut self.long_lived;
         self.entries.retain(|_, entry| {
             let expired = expired(entry);
             if expired {

@@ -121,7 +121,8 @@ pub(crate) fn panic_message(panic: &dyn Any) -> &str {
 
 /// Takes the lock of a folder. Waits a moment, as [`open`] does.
 pub(crate) fn lock_folder(path: &Path) -> std::io::Result<File> {
-    let (folder, deadline) = (File::open(path)?, Instant::now() + LOCK_TIMEOUT);
+    let folder = File::open(path)?;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match folder.try_lock() {
             Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
@@ -278,7 +279,8 @@ pub(crate) fn join_chunks(
     what: impl Fn(&[u8]) -> String,
 ) -> impl Iterator<Item = Result<(IVec, Vec<u8>), DatabaseError>> {
     let mut next = move || -> Result<Option<(IVec, Vec<u8>)>, DatabaseError> {
-        let (mut value, mut chunks_read) = (Vec::new(), 0);
+        let mut value = Vec::new();
+        let mut chunks_read = 0;
         for pair in chunks.by_ref() {
             let (key, record) =
                 pair.map_err(|source| DatabaseError::Sled { what: "read the state".into(), source })?;

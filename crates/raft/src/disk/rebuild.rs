@@ -65,7 +65,8 @@ pub(crate) fn set_aside(dir: &Path, cipher: &RecordCipher) -> io::Result<()> {
     let [log_dir, state_dir] = generation::folders(dir, cipher);
     let _lock = if_found(crate::disk::database::lock_folder(&log_dir))?;
     for folder in [log_dir, state_dir] {
-        let (partial, aside) = (folder.join(PARTIAL_ASIDE_FOLDER), folder.join(ASIDE_FOLDER));
+        let partial = folder.join(PARTIAL_ASIDE_FOLDER);
+        let aside = folder.join(ASIDE_FOLDER);
         for entry in if_found(fs::read_dir(&folder))?.into_iter().flatten() {
             let entry = entry?;
             if generation::is_store_file(&entry.path()) {

@@ -113,7 +113,9 @@ fn index_from_key(key: &IVec) -> u64 {
 /// one.
 fn read_entries(tree: &Tree, cipher: &RecordCipher, from: u64, to: u64) -> Result<Vec<Entry>, DatabaseError> {
     let mut entries = Vec::new();
-    let (mut encoded, mut chunk, mut total_bytes) = (Vec::new(), 0, 0);
+    let mut encoded = Vec::new();
+    let mut chunk = 0;
+    let mut total_bytes = 0;
     for pair in tree.range(entry_key(from)..entry_range_end(to)) {
         let (key, record) = pair.map_err(sled_error)?;
         let index = index_from_key(&key);
@@ -133,7 +135,8 @@ fn read_entries(tree: &Tree, cipher: &RecordCipher, from: u64, to: u64) -> Resul
             v1::Entry::decode(encoded.as_slice()).map_err(|_| DatabaseError::Checksum { what: what() })?;
         total_bytes += encoded.len();
         entries.push(types::entry_from_wire(wire).map_err(|_| DatabaseError::Checksum { what: what() })?);
-        (encoded, chunk) = (Vec::new(), 0);
+        encoded = Vec::new();
+        chunk = 0;
         if total_bytes > BATCH_BYTES {
             return Ok(entries);
         }

@@ -40,7 +40,8 @@ pub(super) fn copy_databases(
 }
 
 fn write_copy(dir: &Path, source: &OpenStores, cipher: &RecordCipher) -> io::Result<()> {
-    let ([log_dir, state_dir], positions) = (generation::folders(dir, cipher), source.log.positions());
+    let [log_dir, state_dir] = generation::folders(dir, cipher);
+    let positions = source.log.positions();
     WriteAheadLog::open(&log_dir, cipher.clone())?.import(positions, |indexes| source.log.read(indexes))?;
     StateDatabase::create(&state_dir, cipher, &source.applied, positions.durable_position(), &mut None)?;
 

@@ -58,7 +58,8 @@ impl TestFolder {
     /// Starts the member, checks the Secrets of all earlier runs, adds one of several chunks, and stops.
     /// Returns the fingerprint of the data key.
     pub(super) async fn run(&mut self, providers: &[&str]) -> Option<String> {
-        let (plan, mut identity) = (self.plan(providers).await.expect("planned"), self.identity());
+        let plan = self.plan(providers).await.expect("planned");
+        let mut identity = self.identity();
         if let Some(cipher) = plan.present_cipher() {
             crate::upgrade_folder(&self.data, "m1", cipher, &mut identity).expect("converted");
         }
@@ -86,8 +87,8 @@ impl TestFolder {
             expect_log: true,
         };
         let node = RaftNode::start(options).await.expect("starts");
-        let (key, value) =
-            (Key::new("secrets", "default", &self.secrets.len().to_string()), MARKER.repeat(2000));
+        let key = Key::new("secrets", "default", &self.secrets.len().to_string());
+        let value = MARKER.repeat(2000);
         let operations = vec![Operation::Put(key.clone(), value.clone().into())];
         node.propose(&Transaction { operations, ..Transaction::default() }).await.expect("written");
         self.secrets.push(key);
@@ -120,7 +121,9 @@ impl TestFolder {
 
 #[tokio::test]
 async fn folder_is_encrypted_rotated_and_decrypted() {
-    let (mut folder, one, two) = (TestFolder::new(), aesgcm("one", 1), aesgcm("two", 2));
+    let mut folder = TestFolder::new();
+    let one = aesgcm("one", 1);
+    let two = aesgcm("two", 2);
     let summary = |folder: &TestFolder| (folder.contains(MARKER), folder.database_count());
     folder.run(&[IDENTITY, &one]).await;
     assert_eq!(summary(&folder), (true, 2));
@@ -137,13 +140,15 @@ async fn folder_is_encrypted_rotated_and_decrypted() {
 
 #[tokio::test]
 async fn missing_or_wrong_key_is_named_and_changes_nothing() {
-    let (mut folder, one) = (TestFolder::new(), aesgcm("one", 1));
+    let mut folder = TestFolder::new();
+    let one = aesgcm("one", 1);
     folder.run(&[&one]).await;
     let missing = folder.refusal(&[]).await;
     expect![[r#"the data folder is encrypted with aesgcm key "one", which encryption_provider_config does not list: add it, and keep it until this master has started with another key listed first"#]].assert_eq(&missing);
     assert_eq!(folder.refusal(&[&aesgcm("two", 1), IDENTITY]).await, missing);
     expect![[r#"aesgcm key "one" does not decrypt the data folder: restore its secret, and give a new secret a new name"#]].assert_eq(&folder.refusal(&[&aesgcm("one", 2)]).await);
-    let (key_file, aside) = (folder.data.join(DATA_KEY_FILE), folder.root.path().join("aside"));
+    let key_file = folder.data.join(DATA_KEY_FILE);
+    let aside = folder.root.path().join("aside");
     fs::rename(&key_file, &aside).expect("moved");
     expect!["/DIR/data/encryption.json: not found: the data folder cannot be decrypted without this file: put it back, or replace this master"].assert_eq(&folder.refusal(&[&one]).await);
     fs::rename(&aside, &key_file).expect("moved");
@@ -152,15 +157,18 @@ async fn missing_or_wrong_key_is_named_and_changes_nothing() {
 
 #[tokio::test]
 async fn interrupted_change_can_be_finished_or_abandoned() {
-    let (mut folder, key) = (TestFolder::new(), aesgcm("one", 1));
-    let (plain, encrypted) = ([IDENTITY, &key], [key.as_str(), IDENTITY]);
+    let mut folder = TestFolder::new();
+    let key = aesgcm("one", 1);
+    let plain = [IDENTITY, &key];
+    let encrypted = [key.as_str(), IDENTITY];
     folder.run(&plain).await;
     for is_committed in [false, true] {
         for (interrupted, next) in
             [(encrypted, plain), (encrypted, encrypted), (plain, encrypted), (plain, plain)]
         {
             let plan = folder.plan(&interrupted).await.expect("planned");
-            let (source, target) = (plan.source.clone().expect("a member"), plan.cipher());
+            let source = plan.source.clone().expect("a member");
+            let target = plan.cipher();
             rewrite::copy_databases(&folder.data, "m1", &source, &target).expect("copied");
             if is_committed {
                 plan.target.store(&folder.data).expect("stored");
@@ -188,7 +196,8 @@ async fn folder_without_its_log_is_not_rewritten() {
 
 #[tokio::test]
 async fn released_folder_gets_encrypted() {
-    let (mut folder, key) = (TestFolder::new(), aesgcm("one", 1));
+    let mut folder = TestFolder::new();
+    let key = aesgcm("one", 1);
     crate::disk::migration::tests::unpack_released_folder(&folder.data);
     assert!(folder.contains("\"metadata\""));
     folder.run(&[&key]).await;
@@ -201,7 +210,8 @@ async fn released_folder_gets_encrypted() {
 
 #[tokio::test]
 async fn encrypted_folder_goes_back_to_the_earlier_format() {
-    let (mut folder, key) = (TestFolder::new(), aesgcm("one", 1));
+    let mut folder = TestFolder::new();
+    let key = aesgcm("one", 1);
     folder.run(&[&key]).await;
     let cipher = folder.plan(&[&key]).await.expect("planned").cipher();
     crate::downgrade_folder(&folder.data, "m1", &cipher, &mut folder.identity()).expect("converted");

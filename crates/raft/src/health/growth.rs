@@ -97,7 +97,8 @@ impl GrowthLimit {
 
     /// Says why growth is refused and what helps. Reads the size of every object.
     pub(super) fn explain(&self, state: &State) -> String {
-        let (mut kinds, mut namespaces) = (HashMap::new(), HashMap::new());
+        let mut kinds = HashMap::new();
+        let mut namespaces = HashMap::new();
         for (key, entry) in state.objects() {
             let bytes = State::size_of(&key, &entry.value);
             *kinds.entry(key.resource).or_default() += bytes;
@@ -179,7 +180,8 @@ mod tests {
 
     #[test]
     fn full_store_admits_what_ends_the_shortage() {
-        let (state, deleted) = (state(), r#""deletionTimestamp":"now""#);
+        let state = state();
+        let deleted = r#""deletionTimestamp":"now""#;
         let limits = [report("m1", 9_000 * MIB, 3 * MIB), report("m1", 0, u64::MAX)]
             .map(|only| GrowthLimit::from_reports(vec![&only], 1));
         for (case, transaction, expected) in [

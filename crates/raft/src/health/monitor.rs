@@ -125,9 +125,11 @@ impl RaftHandle {
 
     /// Measures the folder, and records the voters in it. A hanging disk delays nothing else.
     pub(crate) async fn monitor_folder(self) {
-        let (mut recorded, mut applied_membership) = (None, self.published.membership.subscribe());
+        let mut recorded = None;
+        let mut applied_membership = self.published.membership.subscribe();
         loop {
-            let (dir, object_bytes) = (self.health.dir.clone(), self.published.state.load().object_bytes());
+            let dir = self.health.dir.clone();
+            let object_bytes = self.published.state.load().object_bytes();
             // With a wrong `meta.json`, a single master would take its own Raft ID for that of another voter.
             let has_other_voters = self.voters().len() > 1;
             let is_news = recorded != Some(has_other_voters) && !self.health.is_rebuilding();
@@ -193,7 +195,8 @@ impl RaftHandle {
 
     /// Records another master's message, and returns its report.
     pub(crate) fn hear(&self, from: u64, message: HealthExchange) -> Option<HealthReport> {
-        let (report, durable) = (message.report?, self.log.status.durable_position.get());
+        let report = message.report?;
+        let durable = self.log.status.durable_position.get();
         if message
             .receiver_position
             .is_some_and(|known| known.term > durable.term || known.index > durable.last_index)
@@ -209,10 +212,11 @@ impl RaftHandle {
     }
 
     pub(super) fn own_report(&self) -> HealthReport {
-        let (durable, digest, voters) =
-            (self.log.status.durable_position.get(), self.published.digests.newest(), self.voters());
-        let (applied_index, term) =
-            (digest.map_or(0, |(index, _)| index), self.raft.metrics().borrow_watched().current_term);
+        let durable = self.log.status.durable_position.get();
+        let digest = self.published.digests.newest();
+        let voters = self.voters();
+        let applied_index = digest.map_or(0, |(index, _)| index);
+        let term = self.raft.metrics().borrow_watched().current_term;
         let knowledge = self.health.knowledge();
         let (FolderUsage { used_bytes, free_bytes }, object_bytes) = knowledge.usage;
         HealthReport {

@@ -35,7 +35,8 @@ impl PeerReports {
         says_it_differs: bool,
         now: Instant,
     ) {
-        let (position, known) = (report.position.unwrap_or_default(), self.0.remove(&id));
+        let position = report.position.unwrap_or_default();
+        let known = self.0.remove(&id);
         // A master that rebuilds knows what it has lost.
         let highest =
             known.as_ref().filter(|_| !report.is_rebuilding).map_or(position, |known| DiskPosition {
@@ -107,7 +108,8 @@ mod tests {
     #[test]
     fn only_a_majority_that_agrees_outvotes_a_master() {
         let is_outvoted = |differing_voters: &[u32]| {
-            let (mut reports, now) = (PeerReports::default(), Instant::now());
+            let mut reports = PeerReports::default();
+            let now = Instant::now();
             for (id, differing_voters) in (2..).zip(differing_voters.iter().copied()) {
                 reports.record(
                     id,
@@ -126,7 +128,8 @@ mod tests {
 
     #[test]
     fn restart_ends_a_difference_and_rebuilding_lowers_the_position() {
-        let (mut reports, now) = (PeerReports::default(), Instant::now());
+        let mut reports = PeerReports::default();
+        let now = Instant::now();
         let mut hear = |process_id, index, is_rebuilding, differs| {
             let position = Some(DiskPosition { term: 1, index });
             reports.record(

@@ -138,7 +138,8 @@ impl RaftNode {
     /// The current figures.
     #[must_use]
     pub fn statistics(&self) -> StoreStatistics {
-        let (report, log) = (self.handle.own_report(), &self.handle.log.status);
+        let report = self.handle.own_report();
+        let log = &self.handle.log.status;
         StoreStatistics {
             limit_bytes: self.handle.health.limit_bytes(),
             lag: self.handle.health.highest_applied_index().saturating_sub(report.applied_index),

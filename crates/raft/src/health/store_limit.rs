@@ -33,7 +33,8 @@ impl RaftHandle {
     }
 
     pub(super) fn update_limit(&self) {
-        let (own, knowledge) = (self.own_report(), self.health.knowledge());
+        let own = self.own_report();
+        let knowledge = self.health.knowledge();
         let unlimited =
             HealthReport { free_bytes: u64::MAX, quota_bytes: u64::MAX, ..HealthReport::default() };
         let earlier_releases = knowledge.earlier_releases.iter().map(|id| (*id, &unlimited));

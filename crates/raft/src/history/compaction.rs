@@ -29,8 +29,8 @@ pub(super) fn step(files: &mut SegmentFiles, index: &mut HistoryIndex<FrameLocat
             sparse.push((segment, entries));
         }
     }
-    let (count, mut sparse) =
-        (MIN_SEGMENTS_PER_STEP.max(files.lengths.len() / MAX_STEPS), sparse.into_iter());
+    let count = MIN_SEGMENTS_PER_STEP.max(files.lengths.len() / MAX_STEPS);
+    let mut sparse = sparse.into_iter();
     sparse.by_ref().take(count).try_for_each(|(segment, entries)| move_frames(files, segment, entries))?;
     Ok(sparse.next().is_some())
 }
@@ -42,13 +42,16 @@ fn move_frames(
 ) -> io::Result<()> {
     entries.sort_by_key(|entry| entry.location.offset);
     let start = entries[0].location;
-    let (mut frames, mut length) = (files.read(start, files.lengths[&segment] - start.offset)?, 0);
+    let mut frames = files.read(start, files.lengths[&segment] - start.offset)?;
+    let mut length = 0;
     for entry in &entries {
-        let (from, bytes) = ((entry.location.offset - start.offset) as usize, entry.bytes as usize);
+        let from = (entry.location.offset - start.offset) as usize;
+        let bytes = entry.bytes as usize;
         frames.copy_within(from..from + bytes, length);
         length += bytes;
     }
-    let (mut location, newest) = (files.end(FrameAge::Old), entries.iter().map(|entry| entry.revision).max());
+    let mut location = files.end(FrameAge::Old);
+    let newest = entries.iter().map(|entry| entry.revision).max();
     files.append(FrameAge::Old, &frames[..length], newest.unwrap_or(0))?;
     for entry in entries {
         entry.location = location;

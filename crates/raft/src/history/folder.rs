@@ -25,7 +25,8 @@ pub(crate) struct HistoryFolder {
 
 impl HistoryFolder {
     pub(super) fn open(path: &Path, cipher: &RecordCipher) -> io::Result<Self> {
-        let (mut index, mut entries) = (HistoryIndex::default(), Vec::new());
+        let mut index = HistoryIndex::default();
+        let mut entries = Vec::new();
         let (files, mut seen) = SegmentFiles::open(path, cipher, |record, bytes, location| {
             entries.push(index.entry(record, bytes, location))
         })?;
@@ -41,9 +42,11 @@ impl HistoryFolder {
     }
 
     fn write(&mut self, age: FrameAge, records: impl IntoIterator<Item = HistoryRecord>) -> io::Result<()> {
-        let (mut records, mut frames) = (records.into_iter().peekable(), Vec::new());
+        let mut records = records.into_iter().peekable();
+        let mut frames = Vec::new();
         while records.peek().is_some() {
-            let (mut location, mut entries) = (self.files.end(age), Vec::new());
+            let mut location = self.files.end(age);
+            let mut entries = Vec::new();
             while frames.len() < BATCH_BYTES
                 && let Some(record) = records.find(|it| !self.index.contains(it))
             {

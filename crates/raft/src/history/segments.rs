@@ -87,7 +87,8 @@ impl SegmentFiles {
         for (&segment, &length) in &files.on_disk.lengths {
             let mut content = if_found(fs::read(files.segment_path(segment)))?.unwrap_or_default();
             content.truncate(length as usize);
-            let (mut offset, mut newest) = (0, 0);
+            let mut offset = 0;
+            let mut newest = 0;
             while let Some((record, bytes)) = files.decode(&content[offset as usize..]) {
                 visit(&record, bytes, FrameLocation { segment, offset });
                 offset += bytes;

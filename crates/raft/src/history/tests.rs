@@ -29,9 +29,11 @@ fn export(store: &HistoryStore, state: &State) -> Vec<(u64, RecordScope)> {
 
 #[test]
 fn a_replay_after_a_crash_adds_each_change_once_and_nothing_is_plain() {
-    let (dir, cipher) = (tempfile::tempdir().expect("a folder"), RecordCipher::new(b"key"));
+    let dir = tempfile::tempdir().expect("a folder");
+    let cipher = RecordCipher::new(b"key");
     for _ in 0..3 {
-        let (store, mut state) = (HistoryStore::new(dir.path(), &cipher), State::default());
+        let store = HistoryStore::new(dir.path(), &cipher);
+        let mut state = State::default();
         change(&store, &mut state, "synced", 10);
         store.sync();
         change(&store, &mut state, "written", 10);
@@ -54,7 +56,8 @@ fn a_replay_repeats_no_gap_for_a_write_without_an_author() {
 
 #[test]
 fn each_change_of_a_batch_has_the_uid_of_its_own_namespace() {
-    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut state = State::default();
     let store = HistoryStore::new(dir.path(), &RecordCipher::default());
     change(&store, &mut state, "web", 1);
     for uid in ["first", "second"] {
@@ -70,7 +73,8 @@ fn each_change_of_a_batch_has_the_uid_of_its_own_namespace() {
 
 #[test]
 fn damage_anywhere_becomes_a_gap() {
-    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut state = State::default();
     let open = || HistoryStore::new(dir.path(), &RecordCipher::default());
     let running = open();
     (0..2).for_each(|_| change(&running, &mut state, "web", 1));
@@ -93,7 +97,8 @@ fn damage_anywhere_becomes_a_gap() {
 
 #[test]
 fn forgotten_changes_leave_the_disk() {
-    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut state = State::default();
     let store = HistoryStore::new(dir.path(), &RecordCipher::default());
     for round in 0..5 {
         change(&store, &mut state, &format!("quiet{round}"), 10);
@@ -112,7 +117,8 @@ fn forgotten_changes_leave_the_disk() {
 
 #[test]
 fn a_full_history_copies_little_of_what_it_keeps() {
-    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut state = State::default();
     let store = HistoryStore::new(dir.path(), &RecordCipher::default());
     let mut written = BTreeMap::new();
     for round in 0..24 {
@@ -131,7 +137,8 @@ fn a_full_history_copies_little_of_what_it_keeps() {
 
 #[test]
 fn a_flood_beyond_the_disk_costs_only_its_own_changes() {
-    let (dir, mut state) = (tempfile::tempdir().expect("a folder"), State::default());
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut state = State::default();
     let store = HistoryStore::new(dir.path(), &RecordCipher::default());
     (0..70).for_each(|number| change(&store, &mut state, &number.to_string(), 1 << 20));
     change(&store, &mut state, "quiet", 10);

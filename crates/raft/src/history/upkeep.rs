@@ -84,7 +84,8 @@ impl RaftNode {
 impl RaftHandle {
     /// Writes the queue, and forgets what is beyond the limits.
     pub(crate) async fn bound_history(self) {
-        let (mut next_expiry, mut ceiling) = (Instant::now(), LowDiskCeiling::default());
+        let mut next_expiry = Instant::now();
+        let mut ceiling = LowDiskCeiling::default();
         let mut revision = self.published.revision.subscribe();
         while self.history.is_on() {
             let _ = timeout_at(next_expiry, revision.changed()).await;
@@ -123,10 +124,12 @@ impl RaftHandle {
 
     /// Copies missing revisions from the other masters. Those that nobody has become a gap.
     pub(crate) async fn complete_history(self) {
-        let (mut revision, mut last_complete) = (self.published.revision.subscribe(), Instant::now());
+        let mut revision = self.published.revision.subscribe();
+        let mut last_complete = Instant::now();
         while self.history.is_on() {
             sleep(ROUND_INTERVAL).await;
-            let (applied, history) = (0..*revision.borrow_and_update() + 1, self.history.clone());
+            let applied = 0..*revision.borrow_and_update() + 1;
+            let history = self.history.clone();
             let missing = self
                 .with_history(move |folder| history.check_room().map(|()| folder.seen.gaps(&applied).next()));
             match missing.await {
@@ -145,7 +148,8 @@ impl RaftHandle {
     }
 
     async fn fill(&self, missing: Range<u64>, waits_for_all: bool) {
-        let (membership, mut have_all_answered) = (self.membership(), true);
+        let membership = self.membership();
+        let mut have_all_answered = true;
         let peers = membership.nodes().filter(|(id, _)| **id != self.peers.own_id);
         let start = missing.start;
         let ask = |(&id, member)| async move { (id, member, self.ask_for_history(id, member, start).await) };

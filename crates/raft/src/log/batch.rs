@@ -40,11 +40,13 @@ pub(super) fn encode<'a>(
 ) -> (Vec<u8>, EntryRanges) {
     let [purged, last, committed] = [positions.purged, positions.last, positions.committed]
         .map(|id| id.as_ref().map(types::log_id_to_wire));
-    let (vote, truncations) = (positions.vote.as_ref().map(types::vote_to_wire), positions.truncations);
+    let vote = positions.vote.as_ref().map(types::vote_to_wire);
+    let truncations = positions.truncations;
     let mut content =
         PositionsRecord { vote, purged, last, committed, truncations }.encode_length_delimited_to_vec();
     let add_entry = |entry: &Entry| {
-        let (index, plain) = (entry.log_id.index, types::entry_to_wire(entry).encode_to_vec());
+        let index = entry.log_id.index;
+        let plain = types::entry_to_wire(entry).encode_to_vec();
         let record = cipher.encrypt(&index.to_be_bytes(), &plain);
         encode_varint(index, &mut content);
         encode_varint(record.len() as u64, &mut content);

@@ -52,7 +52,8 @@ impl EntryIndex {
         for (index, range) in entries {
             self.truncate(index);
             if index != self.indexes().end {
-                (self.first, self.locations) = (index, VecDeque::new());
+                self.first = index;
+                self.locations = VecDeque::new();
             }
             self.locations.push_back(EntryLocation {
                 batch: batch.clone(),
@@ -96,7 +97,8 @@ impl EntryIndex {
 
     /// The first entries of a range that have about `max_bytes`, and at least one.
     pub(super) fn locate(&self, indexes: Range<u64>, max_bytes: usize) -> Vec<(u64, EntryLocation)> {
-        let (known, mut bytes) = (self.indexes(), 0);
+        let known = self.indexes();
+        let mut bytes = 0;
         let found = (indexes.start.max(known.start)..indexes.end.min(known.end))
             .map(|index| (index, self.locations[(index - self.first) as usize].clone()));
         let fits = |(_, location): &(u64, EntryLocation)| {
@@ -112,7 +114,8 @@ impl EntryLocation {
     /// Reads and verifies the entry. Fails too if a later segment has overwritten it.
     pub(super) fn read(&self, cipher: &RecordCipher, index: u64) -> Result<Entry, DatabaseError> {
         let what = || format!("entry {index} of the log");
-        let (start, end) = (self.range.start as usize, self.range.end as usize);
+        let start = self.range.start as usize;
+        let end = self.range.end as usize;
         let first_sector = start / DATA_BYTES;
         let mut sectors = vec![0; (end.div_ceil(DATA_BYTES) - first_sector) * SECTOR_BYTES];
         let offset = self.batch.offset + (first_sector * SECTOR_BYTES) as u64;

@@ -47,7 +47,8 @@ impl LogPositions {
         let newest = self.last.max(applied);
         // The first entry is written before any vote.
         let newest_term = newest.filter(|newest| newest.index > 0).map_or(0, |newest| newest.leader_id.term);
-        let (expected, found) = (newest_term.max(durable_position.term), self.durable_position());
+        let expected = newest_term.max(durable_position.term);
+        let found = self.durable_position();
         if found.term < expected {
             return missing(format!("the vote of term {expected} is lost"));
         }
@@ -56,7 +57,8 @@ impl LogPositions {
         }
         if found.truncations == durable_position.truncations && found.last_index < durable_position.last_index
         {
-            let (last, reached) = (found.last_index, durable_position.last_index);
+            let last = found.last_index;
+            let reached = durable_position.last_index;
             return missing(format!("the log ends with entry {last}, but had reached {reached}"));
         }
         if applied.map(|id| id.index) < self.purged.map(|id| id.index) {

@@ -39,16 +39,21 @@ pub(super) fn recover(segments: &[Arc<Segment>]) -> Result<RecoveredLog, Databas
         while let Some(content) = log.read_batch(&mut sectors)? {
             let (positions, entries) =
                 batch::decode(&content).ok_or_else(|| log.damage("a batch is invalid"))?;
-            let (number, offset, log_offset) = (log.next_batch, log.offset, log.index.end_offset());
+            let number = log.next_batch;
+            let offset = log.offset;
+            let log_offset = log.index.end_offset();
             let location = BatchLocation { segment: segment.clone(), number, offset, log_offset };
             log.index.apply(&location, sectors.offset - offset, &positions, entries);
-            (log.positions, log.next_batch, log.offset) = (positions, number + 1, sectors.offset);
+            log.positions = positions;
+            log.next_batch = number + 1;
+            log.offset = sectors.offset;
         }
         if number + 1 == segments.len() {
             log.erase_interrupted_write(segment, sectors)?;
         }
     }
-    let (expected, found) = (log.positions.indexes(), log.index.indexes());
+    let expected = log.positions.indexes();
+    let found = log.index.indexes();
     if !expected.is_empty() && expected != found {
         return Err(DatabaseError::Missing {
             what: format!("entry {} of the log is missing", expected.start),
@@ -60,7 +65,8 @@ pub(super) fn recover(segments: &[Arc<Segment>]) -> Result<RecoveredLog, Databas
 impl RecoveredLog {
     /// The next batch, if it is complete.
     fn read_batch(&self, sectors: &mut SectorReader<'_>) -> Result<Option<Vec<u8>>, DatabaseError> {
-        let (mut content, mut length) = (Vec::new(), None);
+        let mut content = Vec::new();
+        let mut length = None;
         while length != Some(content.len()) {
             match sectors.next()? {
                 Some(Sector::Written { batch, bytes_left, data }) if batch >= self.next_batch => {

@@ -30,7 +30,8 @@ impl<'a> Sector<'a> {
             let (checksum, rest) = sector.split_first_chunk()?;
             let (batch, data) = rest.split_first_chunk()?;
             let (bytes_left, data) = data.split_first_chunk()?;
-            let (batch, bytes_left) = (u64::from_le_bytes(*batch), u32::from_le_bytes(*bytes_left) as usize);
+            let batch = u64::from_le_bytes(*batch);
+            let bytes_left = u32::from_le_bytes(*bytes_left) as usize;
             let data = &data[..bytes_left.min(DATA_BYTES)];
             (u32::from_le_bytes(*checksum) == crc32fast::hash(rest)).then_some(Self::Written {
                 batch,

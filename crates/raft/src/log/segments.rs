@@ -87,7 +87,8 @@ impl SegmentFolder {
         if self.spares.is_empty() {
             self.add_spares(MIN_FILES)?;
         }
-        let (spare, path) = (self.spares.last().expect("one was added"), self.segment_path(first_batch));
+        let spare = self.spares.last().expect("one was added");
+        let path = self.segment_path(first_batch);
         rename_durably(spare, &path)?;
         self.spares.pop();
         Ok(Segment { first_batch, file: open_file(&path)? })

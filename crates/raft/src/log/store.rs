@@ -55,7 +55,8 @@ impl LogStore {
         cipher: RecordCipher,
     ) -> Result<(Self, oneshot::Receiver<()>), DatabaseError> {
         let wal = WriteAheadLog::open(path, cipher)?;
-        let (positions, reader) = (wal.positions(), wal.reader());
+        let positions = wal.positions();
+        let reader = wal.reader();
         let cache = Mutex::new(LogCache { positions, last_evicted: positions.last, ..LogCache::default() });
         let writer = LogWriter::start(wal)
             .map_err(|source| DatabaseError::Io { what: "start the log writer".into(), source })?;
@@ -87,7 +88,8 @@ impl LogStore {
     pub(crate) fn read(&self, indexes: Range<u64>) -> Result<Vec<Entry>, DatabaseError> {
         loop {
             let cache = self.cache();
-            let (before, first_cached) = (cache.positions, cache.first());
+            let before = cache.positions;
+            let first_cached = cache.first();
             // Purged entries may still be on disk.
             let from = indexes.start.max(before.indexes().start);
             if from >= indexes.end {

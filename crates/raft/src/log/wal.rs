@@ -119,8 +119,9 @@ impl WriteAheadLog {
         index.apply(&location, bytes, &positions, ranges);
         let oldest_needed = index.oldest_segment().unwrap_or(location.segment.first_batch);
         drop(index);
-        (self.positions, self.next_batch, self.offset) =
-            (positions, self.next_batch + 1, self.offset + bytes);
+        self.positions = positions;
+        self.next_batch += 1;
+        self.offset += bytes;
         while let Some(oldest) = self.segments.pop_front_if(|oldest| oldest.first_batch < oldest_needed) {
             self.folder.retire(&oldest, self.segments.len())?;
         }

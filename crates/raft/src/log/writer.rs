@@ -193,7 +193,8 @@ impl BatchWriter {
 /// Writes one batch, and publishes its position.
 fn commit(wal: &mut WriteAheadLog, writes: &[LogWrite], status: &WriterStatus) -> io::Result<()> {
     let positions = writes.last().expect("a batch has a write").positions;
-    let (started, room_bytes) = (Instant::now(), wal.room_bytes());
+    let started = Instant::now();
+    let room_bytes = wal.room_bytes();
     status.set_busy_since(Some(started));
     #[cfg(test)]
     crate::tests::cluster::slow_disk::delay_slow_writes(writes, status);

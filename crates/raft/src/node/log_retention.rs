@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn only_members_that_make_progress_hold_the_log() {
-        let (mut progress, start) = (ReplicationProgress::default(), Instant::now());
+        let mut progress = ReplicationProgress::default();
+        let start = Instant::now();
         let mut observe = |matched: [u64; 2], rounds: u32| {
             progress.observe((1..).zip(matched), start + PROGRESS_TIMEOUT * rounds)
         };

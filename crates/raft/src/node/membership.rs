@@ -133,7 +133,8 @@ impl RaftHandle {
     /// Waits until a learner is reachable and has the log. Otherwise its vote could cost the
     /// cluster its majority.
     async fn wait_until_caught_up(&self, id: u64) -> Result<(), ProposeError> {
-        let (wait, applied) = (self.raft.wait(None), *self.published.membership.borrow().log_id());
+        let wait = self.raft.wait(None);
+        let applied = *self.published.membership.borrow().log_id();
         let ready = async {
             // Metrics follow a moment after the answer that added a learner. Until then it looks like a non-member.
             let current =
@@ -294,7 +295,8 @@ mod tests {
 
     #[test]
     fn successor_answers_and_has_most_of_the_log() {
-        let (now, long_ago) = (Duration::ZERO, 2 * RESPONSE_WINDOW);
+        let now = Duration::ZERO;
+        let long_ago = 2 * RESPONSE_WINDOW;
         assert_eq!(choose_successor(&metrics([(2, long_ago, 9), (3, now, 7)]), 1), Some(3));
         assert_eq!(choose_successor(&metrics([(2, now, 9), (3, now, 7)]), 1), Some(2));
         // If no voter has responded, any of them is chosen.
@@ -303,7 +305,8 @@ mod tests {
 
     #[test]
     fn lagging_or_silent_learner_gets_no_vote() {
-        let (now, long_ago) = (Duration::ZERO, 2 * RESPONSE_WINDOW);
+        let now = Duration::ZERO;
+        let long_ago = 2 * RESPONSE_WINDOW;
         let mut metrics = metrics([(2, now, 9), (3, long_ago, 9)]);
         let members = BTreeMap::from([1, 2, 3].map(|id| (id, Member::default())));
         let membership = Membership::new(vec![[1].into()], members).expect("all are members");

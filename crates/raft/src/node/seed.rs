@@ -37,7 +37,8 @@ pub fn seed_databases(
     generation::DATABASES.iter().try_for_each(|name| clear_folder(&dir.join(name)))?;
     rebuild::clear(dir)?;
     let [log_dir, state_dir] = generation::folders(dir, cipher);
-    let (last, vote) = (Some(types::log_id(FIRST_TERM, 1)), Some(Vote::new(FIRST_TERM, raft_id)));
+    let last = Some(types::log_id(FIRST_TERM, 1));
+    let vote = Some(Vote::new(FIRST_TERM, raft_id));
     let positions = LogPositions { vote, purged: last, last, ..LogPositions::default() };
     WriteAheadLog::open(&log_dir, cipher.clone())?.write(positions, [])?;
     let membership = Membership::new(vec![BTreeSet::from([raft_id])], BTreeMap::from([(raft_id, member)]));

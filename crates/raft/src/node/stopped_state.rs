@@ -44,7 +44,8 @@ pub(crate) fn state_after_log(
 ) -> Result<StoppedState, StartError> {
     let OpenStores { log, applied, .. } = stores;
     let damaged = |cause| StartError::from_database_error(dir, name, cause);
-    let (mut state, mut rest) = (applied.state.clone(), log.positions().indexes());
+    let mut state = applied.state.clone();
+    let mut rest = log.positions().indexes();
     // After an interrupted snapshot the log ends before the state, or has entries that the snapshot replaced.
     rest.start = if applied.last < log.positions().last {
         applied.last.map_or(0, |last| last.index + 1)

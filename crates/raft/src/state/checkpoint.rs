@@ -74,7 +74,8 @@ pub(super) fn write<'a>(
         let events = state.event_records(resource, after).map(|(_, event)| event.into()).collect();
         CheckpointRecord::Events(RingUpdate { resource: resource.to_string(), extent, events })
     });
-    let (mut frame, mut bytes) = (Vec::new(), 0);
+    let mut frame = Vec::new();
+    let mut bytes = 0;
     for record in objects.chain(rings) {
         frame.clear();
         frame.extend(u32::try_from(record.encoded_len()).map_err(io::Error::other)?.to_be_bytes());

@@ -51,7 +51,8 @@ impl ChunkStore {
         {
             self.sled = None;
             database::free_retired_pages();
-            (self.sled, self.touched_bytes) = (Some(open_sled(&self.path)?), 0);
+            self.sled = Some(open_sled(&self.path)?);
+            self.touched_bytes = 0;
         }
         Ok(())
     }
@@ -63,7 +64,8 @@ impl ChunkStore {
 
     fn read_chunk(&mut self, number: u64) -> Result<Vec<u8>, DatabaseError> {
         self.free_pages_beyond(MAX_TOUCHED_BYTES)?;
-        let (key, what) = (chunk_key(number), || format!("chunk {number} of the state"));
+        let key = chunk_key(number);
+        let what = || format!("chunk {number} of the state");
         let record = self.tree().get(&key).map_err(|source| DatabaseError::Sled { what: what(), source })?;
         let record =
             record.ok_or_else(|| DatabaseError::Missing { what: format!("{} is missing", what()) })?;

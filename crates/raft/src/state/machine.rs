@@ -141,7 +141,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let (mut answers, mut dirty, mut outcome) = (Vec::new(), BTreeSet::new(), Ok(()));
+        let mut answers = Vec::new();
+        let mut dirty = BTreeSet::new();
+        let mut outcome = Ok(());
         let first_revision = self.applied.state.revision() + 1;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;

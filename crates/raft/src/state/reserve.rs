@@ -25,7 +25,8 @@ pub(super) fn take(database: &Path) -> io::Result<()> {
 
 /// Frees the part for a new database.
 pub(super) fn free_for_rewrite(database: &Path) -> io::Result<()> {
-    let (file, kept_bytes) = (open(database)?, start_bytes(database)?);
+    let file = open(database)?;
+    let kept_bytes = start_bytes(database)?;
     file.set_len(0)?;
     // Not every file system can reserve space.
     let _ = space::allocate_ahead(&file, kept_bytes);

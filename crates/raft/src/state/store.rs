@@ -121,7 +121,9 @@ impl StateStore {
         let (mut database, loaded) = StateDatabase::open(path, cipher.clone())?;
         database.reserve_room();
         let history = Arc::new(HistoryStore::new(path, &cipher));
-        let (path, applied, database) = (path.to_owned(), loaded.applied.clone(), Some(database));
+        let path = path.to_owned();
+        let applied = loaded.applied.clone();
+        let database = Some(database);
         let mut writer = StateWriter {
             history: history.clone(),
             path,
@@ -170,7 +172,8 @@ impl StateStore {
     /// Queues a state that replaces everything.
     pub(crate) fn replace(&self, applied: AppliedState) {
         let mut pending = self.shared.lock();
-        (pending.queued, pending.is_unrelated) = (applied.last, true);
+        pending.queued = applied.last;
+        pending.is_unrelated = true;
         pending.next = Some(applied);
         self.shared.changed.notify_all();
     }
@@ -221,7 +224,8 @@ impl WriterShared {
     /// The next work. Waits for [`WRITE_INTERVAL`] unless a caller waits, because every write delays the log on
     /// the same disk. Returns without a state after [`REWRITE_INTERVAL`].
     fn next(&self, may_wait: bool) -> PendingState {
-        let (mut pending, started) = (self.lock(), Instant::now());
+        let mut pending = self.lock();
+        let started = Instant::now();
         loop {
             let interval = if pending.next.is_some() { WRITE_INTERVAL } else { REWRITE_INTERVAL };
             let left = interval.saturating_sub(started.elapsed());
@@ -245,7 +249,8 @@ impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> DiskW
     fn step(&mut self, may_wait: bool) -> ControlFlow<()> {
         let Self { shared, write } = self;
         let pending = shared.next(may_wait);
-        let (is_closing, queued) = (pending.is_closing, pending.queued);
+        let is_closing = pending.is_closing;
+        let queued = pending.queued;
         // sled panics on inconsistent files, and on some failed writes.
         let outcome = catch_unwind(AssertUnwindSafe(|| write(pending))).unwrap_or_else(|panic| {
             Err(io::Error::other(format!(
@@ -287,7 +292,8 @@ impl StateWriter {
         PendingState { next, dirty, is_unrelated, is_closing, .. }: PendingState,
     ) -> io::Result<Option<LogId>> {
         if is_unrelated {
-            (self.database, self.next_rewrite) = (None, Instant::now());
+            self.database = None;
+            self.next_rewrite = Instant::now();
         }
         if let Some(applied) = next {
             // A start replays only the entries after this state.

@@ -77,8 +77,8 @@ fn simulate(seed: u64) -> Result<String, String> {
 #[test]
 fn no_schedule_loses_a_write_or_shows_a_stale_one() {
     let first = number_from_env(SEED_VARIABLE).unwrap_or(0);
-    let (next, end) =
-        (AtomicU64::new(first), first + number_from_env("XEBEC_SIMULATION_SEEDS").unwrap_or(DEFAULT_SEEDS));
+    let next = AtomicU64::new(first);
+    let end = first + number_from_env("XEBEC_SIMULATION_SEEDS").unwrap_or(DEFAULT_SEEDS);
     let run = || {
         let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
         let failures = seeds.take_while(|seed| *seed < end).filter_map(|seed| simulate(seed).err());

@@ -25,7 +25,8 @@ pub(crate) async fn answer_heartbeat(
     log: &LogObserver,
     request: AppendEntriesRequest<TypeConfig>,
 ) -> Result<StreamAppendResult<TypeConfig>, Fatal<TypeConfig>> {
-    let (vote, matched): (Vote, Option<LogId>) = (request.vote, request.prev_log_id);
+    let vote: Vote = request.vote;
+    let matched: Option<LogId> = request.prev_log_id;
     let mut answer = std::pin::pin!(raft.append_entries(request));
     loop {
         match timeout(RAFT_ANSWER_TIMEOUT, &mut answer).await {

@@ -190,7 +190,8 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        let (peers, target) = (self.peers.clone(), self.target);
+        let peers = self.peers.clone();
+        let target = self.target;
         Box::pin(async move {
             // openraft's back-off is part of the input stream. Connect only after the first
             // request, otherwise an unreachable peer is dialed in a tight loop.

@@ -146,7 +146,8 @@ impl v1::raft_server::Raft for RaftRpc {
         self.0.admit(header.envelope.as_ref())?;
         self.0.health.check_may_follow(header.vote.map_or(0, |vote| vote.term))?;
         self.0.check_log_has_room()?;
-        let (receiver, mut parts) = (&self.0.peers.snapshot_receiver, header.first_part);
+        let receiver = &self.0.peers.snapshot_receiver;
+        let mut parts = header.first_part;
         while let Some(part) = next_part(&mut chunks).await? {
             let Part::Data(data) = part else {
                 return Err(Status::invalid_argument("snapshot has more than one header"));

@@ -57,7 +57,8 @@ impl SnapshotTransfers {
     ) -> Result<v1::InstallSnapshotResponse, Status> {
         self.lock().insert(header.snapshot_id.clone(), header.last_log_id.map_or(0, |id| id.index));
         let _guard = TransferGuard(self, &header.snapshot_id);
-        let (mut first_part, mut fruitless_attempts) = (0, 0);
+        let mut first_part = 0;
+        let mut fruitless_attempts = 0;
         loop {
             let failure = match send_parts(
                 &mut client,
@@ -99,7 +100,8 @@ async fn send_parts(
     state: State,
 ) -> Result<v1::InstallSnapshotResponse, Status> {
     let install_time = Duration::from_secs(state.object_bytes() / MIN_INSTALLED_BYTES_PER_SECOND);
-    let (first_part, (progress, mut progressed)) = (header.first_part, watch::channel(()));
+    let first_part = header.first_part;
+    let (progress, mut progressed) = watch::channel(());
     let parts = stream::iter(state.into_snapshot(PART_BYTES)).then(move |data| {
         progress.send_replace(());
         // Encoding never waits, and Raft's heartbeats need this thread too.

@@ -93,7 +93,8 @@ mod tests {
     #[test]
     fn cpuset_is_that_of_the_nearest_cgroup_that_has_one() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (controllers, root) = (vec!["cpuset".to_owned()], dir.path().to_owned());
+        let controllers = vec!["cpuset".to_owned()];
+        let root = dir.path().to_owned();
         let hierarchy = CgroupHierarchy { controllers, root, _mount: None };
         fs::create_dir(dir.path().join("xebec")).expect("a folder");
         for (hierarchies, file) in [

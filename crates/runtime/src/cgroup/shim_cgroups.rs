@@ -43,8 +43,9 @@ impl CgroupHierarchies {
     /// Moves this process to where it is. The kernel makes the first move after a pause wait for all cores, some
     /// 10 ms, so a move that follows this one is quick.
     pub(crate) fn prepare_move(&self) -> io::Result<()> {
-        let (own, pid, tracking) =
-            (fs::read_to_string("/proc/self/cgroup")?, std::process::id(), self.tracking());
+        let own = fs::read_to_string("/proc/self/cgroup")?;
+        let pid = std::process::id();
+        let tracking = self.tracking();
         let paths: BTreeSet<_> = own.lines().filter_map(|line| line.splitn(3, ':').nth(2)).collect();
         let mut folders = paths.into_iter().flat_map(|path| tracking.folders(path));
         let present = folders.find(|folder| processes_in(folder).contains(&pid.cast_signed()));
@@ -76,7 +77,8 @@ mod tests {
 
     #[test]
     fn a_move_is_prepared_only_in_a_cgroup_that_has_this_process() {
-        let (root, pid) = (tempfile::tempdir().expect("a folder"), std::process::id());
+        let root = tempfile::tempdir().expect("a folder");
+        let pid = std::process::id();
         let cgroups = CgroupHierarchies::Unified(CgroupHierarchy {
             controllers: Vec::new(),
             root: root.path().into(),

@@ -63,8 +63,13 @@ impl FakeState {
             ips.push(IpAddr::V4(Ipv4Addr::new(10, 42, 0, self.addresses + 1)));
         }
         let sandbox = Sandbox::new(&spec, ips, 1000 + self.pids, true);
-        let (specs, behaviors, late) = Default::default();
-        let entry = FakeSandbox { sandbox: sandbox.clone(), specs, behaviors, late, spec };
+        let entry = FakeSandbox {
+            sandbox: sandbox.clone(),
+            specs: Default::default(),
+            behaviors: Default::default(),
+            late: Default::default(),
+            spec,
+        };
         self.sandboxes.insert(sandbox.pod_uid.clone(), entry);
         Ok(sandbox)
     }
@@ -185,7 +190,9 @@ impl FakeState {
     /// Kills all containers of a sandbox. The sandbox and its containers stay listed.
     pub(super) fn stop_sandbox(&mut self, pod_uid: &str, now: Timestamp) {
         let Some(entry) = self.sandboxes.get_mut(pod_uid) else { return };
-        (entry.sandbox.alive, entry.sandbox.stopped, entry.sandbox.pid) = (false, true, 0);
+        entry.sandbox.alive = false;
+        entry.sandbox.stopped = true;
+        entry.sandbox.pid = 0;
         let ids: Vec<String> = entry.sandbox.containers.iter().map(|state| state.id.clone()).collect();
         for id in ids {
             self.end(pod_uid, &id, 128 + libc::SIGKILL, Some(libc::SIGKILL), false, now);

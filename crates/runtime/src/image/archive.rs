@@ -36,7 +36,8 @@ impl ImageArchive {
             plain.rewind()?;
             file = plain;
         }
-        let (mut files, mut links) = (BTreeMap::new(), Vec::new());
+        let mut files = BTreeMap::new();
+        let mut links = Vec::new();
         for entry in tar::Archive::new(&file).entries_with_seek()? {
             let entry = entry?;
             if entry.header().entry_type().is_file() {

@@ -227,7 +227,8 @@ impl FolderAttributes {
         let mut xattrs = BTreeMap::new();
         for name in names[..length].split(|byte| *byte == 0) {
             if !name.is_empty() && !name.starts_with(b"trusted.") {
-                let (name, mut value) = (OsStr::from_bytes(name), vec![0_u8; MAX_XATTR_BYTES]);
+                let name = OsStr::from_bytes(name);
+                let mut value = vec![0_u8; MAX_XATTR_BYTES];
                 let length = rustix::fs::fgetxattr(folder, name, &mut value[..])?;
                 xattrs.insert(name.to_owned(), value[..length].to_vec());
             }

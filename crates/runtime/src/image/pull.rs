@@ -159,7 +159,8 @@ impl ImagePuller {
         name: &ImageName,
         operation: impl FnOnce(&ImageStore, &ImageName) -> Result<T, RuntimeError> + Send + 'static,
     ) -> Result<T, PullError> {
-        let (store, name) = (self.store.clone(), name.clone());
+        let store = self.store.clone();
+        let name = name.clone();
         Ok(run_blocking(move || operation(&store, &name)).await?)
     }
 }

@@ -105,7 +105,9 @@ fn library_search_path(libraries: &[ImageFile<'_>]) -> Option<String> {
 /// Identifies a build of a file without reading it.
 fn stamp(file: &Path) -> io::Result<String> {
     let metadata = fs::metadata(file)?;
-    let (dev, inode, size) = (metadata.dev(), metadata.ino(), metadata.size());
+    let dev = metadata.dev();
+    let inode = metadata.ino();
+    let size = metadata.size();
     Ok(format!("{dev} {inode} {size} {}.{}", metadata.mtime(), metadata.mtime_nsec()))
 }
 

@@ -78,7 +78,8 @@ fn names_are_normalized() {
 #[test]
 fn packed_image_can_be_imported_listed_and_removed() {
     let scratch = TempDir::new().expect("tempdir");
-    let (dir, archive) = (scratch.path().join("root"), scratch.path().join("tool.tar"));
+    let dir = scratch.path().join("root");
+    let archive = scratch.path().join("tool.tar");
     create_test_tree(&dir);
     let digest = pack(&options(&dir), &archive).expect("packs");
     assert_eq!(digest, pack(&options(&dir), &scratch.path().join("again.tar")).expect("packs again"));
@@ -113,7 +114,8 @@ fn packed_image_can_be_imported_listed_and_removed() {
 #[test]
 fn reclaim_removes_only_unnamed_unused_images() {
     let scratch = TempDir::new().expect("tempdir");
-    let (dir, archive) = (scratch.path().join("root"), scratch.path().join("tool.tar"));
+    let dir = scratch.path().join("root");
+    let archive = scratch.path().join("tool.tar");
     create_test_tree(&dir);
     pack(&options(&dir), &archive).expect("packs");
     let store = ImageStore::open(scratch.path()).expect("opens");
@@ -129,7 +131,8 @@ fn reclaim_removes_only_unnamed_unused_images() {
 #[test]
 fn damaged_archive_is_rejected_without_leftovers() {
     let scratch = TempDir::new().expect("tempdir");
-    let (dir, archive) = (scratch.path().join("root"), scratch.path().join("tool.tar"));
+    let dir = scratch.path().join("root");
+    let archive = scratch.path().join("tool.tar");
     create_test_tree(&dir);
     pack(&options(&dir), &archive).expect("packs");
     let store = ImageStore::open(scratch.path()).expect("opens");
@@ -195,7 +198,8 @@ fn layers_are_unpacked_within_the_directory() {
         return;
     }
     let scratch = TempDir::new().expect("tempdir");
-    let (dir, outside) = (scratch.path().join("layer"), scratch.path().join("outside"));
+    let dir = scratch.path().join("layer");
+    let outside = scratch.path().join("outside");
     fs::create_dir(&dir).expect("mkdir");
     fs::create_dir(&outside).expect("mkdir");
     let mut tar = tar::Builder::new(Vec::new());

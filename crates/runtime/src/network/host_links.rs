@@ -42,7 +42,8 @@ pub(super) struct HostLink {
 impl HostLink {
     fn parse(message: LinkMessage) -> Self {
         let flags = message.header.flags;
-        let (is_up, is_loopback) = (flags.contains(LinkFlags::Up), flags.contains(LinkFlags::Loopback));
+        let is_up = flags.contains(LinkFlags::Up);
+        let is_loopback = flags.contains(LinkFlags::Loopback);
         let mut link = Self { is_up, is_loopback, ..Self::default() };
         for attribute in message.attributes {
             match attribute {

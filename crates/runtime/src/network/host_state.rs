@@ -23,7 +23,8 @@ pub(super) struct HostState {
 impl HostState {
     pub(super) async fn read() -> Result<Self, RuntimeError> {
         let (handle, _connection) = connect()?;
-        let (links, routes) = (host_links::list(&handle).await?, host_routes::list(&handle).await?);
+        let links = host_links::list(&handle).await?;
+        let routes = host_routes::list(&handle).await?;
         Ok(Self { handle, links, routes, _connection })
     }
 

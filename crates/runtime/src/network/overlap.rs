@@ -118,7 +118,8 @@ mod tests {
             interface: "eth0".to_owned(),
             is_attached,
         });
-        let (pods, services) = ("10.42.0.0/16".parse().ok(), "10.43.0.0/16".parse().ok());
+        let pods = "10.42.0.0/16".parse().ok();
+        let services = "10.43.0.0/16".parse().ok();
         describe_overlaps(&ranges(pods), &ranges(services), &host.collect::<Vec<_>>()).join("\n")
     }
 

@@ -36,7 +36,8 @@ pub(super) async fn set(
         return Ok(None);
     };
     let source = source.unwrap_or(IpFamily::of(*peer).unspecified());
-    let (handle, index) = (&host.handle, device(host, *primary, source).await?);
+    let handle = &host.handle;
+    let index = device(host, *primary, source).await?;
     if !host.links.get(&index).is_some_and(|link| link.is_up && link.mtu == plan.mtu) {
         let up = handle.link().set(LinkUnspec::new_with_index(index).mtu(plan.mtu).up().build()).execute();
         up.await.map_err(network_error(&format!("starting the tunnel on UDP port {PORT}")))?;
@@ -51,14 +52,12 @@ pub(super) async fn set(
     let primary_ranges: BTreeMap<IpAddr, IpNet> =
         all.filter(|(range, _)| is_primary(*range)).map(|(range, node)| (*node, *range)).collect();
     for (range, node) in &plan.tunneled {
-        let (end, mac) = (
-            range.network(),
-            mac(if is_primary(*range) {
-                *range
-            } else {
-                primary_ranges.get(node).copied().unwrap_or(*range)
-            }),
-        );
+        let end = range.network();
+        let mac = mac(if is_primary(*range) {
+            *range
+        } else {
+            primary_ranges.get(node).copied().unwrap_or(*range)
+        });
         let entry = handle.neighbours().add(index, end).link_layer_address(&mac);
         entry.replace().execute().await.map_err(network_error("adding a tunnel's neighbor entry"))?;
         let entry = handle.neighbours().add_bridge(index, &mac).destination(*node);

@@ -67,7 +67,8 @@ impl NodeRuntime {
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let _permit = self.shared.connecting.acquire().await.expect("semaphore is never closed");
-        let (dir, (done, outcome)) = (self.run_dir(uid), oneshot::channel());
+        let dir = self.run_dir(uid);
+        let (done, outcome) = oneshot::channel();
         std::thread::Builder::new()
             .name("pod-connect".into())
             .spawn(move || drop(done.send(enter(&dir).and_then(|()| work()))))?;

@@ -139,7 +139,9 @@ impl NodeRuntime {
     }
 
     pub(super) async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
-        let (store, pod_uid, id) = (self.shared.store.clone(), uid.to_owned(), spec.id.clone());
+        let store = self.shared.store.clone();
+        let pod_uid = uid.to_owned();
+        let id = spec.id.clone();
         let request = run_blocking(move || lease_images(&store, &pod_uid, spec)).await?;
         let request = Request::Start(Box::new(request));
         let limitation = "does not support this container's settings: delete the pod to recreate it";
@@ -162,8 +164,10 @@ impl NodeRuntime {
     }
 
     async fn remove_container_files(&self, uid: &str, id: &str) -> Result<(), RuntimeError> {
-        let (store, work) = (self.shared.store.clone(), self.work_dir(uid).join(id));
-        let (uid, id) = (uid.to_owned(), id.to_owned());
+        let store = self.shared.store.clone();
+        let work = self.work_dir(uid).join(id);
+        let uid = uid.to_owned();
+        let id = id.to_owned();
         run_blocking(move || {
             release_images(&store, &uid, &id)?;
             remove_dir(&work)

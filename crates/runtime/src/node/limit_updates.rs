@@ -18,8 +18,10 @@ impl NodeRuntime {
         if !self.require_sandbox(uid)?.alive {
             return Err(RuntimeError::NoSandbox { pod_uid: uid.to_owned() });
         }
-        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.cgroup(uid));
-        let (record, resources) = (self.run_dir(uid).join(RESIZED), Resources { cpuset: None, ..resources });
+        let hierarchies = self.shared.hierarchies.clone();
+        let cgroup = self.cgroup(uid);
+        let record = self.run_dir(uid).join(RESIZED);
+        let resources = Resources { cpuset: None, ..resources };
         run_blocking(move || {
             hierarchies.resize(&cgroup, &resources, WeightScale::Linear)?;
             let bytes = serde_json::to_vec(&resources).expect("limits have only string keys");
@@ -35,7 +37,8 @@ impl NodeRuntime {
         id: &str,
         resources: Resources,
     ) -> Result<(), RuntimeError> {
-        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.container_cgroup(uid, id)?);
+        let hierarchies = self.shared.hierarchies.clone();
+        let cgroup = self.container_cgroup(uid, id)?;
         run_blocking(move || hierarchies.resize(&cgroup, &resources, WeightScale::Logarithmic)).await
     }
 
@@ -61,7 +64,8 @@ impl NodeRuntime {
         uid: &str,
         mut spec: ContainerSpec,
     ) -> Result<(), RuntimeError> {
-        let (id, resources) = (spec.id.clone(), spec.resources.clone());
+        let id = spec.id.clone();
+        let resources = spec.resources.clone();
         // cgroup v1 would reject a quota above the one to which the shim resets the pod.
         spec.resources.cpu_limit_millis = None;
         let started = self.request_start(uid, spec).await;

@@ -23,7 +23,8 @@ impl NodeRuntime {
     /// of earlier versions.
     pub(super) async fn move_shim(&self, uid: &str, pid: i32) {
         let hierarchies = self.shared.hierarchies.clone();
-        let (shim, pod) = (shim_cgroup(&self.shared.config.cgroup_root, uid), self.cgroup(uid));
+        let shim = shim_cgroup(&self.shared.config.cgroup_root, uid);
+        let pod = self.cgroup(uid);
         if let Ok(Err(error)) = run_blocking(move || Ok(hierarchies.move_shim(pid, &shim, &pod))).await {
             self.warn(vec![format!("moving shims out of the agent's cgroup: {error}: set KillMode=process")]);
         }

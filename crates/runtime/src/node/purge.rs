@@ -30,7 +30,9 @@ pub async fn purge_sandboxes(
     let mut errors = Vec::new();
     for uid in sandbox_uids(data_dir, run_dir)? {
         shut_down_shim(&uid, &run_dir.join(&uid)).await;
-        let (hierarchies, nodes, pod_uid) = (hierarchies.clone(), nodes.clone(), uid.clone());
+        let hierarchies = hierarchies.clone();
+        let nodes = nodes.clone();
+        let pod_uid = uid.clone();
         let dirs = [data_dir.join("pods").join(&uid), run_dir.join(&uid)];
         let removed = run_blocking(move || {
             // If a process survives, the directories stay, and the next attempt finds the pod again.

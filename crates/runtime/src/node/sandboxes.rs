@@ -125,7 +125,8 @@ impl NodeRuntime {
     /// Applies updates of the shim until it exits or the sandbox is removed.
     fn spawn_watcher(&self, uid: &str, mut channel: ShimConnection) {
         let Some(stop) = self.sandboxes().get(uid).map(|entry| entry.watch.clone()) else { return };
-        let (runtime, uid) = (self.clone(), uid.to_owned());
+        let runtime = self.clone();
+        let uid = uid.to_owned();
         self.shared.tasks.spawn(async move {
             loop {
                 let received = tokio::select! {

@@ -29,7 +29,9 @@ impl NodeRuntime {
         errors.extend(run_blocking(move || remove_all_but_record(&dir)).await.err());
         first_error(errors)?;
         if let Some(entry) = self.sandboxes().get_mut(uid) {
-            (entry.sandbox.alive, entry.sandbox.stopped, entry.sandbox.pid) = (false, true, 0);
+            entry.sandbox.alive = false;
+            entry.sandbox.stopped = true;
+            entry.sandbox.pid = 0;
         }
         self.notify(uid);
         Ok(())
@@ -55,7 +57,8 @@ impl NodeRuntime {
             entry.watch.cancel();
         }
         shut_down_shim(uid, &self.run_dir(uid)).await;
-        let (shared, pod_uid) = (self.shared.clone(), uid.to_owned());
+        let shared = self.shared.clone();
+        let pod_uid = uid.to_owned();
         let killed =
             run_blocking(move || remove_cgroups(&shared.hierarchies, &shared.config.cgroup_root, &pod_uid));
         let mut errors = Vec::from_iter(killed.await.err());
@@ -64,7 +67,9 @@ impl NodeRuntime {
             self.selinux_levels().remove(uid);
         }
         errors.extend(self.shared.network.detach(uid).await.err());
-        let (store, prefix, work) = (self.shared.store.clone(), lease_owner(uid, ""), self.work_dir(uid));
+        let store = self.shared.store.clone();
+        let prefix = lease_owner(uid, "");
+        let work = self.work_dir(uid);
         let cleared = run_blocking(move || {
             store.release(&prefix)?;
             remove_dir(&work)

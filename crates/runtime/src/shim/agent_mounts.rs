@@ -36,7 +36,8 @@ impl AgentMounts {
     /// Runs `work` in the agent's mount namespace. After an error, this process must exit, since it may
     /// still be there.
     pub(super) fn visit<T>(&self, work: impl FnOnce() -> T) -> io::Result<T> {
-        let (own, here) = (File::open("/proc/self/ns/mnt")?, std::env::current_dir()?);
+        let own = File::open("/proc/self/ns/mnt")?;
+        let here = std::env::current_dir()?;
         setns(&self.namespace, CloneFlags::CLONE_NEWNS)?;
         let result = work();
         setns(own, CloneFlags::CLONE_NEWNS)?;

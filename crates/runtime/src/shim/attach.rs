@@ -46,7 +46,8 @@ impl ShimServer {
         if !container.stdin_once {
             container.attached.retain(|id| *id != connection);
             if let Some(client) = self.connections.get_mut(&connection) {
-                (client.attached, client.closing) = (None, true);
+                client.attached = None;
+                client.closing = true;
             }
         } else if container.terminal.is_none() {
             container.streams.stdin.end();

@@ -102,7 +102,8 @@ impl Connection {
     pub(super) fn exit(&mut self, code: i32) {
         self.respond(&Response::Exit(code));
         self.closing = true;
-        (self.exec, self.attached) = (None, None);
+        self.exec = None;
+        self.attached = None;
     }
 
     /// Writes pending output. Returns `false` if the client has disconnected.

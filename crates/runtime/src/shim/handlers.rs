@@ -117,11 +117,13 @@ impl ShimServer {
         container.stop_signal =
             request.spec.stop_signal.or_else(|| parse_signal(&request.process.stop_signal));
         container.owns_pid_namespace = pid_namespace.is_none() && !self.config.spec.host_pid;
-        (container.takes_stdin, container.stdin_once) = (request.spec.stdin, request.spec.stdin_once);
+        container.takes_stdin = request.spec.stdin;
+        container.stdin_once = request.spec.stdin_once;
         let (streams, stdio) = ProcessStreams::create(request.spec.stdin, request.spec.tty)
             .map_err(helper::io_failure("creating pipes"))?;
         container.streams = streams;
-        let (config, user_namespace) = (&self.config, self.namespaces.user.as_ref());
+        let config = &self.config;
+        let user_namespace = self.namespaces.user.as_ref();
         let job = StartJob { config, request: &request, agent_mounts, user_namespace, pid_namespace };
         let helper =
             helper::spawn(|| helper::start(&job, stdio)).map_err(helper::io_failure("creating a helper"))?;
@@ -179,7 +181,8 @@ impl ShimServer {
         let serial = job.serial;
         let (streams, stdio) =
             ProcessStreams::create(stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
-        let (config, user_namespace) = (&self.config, self.namespaces.user.as_ref());
+        let config = &self.config;
+        let user_namespace = self.namespaces.user.as_ref();
         let helper = helper::spawn(|| helper::exec(config, user_namespace, &job, nested_cgroup, stdio))
             .map_err(helper::io_failure("creating a helper"))?;
         self.helpers.insert(serial, PendingHelper { helper, work: HelperWork::Exec { command: serial } });

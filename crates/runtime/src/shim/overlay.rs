@@ -92,7 +92,8 @@ impl OverlayRoot {
     /// fits, and no path needs escaping.
     fn mount_by_string(&self, layers: &[PathBuf], has_devices: bool) -> io::Result<()> {
         let lower = layers.iter().rev().map(File::open).collect::<io::Result<Vec<_>>>()?;
-        let (upper, work) = (File::open(&self.upper)?, File::open(&self.work)?);
+        let upper = File::open(&self.upper)?;
+        let work = File::open(&self.work)?;
         let name = |dir: &File| dir.as_raw_fd().to_string();
         let lower_names = lower.iter().map(name).collect::<Vec<_>>().join(":");
         let mut options = format!(

@@ -306,8 +306,13 @@ mod tests {
     fn settings_that_version_5_would_ignore_require_version_6() {
         let mut labeled = ContainerSpec::default();
         labeled.security.selinux = Some(SelinuxLabels { process: "a".into(), file: "b".into() });
-        let (stage, path, args, env, timeout_seconds) = Default::default();
-        let hooks = vec![ContainerHook { stage, path, args, env, timeout_seconds }];
+        let hooks = vec![ContainerHook {
+            stage: Default::default(),
+            path: Default::default(),
+            args: Default::default(),
+            env: Default::default(),
+            timeout_seconds: Default::default(),
+        }];
         let hooked = ContainerSpec { hooks, ..ContainerSpec::default() };
         assert_eq!([labeled, hooked].map(|spec| start(spec).min_version()), [6, 6]);
     }
@@ -317,7 +322,8 @@ mod tests {
         let version = |user: &str| {
             let mut request = StartRequest::default();
             request.spec.mounts = vec![Mount { takes_mount_points: true, ..Mount::bind("/a", "/b", true) }];
-            (request.process.user, request.process.volumes) = (user.to_owned(), vec!["/data".to_owned()]);
+            request.process.user = user.to_owned();
+            request.process.volumes = vec!["/data".to_owned()];
             Request::Start(Box::new(request)).min_version()
         };
         assert_eq!(["", "1000:1000", "4294967295", "1:04294967295"].map(version), [1, 1, 7, 7]);

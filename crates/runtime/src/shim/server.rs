@@ -150,7 +150,8 @@ impl ShimServer {
 
     /// All descriptors to poll, with their source.
     fn interests(&self) -> Vec<(PollToken, BorrowedFd<'_>, PollFlags)> {
-        let (read, write) = (PollFlags::POLLIN, PollFlags::POLLOUT);
+        let read = PollFlags::POLLIN;
+        let write = PollFlags::POLLOUT;
         let mut all = vec![(PollToken::Signal, self.signals.as_fd(), read)];
         if self.connections.len() < MAX_CONNECTIONS {
             all.push((PollToken::Listener, self.listener.as_fd(), read));

@@ -24,7 +24,8 @@ pub(super) struct ProcessStreams {
 impl ProcessStreams {
     /// Creates pipes, and also returns the process's ends. A process with a terminal gets none.
     pub(super) fn create(has_stdin: bool, tty: bool) -> io::Result<(ProcessStreams, ContainerStdio)> {
-        let (mut streams, mut ends) = (ProcessStreams::default(), ContainerStdio::default());
+        let mut streams = ProcessStreams::default();
+        let mut ends = ContainerStdio::default();
         if tty {
             return Ok((streams, ends));
         }

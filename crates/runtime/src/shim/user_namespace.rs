@@ -60,7 +60,8 @@ fn become_pod_root(parent: &mut UnixStream) -> io::Result<()> {
     let errno = unshare(flags).map_or_else(|errno| errno as u8, |()| 0);
     parent.write_all(&[errno])?;
     parent.read_exact(&mut [0])?;
-    let (user, group) = (Uid::from_raw(0), Gid::from_raw(0));
+    let user = Uid::from_raw(0);
+    let group = Gid::from_raw(0);
     setresgid(group, group, group)?;
     Ok(setresuid(user, user, user)?)
 }

@@ -78,7 +78,8 @@ impl TestNode {
 
     /// Imports the image `name`: busybox, after `change` has adjusted a copy of its files.
     pub(crate) fn add_image(&self, name: &str, process: ProcessConfig, change: impl FnOnce(&Path)) {
-        let (dir, archive) = (self.dir.join(format!("image-{name}")), self.dir.join(format!("{name}.tar")));
+        let dir = self.dir.join(format!("image-{name}"));
+        let archive = self.dir.join(format!("{name}.tar"));
         let copied = std::process::Command::new("cp").arg("-a").arg(self.dir.join("root")).arg(&dir).status();
         assert!(copied.expect("cp runs").success());
         change(&dir);

@@ -80,7 +80,8 @@ impl<'a> DeviceSearch<'a> {
         option: RequestOption<'a>,
         node: &NodeDevices<'a>,
     ) -> Result<CandidateDevices<'a>, String> {
-        let (mut selected, mut devices) = (0, Vec::new());
+        let mut selected = 0;
+        let mut devices = Vec::new();
         for device in node.devices.iter().copied() {
             let is_available = option.has_admin_access() || !self.inventory.is_held(&device.id);
             if !is_available && option.count.is_some() {

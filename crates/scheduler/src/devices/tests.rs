@@ -70,7 +70,8 @@ fn one_request(exactly: Value) -> Value {
 
 #[test]
 fn a_device_has_one_claim_and_a_claim_may_have_several_pods() {
-    let (mut inventory, labels) = (inventory(), BTreeMap::new());
+    let mut inventory = inventory();
+    let labels = BTreeMap::new();
     assert_eq!(allocate(&mut inventory, "first", one_request(json!({"count": 2}))), "r=a r=b");
     assert_eq!(
         allocate(&mut inventory, "second", one_request(json!({"count": 2}))),
@@ -205,8 +206,8 @@ fn what_fits_nowhere_is_named() {
 
 #[test]
 fn admin_access_shares_devices_and_holds_none() {
-    let (inventory, all) =
-        (&mut inventory(), || one_request(json!({"adminAccess": true, "allocationMode": "All"})));
+    let inventory = &mut inventory();
+    let all = || one_request(json!({"adminAccess": true, "allocationMode": "All"}));
     assert_eq!(allocate(inventory, "before", all()), "r=a r=b r=c");
     assert_eq!(allocate(inventory, "work", one_request(json!({}))), "r=a");
     assert_eq!(allocate(inventory, "after", all()), "r=a r=b r=c");

@@ -29,10 +29,15 @@ pub(super) struct InterPodAffinity<'a> {
 impl<'a> InterPodAffinity<'a> {
     pub(super) fn evaluate(pod: &'a PodInfo, cache: &'a SchedulingCache) -> Self {
         let namespaces = &cache.namespaces;
-        let (affinity, anti_affinity, existing_anti_affinity) = Default::default();
         let matches_itself = matches_affinity(pod, pod, namespaces);
-        let mut result =
-            Self { pod, namespaces, affinity, matches_itself, anti_affinity, existing_anti_affinity };
+        let mut result = Self {
+            pod,
+            namespaces,
+            affinity: Default::default(),
+            matches_itself,
+            anti_affinity: Default::default(),
+            existing_anti_affinity: Default::default(),
+        };
         let terms = pod.required_affinity.iter().chain(&pod.required_anti_affinity);
         let lookups = terms.filter_map(PodAffinityTerm::lookup).chain(PodLookup::selecting(pod));
         for (other, node) in cache.find_pods(lookups) {
@@ -42,7 +47,8 @@ impl<'a> InterPodAffinity<'a> {
     }
 
     pub(super) fn recount(&mut self, other: &'a PodInfo, node: &'a NodeInfo, change: i64) {
-        let (pod, namespaces) = (self.pod, self.namespaces);
+        let pod = self.pod;
+        let namespaces = self.namespaces;
         let count = |counts: &mut DomainCounts<'a>, term: &'a PodAffinityTerm| {
             if let Some(domain) = domain(term, node)
                 && *counts.entry(domain).and_modify(|count| *count += change).or_insert(change) == 0

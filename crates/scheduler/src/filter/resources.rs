@@ -6,7 +6,9 @@ use xebec_model::resources::Resources;
 use crate::{FilterFailure, NodeInfo, PodInfo};
 
 pub(super) fn check(pod: &PodInfo, node: &NodeInfo) -> Vec<FilterFailure> {
-    let (requested, allocatable, used) = (&pod.requests, &node.allocatable, &node.requested);
+    let requested = &pod.requests;
+    let allocatable = &node.allocatable;
+    let used = &node.requested;
     let amount = |resources: &Resources, name: &str| resources.other.get(name).copied().unwrap_or_default();
     let mut reasons = Vec::new();
     let allowed = amount(allocatable, "pods");
@@ -15,7 +17,8 @@ pub(super) fn check(pod: &PodInfo, node: &NodeInfo) -> Vec<FilterFailure> {
     }
     let mut check_resource = |name: &str, requested: i128, allocatable: i128, used: i128| {
         if requested > 0 && requested > allocatable - used {
-            let (resource, free) = (name.to_owned(), allocatable - used);
+            let resource = name.to_owned();
+            let free = allocatable - used;
             reasons.push(FilterFailure::Insufficient { resource, requested, free, allocatable });
         }
     };

@@ -92,7 +92,8 @@ fn a_budget_is_violated_only_as_a_last_resort() {
 
 #[test]
 fn a_nominated_pod_holds_its_room_except_against_higher_ones() {
-    let (node, waiting) = ([terminating(pod("a", 1, 5))], nominated(pod("p", 5, 10), "n0"));
+    let node = [terminating(pod("a", 1, 5))];
+    let waiting = nominated(pod("p", 5, 10), "n0");
     assert_eq!(
         plan(&[&node], &[pod("b", 1, 5), pod("c", 5, 5), waiting.clone()]),
         "p for n0, c waits, b waits"
@@ -102,7 +103,8 @@ fn a_nominated_pod_holds_its_room_except_against_higher_ones() {
 
 #[test]
 fn a_nominated_pod_stays_with_its_node_and_takes_no_more_victims() {
-    let (leaving, pending) = ([terminating(pod("a", 2, 10))], [nominated(pod("p", 5, 5), "n1")]);
+    let leaving = [terminating(pod("a", 2, 10))];
+    let pending = [nominated(pod("p", 5, 5), "n1")];
     assert_eq!(plan(&[&leaving, &leaving, &[pod("b", 1, 10)]], &pending), "p for n1");
     assert_eq!(plan(&[&[], &[pod("b", 1, 5)]], &pending), "p on n1");
     assert_eq!(plan(&[&[], &leaving], &pending), "p on n0");

@@ -26,7 +26,8 @@ fn loads(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize]) -> Vec<Op
         let domains: Vec<Option<&String>> =
             with_labels.map(|node| node?.labels.get(&constraint.topology_key)).collect();
         let weight = domain_weight(domains.iter().flatten().collect::<BTreeSet<_>>().len());
-        let (counts, offset) = (cache.domain_counts(constraint), i128::from(constraint.max_skew - 1) * 1000);
+        let counts = cache.domain_counts(constraint);
+        let offset = i128::from(constraint.max_skew - 1) * 1000;
         for (load, domain) in loads.iter_mut().zip(domains) {
             let added = domain.map(|domain| i128::from(counts.matching_pods(domain)) * weight + offset);
             *load = load.zip(added).map(|(load, added)| load + added);

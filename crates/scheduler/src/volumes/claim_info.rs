@@ -72,7 +72,8 @@ pub(super) struct ClaimInfo {
 
 impl ClaimInfo {
     pub(super) fn from_object(claim: &Object) -> Self {
-        let (volume_name, phase) = (spec::VOLUME_NAME.get(claim), status::PHASE.find(claim));
+        let volume_name = spec::VOLUME_NAME.get(claim);
+        let phase = status::PHASE.find(claim);
         Self {
             key: NamespacedName::new(claim.namespace(), claim.name()),
             uid: claim.uid().to_owned(),

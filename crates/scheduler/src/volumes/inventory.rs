@@ -51,7 +51,8 @@ impl StorageInventory {
 
     /// Takes in a change, and returns whom it may help.
     pub(crate) fn apply(&mut self, resource: &str, object: &Object, deleted: bool) -> Vec<ClusterEvent> {
-        let (name, present) = (object.name().to_owned(), (!deleted).then_some(object));
+        let name = object.name().to_owned();
+        let present = (!deleted).then_some(object);
         let key = NamespacedName::new(object.namespace(), &name);
         match resource {
             CLAIMS => {
@@ -69,7 +70,8 @@ impl StorageInventory {
     }
 
     fn apply_volume(&mut self, name: String, volume: Option<VolumeInfo>) -> Vec<ClusterEvent> {
-        let (before, after) = (self.volumes.get(&name).map(group_of), volume.as_ref().map(group_of));
+        let before = self.volumes.get(&name).map(group_of);
+        let after = volume.as_ref().map(group_of);
         if let Some(group) = &before {
             self.groups.remove(&(group.clone(), name.clone()));
         }

@@ -66,7 +66,8 @@ impl VolumeInfo {
     }
 
     fn can_hold(&self, claim: &ClaimInfo) -> bool {
-        let (offered, wanted) = (&self.terms, &claim.terms);
+        let offered = &self.terms;
+        let wanted = &claim.terms;
         !self.is_terminating
             && offered.bytes >= wanted.bytes
             && wanted.access_modes.iter().all(|mode| offered.access_modes.contains(mode))

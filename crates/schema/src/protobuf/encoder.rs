@@ -16,7 +16,8 @@ type JsonMap = Map<String, Value>;
 /// Encodes an object or a list. Returns `None` for kinds without a protobuf form, such as custom ones.
 #[must_use]
 pub fn encode(object: &JsonMap) -> Option<Vec<u8>> {
-    let (api_version, kind) = (object.get("apiVersion")?.as_str()?, object.get("kind")?.as_str()?);
+    let api_version = object.get("apiVersion")?.as_str()?;
+    let kind = object.get("kind")?.as_str()?;
     if let Some(list) = ListEncoder::new(object) {
         let items = object.get("items").and_then(Value::as_array).into_iter().flatten();
         let items: Vec<u8> = items.filter_map(Value::as_object).flat_map(|item| list.item(item)).collect();
@@ -48,7 +49,8 @@ impl ListEncoder {
     /// The encoder for a list, whose items it ignores. `None` if it is no list or has no protobuf form.
     #[must_use]
     pub fn new(list: &JsonMap) -> Option<Self> {
-        let (api_version, kind) = (list.get("apiVersion")?.as_str()?, list.get("kind")?.as_str()?);
+        let api_version = list.get("apiVersion")?.as_str()?;
+        let kind = list.get("kind")?.as_str()?;
         let layout = ObjectLayout::for_kind(api_version, kind.strip_suffix("List")?)?;
         let mut metadata = MessageWriter::after(&[]);
         write_metadata(&mut metadata, LIST_META, list);

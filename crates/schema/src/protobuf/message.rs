@@ -114,7 +114,8 @@ impl MessageDecoder {
 
     /// Decodes a map entry: field 1 is the key, field 2 the value.
     fn entry(&mut self, shape: &Shape, bytes: &[u8]) -> Result<(String, Value), ProtobufError> {
-        let (mut key, mut value) = (String::new(), None);
+        let mut key = String::new();
+        let mut value = None;
         for field in FieldReader::new(bytes) {
             match field? {
                 (1, payload) => key = payload.text()?.to_owned(),

@@ -102,7 +102,9 @@ fn quantity(bytes: &[u8]) -> Result<Value, ProtobufError> {
 
 /// Field 1 is the type, field 2 the number, field 3 the string.
 fn int_or_string(bytes: &[u8]) -> Result<Value, ProtobufError> {
-    let (mut is_text, mut number, mut text) = (false, 0_i64, "");
+    let mut is_text = false;
+    let mut number = 0_i64;
+    let mut text = "";
     for field in FieldReader::new(bytes) {
         match field? {
             (1, payload) => is_text = payload.varint()? != 0,
@@ -119,7 +121,8 @@ fn timestamp(bytes: &[u8], format_time: fn(Timestamp) -> String) -> Result<Value
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
-    let (mut seconds, mut nanoseconds) = (0_i64, 0_i64);
+    let mut seconds = 0_i64;
+    let mut nanoseconds = 0_i64;
     for field in FieldReader::new(bytes) {
         match field? {
             (1, payload) => seconds = payload.varint()?.cast_signed(),

@@ -44,7 +44,9 @@ fn kind(word: &'static str) -> Option<GroupVersionKind> {
 
 fn field_line(line: &'static str) -> Option<FieldSchema> {
     let mut words = line.split(' ');
-    let (name, numbers, shape_text) = (words.next()?, words.next()?, words.next()?);
+    let name = words.next()?;
+    let numbers = words.next()?;
+    let shape_text = words.next()?;
     let mut field = FieldSchema {
         name,
         numbers: number_path(numbers)?,

@@ -24,7 +24,8 @@ pub(super) fn merge(
         return Ok(directives::list_without_directives(patch));
     };
     let element_order = element_order.map(expect_list).transpose()?;
-    let (length, manifest) = (list.len(), manifest.items(&identity)?);
+    let length = list.len();
+    let manifest = manifest.items(&identity)?;
     let mut list = IndexedList::new(&identity, list)?;
     if let Some(merged) = shared_keys::merge_manifest(&list, element_order, &manifest, item_schema)? {
         return Ok(merged);
@@ -121,7 +122,8 @@ pub(super) fn reorder(
     let element_order = expect_list(element_order)?;
     if let (Some(Value::Array(items)), Some((identity, _))) = (list, item_identity::for_list(schema)) {
         let old = items.clone();
-        let (order, old) = (ListIndex::new(&identity, element_order)?, ListIndex::new(&identity, &old)?);
+        let order = ListIndex::new(&identity, element_order)?;
+        let old = ListIndex::new(&identity, &old)?;
         *items = order::arrange(std::mem::take(items), &order, &old);
     }
     Ok(())

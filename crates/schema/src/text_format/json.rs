@@ -165,7 +165,8 @@ mod tests {
 
     #[test]
     fn many_duplicate_fields_are_cheap() {
-        let (long, often) = ("x".repeat(1 << 20), "\"a\": 1,".repeat(250_000));
+        let long = "x".repeat(1 << 20);
+        let often = "\"a\": 1,".repeat(250_000);
         let parsed = read(&format!("{{\"{long}\": {{{often}\"b\": 1, \"b\": 2}}}}"));
         let [only] = parsed.duplicates.as_slice() else {
             panic!("{} paths are reported", parsed.duplicates.len())

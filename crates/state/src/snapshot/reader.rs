@@ -65,7 +65,8 @@ impl SnapshotReader {
             return Ok(None);
         }
         let mut head = &self.buffer[..FRAME_HEADER_BYTES];
-        let (length, checksum) = (head.get_u32() as usize, head.get_u32());
+        let length = head.get_u32() as usize;
+        let checksum = head.get_u32();
         if length > MAX_FRAME_BYTES {
             return Err(SnapshotError::Malformed("a record is too large"));
         }
@@ -134,7 +135,8 @@ impl SnapshotReader {
         // Both values of a deletion share their memory.
         let value = if value == previous { previous.clone() } else { value };
         self.received.insert(key.clone(), value.clone());
-        let (revision, previous_revision) = (event.revision, event.previous_revision);
+        let revision = event.revision;
+        let previous_revision = event.previous_revision;
         let proposal = ProposalId::from_wire(event.proposal);
         ring.push(Event { kind, key, revision, value, previous, previous_revision, proposal });
         Ok(())

@@ -9,7 +9,8 @@ use crate::wording::inline_message;
 
 /// Explains the failure. `None` if the pod has no reason of its own, and its containers explain it.
 pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
-    let (reason, message) = (pod::status::REASON.get(pod), inline_message(pod::status::MESSAGE.get(pod)));
+    let reason = pod::status::REASON.get(pod);
+    let message = inline_message(pod::status::MESSAGE.get(pod));
     let lower = message.to_lowercase();
     let (outcome, fix) = match reason {
         "" => return None,

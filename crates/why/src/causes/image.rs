@@ -13,7 +13,8 @@ const NAME_FIX: &str = "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, i
 
 /// Explains why a node does not have an image, and how to provide it.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let (image, node) = (container.image(), pod::spec::NODE_NAME.get(pod));
+    let image = container.image();
+    let node = pod::spec::NODE_NAME.get(pod);
     let message = container.waiting_message();
     // A back-off message contains the image and the reason before the cause.
     let cause = inline_message(message.split_once("ErrImagePull: ").map_or(message, |(_, cause)| cause));
@@ -48,7 +49,8 @@ pub(crate) fn explain_running_pull(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> Option<Explanation> {
-    let (image, node) = (container.image(), pod::spec::NODE_NAME.get(pod));
+    let image = container.image();
+    let node = pod::spec::NODE_NAME.get(pod);
     let quoted_image = format!("{image:?}");
     let find_event = |reason: &str| {
         let mut events = facts.events(pod).filter(|event| event::REASON.get(event) == reason);
@@ -77,7 +79,8 @@ fn reason_for_not_pulling(container: &ContainerInfo<'_>, cause: &str) -> Option<
 
 /// The fix for a failed pull. `None` if the cause is not a pull's.
 fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, cause: &str) -> Option<String> {
-    let (registry, node) = (registry_host(image), pod::spec::NODE_NAME.get(pod));
+    let registry = registry_host(image);
+    let node = pod::spec::NODE_NAME.get(pod);
     let settings = format!("in /etc/xebec/registries.yaml on {node} and restart its agent");
     Some(match cause.split_once(": ")?.0 {
         "invalid name" => NAME_FIX.to_owned(),

@@ -161,7 +161,8 @@ pub(super) fn is_cluster_name(facts: &ClusterFacts, host: &str) -> bool {
 pub(super) fn explain_host(facts: &ClusterFacts, pod: &Object, host: &str) -> Option<LogClue> {
     let cause = format!("cannot resolve the host name {host}");
     let mut labels = host.split('.');
-    let (service, namespace) = (labels.next()?, labels.next().unwrap_or(pod.namespace()));
+    let service = labels.next()?;
+    let namespace = labels.next().unwrap_or(pod.namespace());
     let services: Vec<&Object> = facts.objects("Service").collect();
     let is_cluster_name = is_cluster_name(facts, host);
     if services.iter().any(|known| known.name() == service && known.namespace() == namespace) {

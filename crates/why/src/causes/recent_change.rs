@@ -130,7 +130,9 @@ fn describe(facts: &ClusterFacts, change: &ObjectChange) -> String {
     let [time, now] =
         [change.time, Timestamp::from_second(facts.now).unwrap_or_default()].map(|it| zone.to_datetime(it));
     let time = time.strftime(if time.date() == now.date() { "at %H:%M" } else { "on %F at %H:%M" });
-    let (kind, name, namespace) = (&change.target.kind, &change.target.name, &change.target.namespace);
+    let kind = &change.target.kind;
+    let name = &change.target.name;
+    let namespace = &change.target.namespace;
     let author = match change.user.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':')) {
         Some((home, account)) if home == namespace => format!("the account {account}"),
         Some((home, account)) => format!("the account {home}/{account}"),

@@ -11,8 +11,10 @@ use crate::wording::count;
 
 /// Explains the state of a PodDisruptionBudget.
 pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
-    let (allowed, expected) = (status::DISRUPTIONS_ALLOWED.get(budget), status::EXPECTED_PODS.get(budget));
-    let (healthy, desired) = (status::CURRENT_HEALTHY.get(budget), status::DESIRED_HEALTHY.get(budget));
+    let allowed = status::DISRUPTIONS_ALLOWED.get(budget);
+    let expected = status::EXPECTED_PODS.get(budget);
+    let healthy = status::CURRENT_HEALTHY.get(budget);
+    let desired = status::DESIRED_HEALTHY.get(budget);
     if expected == 0 {
         let summary = "covers no pods: its selector matches none.";
         return Explanation::unhealthy(budget, summary)

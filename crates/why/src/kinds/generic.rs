@@ -12,7 +12,8 @@ use crate::wording::{ago, inline_message, since};
 /// The kind of an object, unless it is a custom one: those may be named like built-in kinds, and their
 /// group has a dot.
 pub(crate) fn built_in_kind(object: &Object) -> Option<&str> {
-    let (api_version, kind) = (object.api_version(), object.kind());
+    let api_version = object.api_version();
+    let kind = object.kind();
     (!api_version.contains('.') || resource_table::by_kind(api_version, kind).is_some()).then_some(kind)
 }
 

@@ -101,7 +101,8 @@ fn disabled_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanatio
 
 fn credential_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
     access_policy(ingress)?.credential_sources().find_map(|source| {
-        let (namespace, name) = (ingress.namespace(), &source.secret);
+        let namespace = ingress.namespace();
+        let name = &source.secret;
         let secret = facts.find("Secret", namespace, name);
         let error = source
             .extract(secret)

@@ -70,7 +70,8 @@ fn explain_no_matching_pods(
     service: &Object,
     selector: &[(&str, &str)],
 ) -> Explanation {
-    let (namespace, desired) = (service.namespace(), label_pairs(selector).join(","));
+    let namespace = service.namespace();
+    let desired = label_pairs(selector).join(",");
     let summary =
         format!("has no endpoints: its selector {desired} matches no pod in namespace {namespace}.");
     let explanation = Explanation::unhealthy(service, summary);

@@ -51,7 +51,8 @@ fn suggest_deletion(facts: &ClusterFacts, pod: &Object) -> String {
 
 fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option<Explanation> {
     let node = facts.find("Node", "", node_name(pod)?).filter(|node| !is_ready(node))?;
-    let (pod_name, name) = (kind_and_name(pod), node.name());
+    let pod_name = kind_and_name(pod);
+    let name = node.name();
     let (summary, fix) = if let Some(claim) = find_local_claim(facts, pod, node) {
         (
             format!("cannot move {pod_name}, whose claim {claim} has its data on the lost node {name}."),

@@ -87,7 +87,8 @@ fn is_rollout_incomplete(object: &Object) -> bool {
 }
 
 pub(super) fn explain_rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
-    let (desired, updated) = (desired_replicas(object), status::UPDATED_REPLICAS.get(object));
+    let desired = desired_replicas(object);
+    let updated = status::UPDATED_REPLICAS.get(object);
     let summary = format!(
         "is rolling out: {updated} of {desired} replicas use the current template, and nothing blocks \
          the rollout."

@@ -100,7 +100,8 @@ fn unsatisfied_pod_affinity() {
 
 #[test]
 fn both_sides_of_a_preemption() {
-    let (mut preemptor, mut victim) = (pending(&json!({"cpu": "2"}), &json!({})), pod("low"));
+    let mut preemptor = pending(&json!({"cpu": "2"}), &json!({}));
+    let mut victim = pod("low");
     preemptor["status"]["nominatedNodeName"] = "n1".into();
     victim["metadata"]["deletionTimestamp"] = "2026-11-24T10:10:20Z".into();
     victim["metadata"]["deletionGracePeriodSeconds"] = 30.into();

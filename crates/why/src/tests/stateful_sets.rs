@@ -29,7 +29,8 @@ fn halted_at_a_pod_that_cannot_start() {
 
 #[test]
 fn halted_by_a_lost_node() {
-    let (mut lost, mut pod) = (node("n2", "2", "4Gi"), pod("db-0"));
+    let mut lost = node("n2", "2", "4Gi");
+    let mut pod = pod("db-0");
     lost["status"]["conditions"][0]["status"] = "Unknown".into();
     pod["spec"]["nodeName"] = "n2".into();
     set(0, &json!({})).with(lost).with(member(pod, "new")).check("StatefulSet/db", &expect!["StatefulSet db does not replace Pod db-0, which may still run on the lost node n2; bring the node back, or switch its host off and run `xctl taint node n2 node.kubernetes.io/out-of-service:NoExecute`."]);
@@ -37,7 +38,8 @@ fn halted_by_a_lost_node() {
 
 #[test]
 fn lost_node_fences_itself_or_has_the_data() {
-    let (mut lost, mut pod) = (node("n2", "2", "4Gi"), pod("db-0"));
+    let mut lost = node("n2", "2", "4Gi");
+    let mut pod = pod("db-0");
     lost["status"]["conditions"][0]["status"] = "Unknown".into();
     lost["metadata"]["annotations"] = json!({"xebec.io/fences-itself-after-seconds": "90"});
     lost["spec"]["taints"] = json!([{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]);

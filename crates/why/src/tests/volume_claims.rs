@@ -73,7 +73,8 @@ fn class_of_volumes_made_by_hand_needs_no_object() {
 
 #[test]
 fn claim_from_a_template_changes_only_with_its_set() {
-    let (mut claim, mut user) = (claim("standard"), unscheduled_user());
+    let mut claim = claim("standard");
+    let mut user = unscheduled_user();
     claim["metadata"]["name"] = "data-db-0".into();
     user["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"] = "data-db-0".into();
     situation(claim)

@@ -90,7 +90,8 @@ fn admit(
     event_sender: &Sender<String>,
 ) -> std::result::Result<Response, ErrorResponse> {
     let field = |name: &str| request.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or("-");
-    let (host, scheme) = (field("host"), field("x-forwarded-proto"));
+    let host = field("host");
+    let scheme = field("x-forwarded-proto");
     let protocol = field("sec-websocket-protocol");
     event_sender
         .try_send(format!("handshake {} host={host} scheme={scheme} protocol={protocol}", request.uri()))

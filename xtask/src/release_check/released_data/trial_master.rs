@@ -34,7 +34,8 @@ impl TrialMaster {
     pub(super) fn start(binary: &Path, data: &Path) -> Result<Self> {
         let release = data.parent().context("the data has no parent folder")?.to_owned();
         let dir = tempfile::tempdir()?;
-        let (copy, config) = (dir.path().join("data"), dir.path().join("m1.toml"));
+        let copy = dir.path().join("data");
+        let config = dir.path().join("m1.toml");
         if data.is_dir() {
             run_checked(Command::new("cp").arg("--archive").arg(data).arg(&copy))?;
         } else {

@@ -53,7 +53,8 @@ fn policy(namespace: u32, number: u32, app: u32) -> Arc<NetworkPolicy> {
 }
 
 fn cluster_policy(number: u32) -> Arc<NetworkPolicy> {
-    let (tier, all) = (["Admin", "Baseline"][number as usize], json!({"namespaces": {}}));
+    let tier = ["Admin", "Baseline"][number as usize];
+    let all = json!({"namespaces": {}});
     let policy = json!({"metadata": {"name": tier}, "spec": {"tier": tier, "subject": all,
         "ingress": [{"action": "Pass", "from": [all], "protocols": [{"destinationNamedPort": "web"}]}],
         "egress": [{"action": "Deny", "to": [{"nodes": {}}, {"networks": ["10.0.0.0/8", "::/0"]}]}]}});
@@ -63,7 +64,8 @@ fn cluster_policy(number: u32) -> Arc<NetworkPolicy> {
 #[test]
 fn changes_lead_to_the_same_table_as_a_replacement() {
     in_new_network(|| {
-        let (mut compiler, mut random) = (PolicyCompiler::default(), StdRng::seed_from_u64(1));
+        let mut compiler = PolicyCompiler::default();
+        let mut random = StdRng::seed_from_u64(1);
         let mut rules = Arc::new(compiler.compile());
         let mut changed = None;
         for _ in 0..12 {
@@ -93,7 +95,8 @@ fn changes_lead_to_the_same_table_as_a_replacement() {
 #[test]
 fn a_firewall_can_save_and_load_the_table_and_its_damage_is_repaired() {
     in_new_network(|| {
-        let (mut compiler, mut table) = (PolicyCompiler::default(), PolicyTable::default());
+        let mut compiler = PolicyCompiler::default();
+        let mut table = PolicyTable::default();
         compiler.set_local_pods([pod(0, 1, 1)].into());
         compiler.set_policy(policy(0, 1, 1));
         compiler.set_cluster_policies(&[0, 1].map(cluster_policy), &[]);
@@ -118,7 +121,8 @@ fn a_firewall_can_save_and_load_the_table_and_its_damage_is_repaired() {
 #[test]
 fn a_thousand_policies_for_five_thousand_pods_fit_into_one_transaction() {
     in_new_network(|| {
-        let (mut compiler, mut table) = (PolicyCompiler::default(), PolicyTable::default());
+        let mut compiler = PolicyCompiler::default();
+        let mut table = PolicyTable::default();
         (0..5000).for_each(|number| compiler.set_pod(pod(0, number, number % 1000).1));
         compiler.set_local_pods((0..100).map(|number| pod(0, number, number)).collect());
         (0..1000).for_each(|number| compiler.set_policy(policy(0, number, number % 100)));

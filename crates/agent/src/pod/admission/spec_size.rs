@@ -73,7 +73,8 @@ mod tests {
     #[test]
     fn spec_beyond_the_limit_is_not_parsed() {
         assert_eq!(find_rejection(&pod(MAX_LIST_ITEMS - 1)), None);
-        let (large, meter) = (Arc::new(pod(MAX_LIST_ITEMS)), AllocationMeter::start());
+        let large = Arc::new(pod(MAX_LIST_ITEMS));
+        let meter = AllocationMeter::start();
         assert!(BoundPod::parse(&large).is_some_and(|bound| bound.size_rejection.is_some()));
         assert!(meter.peak_bytes() < 64 << 10, "{}", meter.peak_bytes());
     }

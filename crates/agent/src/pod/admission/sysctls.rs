@@ -87,7 +87,8 @@ mod tests {
     fn only_safe_sysctls_are_allowed() {
         assert_eq!(forbidden_reason(&spec(&SAFE_SYSCTLS, json!({})), &[]), None);
         assert_eq!(forbidden_reason(&spec(&["net/ipv4/tcp_rmem"], json!({})), &[]), None);
-        let (net, ipc) = ("net.ipv4.tcp_rmem", "kernel.shm_rmid_forced");
+        let net = "net.ipv4.tcp_rmem";
+        let ipc = "kernel.shm_rmid_forced";
         assert_eq!(forbidden_reason(&spec(&[net], json!({"hostIPC": true})), &[]), None);
         assert_eq!(forbidden_reason(&spec(&[ipc], json!({"hostNetwork": true})), &[]), None);
         let cases = [

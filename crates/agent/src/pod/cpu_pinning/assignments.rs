@@ -49,7 +49,8 @@ impl CpuAssignments {
     /// # Errors
     /// Too few CPUs are free.
     pub(super) fn choose(&self, pod: &Object) -> Result<PodCpus, String> {
-        let (mut free, mut reusable) = (&self.assignable - &self.exclusive(), CpuSet::new());
+        let mut free = &self.assignable - &self.exclusive();
+        let mut reusable = CpuSet::new();
         let mut chosen = PodCpus::new();
         for ExclusiveRequest { container, count, is_init } in exclusive_requests(pod) {
             let mut cpus = self.topology.choose(&reusable, count);

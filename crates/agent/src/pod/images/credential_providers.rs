@@ -156,7 +156,8 @@ async fn execute(
         json!({"apiVersion": provider.api_version, "kind": "CredentialProviderRequest", "image": image});
     // A provider need not read its request.
     let _ = child.stdin.take().expect("piped").write_all(format!("{request}\n").as_bytes()).await;
-    let (stdout, stderr) = (child.stdout.take().expect("piped"), child.stderr.take().expect("piped"));
+    let stdout = child.stdout.take().expect("piped");
+    let stderr = child.stderr.take().expect("piped");
     let (answer, message, status) =
         tokio::try_join!(read_bounded(stdout), read_bounded(stderr), child.wait())?;
     if !status.success() {

@@ -80,10 +80,12 @@ impl PullTask {
     async fn read_keyring(&self) -> Keyring {
         let object = &self.bound.object;
         let warn = |message| self.events.warning(object, "", "FailedToRetrieveImagePullSecret", message);
-        let (mut keyring, mut missing) = (Keyring::default(), Vec::new());
+        let mut keyring = Keyring::default();
+        let mut missing = Vec::new();
         let mut sources = SourceReader::new(&self.sources, object, SourceFreshness::Fresh)
             .with_max_bytes(MAX_PULL_SECRET_BYTES);
-        let (mut secrets, mut seen) = (SourceRef::pull_secrets(&self.bound), BTreeSet::new());
+        let mut secrets = SourceRef::pull_secrets(&self.bound);
+        let mut seen = BTreeSet::new();
         secrets.retain(|secret| seen.insert(secret.name));
         for reference in secrets {
             let name = reference.name;

@@ -143,7 +143,8 @@ impl PodHistory {
             failed.message = format!("Pulling image {image:?}");
         }
         let failure_count = previous.map_or(0, |pull| pull.failure_count);
-        let (container, image) = (container.to_owned(), image.to_owned());
+        let container = container.to_owned();
+        let image = image.to_owned();
         self.pulls.push(ImagePull { container, image, state: PullState::InProgress, failure_count });
     }
 

@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn restart_policy_decides_whether_the_pod_continues() {
         let ended = |code: i32| json!({"terminated": {"exitCode": code}});
-        let (waits, runs) = (json!({"waiting": {}}), json!({"running": {}}));
+        let waits = json!({"waiting": {}});
+        let runs = json!({"running": {}});
         let cases = [
             ("nothing has started", &waits, &waits),
             ("init runs", &runs, &waits),

@@ -92,7 +92,8 @@ impl PodHistory {
         if pod.is_some_and(pod::is_terminal) {
             return None;
         }
-        let (reason, message) = ("Evicted", message.to_owned());
+        let reason = "Evicted";
+        let message = message.to_owned();
         let is_disruption = cause != EvictionCause::OwnLimit;
         self.failure = Some(PodFailure { reason, message: message.clone(), grace_seconds, is_disruption });
         Some(SideEffect::Warning("", reason, message))

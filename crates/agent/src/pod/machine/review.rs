@@ -44,7 +44,8 @@ pub(crate) struct PodFacts<'a> {
 impl PodHistory {
     /// Decides which runs are probed, interrupted, restarted or replaced.
     pub(crate) fn review_runs<'a>(&mut self, facts: &PodFacts<'a>) -> Vec<SideEffect<'a>> {
-        let (sandbox, live) = (facts.sandbox, facts.sandbox.filter(|sandbox| sandbox.alive));
+        let sandbox = facts.sandbox;
+        let live = sandbox.filter(|sandbox| sandbox.alive);
         let is_first_review = !std::mem::replace(&mut self.address_checked, true);
         // First, so that no rule acts on a run that is gone.
         self.follow_runs(sandbox);

@@ -85,7 +85,8 @@ fn later_containers_wait_for_post_start() {
 #[test]
 fn restarts_follow_the_policy_and_the_backoff() {
     let steps = |policy, runs: &[_], now| {
-        let (sandbox, mut history) = (sandbox(runs), PodHistory::default());
+        let sandbox = sandbox(runs);
+        let mut history = PodHistory::default();
         history.count_exits(Some(&sandbox));
         plan_pod(Some(&pod(policy)), Some(&sandbox), &history, at(now))
     };
@@ -192,7 +193,8 @@ fn run_gets_sigterm_after_pre_stop_used_up_the_grace_period() {
         };
         plan_pod(pod, Some(&up), &history, at(now)).steps
     };
-    let (skip_pre_stop, kill) = (PodStep::SkipPreStop { id: id.clone() }, PodStep::Kill { id: id.clone() });
+    let skip_pre_stop = PodStep::SkipPreStop { id: id.clone() };
+    let kill = PodStep::Kill { id: id.clone() };
     assert_eq!(steps(Some(&deleted), PreStopState::Running, 219), []);
     assert_eq!(steps(Some(&deleted), PreStopState::Running, 220), [skip_pre_stop]);
     assert_eq!(steps(Some(&deleted), PreStopState::SigtermSent(at(220)), 221), []);
@@ -402,8 +404,10 @@ fn run_is_replaced_for_its_first_cause() {
 
 #[test]
 fn last_exit_of_a_canceled_drain_fails_the_pod() {
-    let (pod, mut history) = (pod("OnFailure"), PodHistory::default());
-    let (up, down) = (sandbox(&[(0, ContainerPhase::Running)]), sandbox(&[(0, exited(0, 110))]));
+    let pod = pod("OnFailure");
+    let mut history = PodHistory::default();
+    let up = sandbox(&[(0, ContainerPhase::Running)]);
+    let down = sandbox(&[(0, exited(0, 110))]);
     let drain_order = Some(DrainOrder { stage: DrainStage::Ordinary, window: None });
     review(&mut history, &PodFacts { drain_order, ..facts(&pod, Some(&up)) });
     assert_eq!(history.failure, None);
@@ -417,7 +421,8 @@ fn interruption_comes_before_replacements_and_the_deadline() {
     let mut pod = pod_with_new_image("Never");
     pod.set(&["spec", "activeDeadlineSeconds"], json!(60));
     pod.set(&["status"], json!({"startTime": at(100)}));
-    let (up, mut history) = (sandbox(&[(0, ContainerPhase::Running)]), PodHistory::default());
+    let up = sandbox(&[(0, ContainerPhase::Running)]);
+    let mut history = PodHistory::default();
     history.record_drain(
         Some(DrainOrder { stage: DrainStage::Ordinary, window: None }),
         DrainStage::Ordinary,
@@ -429,7 +434,8 @@ fn interruption_comes_before_replacements_and_the_deadline() {
 
 #[test]
 fn deadline_cancels_pulls_in_the_same_review() {
-    let (mut pod, mut history) = (pod("Always"), PodHistory::default());
+    let mut pod = pod("Always");
+    let mut history = PodHistory::default();
     pod.set(&["spec", "activeDeadlineSeconds"], json!(60));
     pod.set(&["status"], json!({"startTime": at(100)}));
     history.record_pull_start("web", "x");

@@ -114,7 +114,8 @@ fn build_request(
     // The probe's headers replace the defaults. One name may occur several times.
     let mut custom = HeaderMap::new();
     for header in http_get_action::HTTP_HEADERS.get(action) {
-        let (name, value) = (http_header::NAME.get(header), http_header::VALUE.get(header));
+        let name = http_header::NAME.get(header);
+        let value = http_header::VALUE.get(header);
         let invalid_header = |cause: String| format!("httpHeaders {name:?}: {cause}");
         let name: HeaderName = name.parse().map_err(|error| invalid_header(format!("{error}")))?;
         let value = HeaderValue::from_str(value).map_err(|error| invalid_header(error.to_string()))?;

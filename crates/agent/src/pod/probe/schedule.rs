@@ -137,7 +137,9 @@ impl ContainerProber {
 
     async fn run_readiness(&self, probe: &Probe) {
         self.initial_delay(probe).await;
-        let (mut is_ready, mut was_ready, mut streak) = (self.initial.ready, self.initial.ready, 0);
+        let mut is_ready = self.initial.ready;
+        let mut was_ready = self.initial.ready;
+        let mut streak = 0;
         // Failures while the container starts are not reported before it has had time for that.
         let mut last_reported = Instant::now();
         loop {
@@ -151,7 +153,8 @@ impl ContainerProber {
                 self.report_probe_failure("Readiness", &message).await;
             }
             if streak >= threshold(probe, is_ready) {
-                (is_ready, streak) = (!is_ready, 0);
+                is_ready = !is_ready;
+                streak = 0;
                 was_ready |= is_ready;
                 self.report_readiness(is_ready).await;
             }
@@ -211,7 +214,8 @@ mod tests {
 
     /// The times of failing attempts, in milliseconds since the container's start.
     fn tries(probe: &Probe, until_ms: u64) -> Vec<u64> {
-        let (mut at, mut tries) = (Duration::ZERO, Vec::new());
+        let mut at = Duration::ZERO;
+        let mut tries = Vec::new();
         while at <= Duration::from_millis(until_ms) {
             tries.push(u64::try_from(at.as_millis()).expect("fits in u64"));
             at += startup_pause(probe, at).unwrap_or(period(probe));

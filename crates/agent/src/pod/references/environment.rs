@@ -124,7 +124,8 @@ impl EnvResolver {
             return Err(EnvError::ServicesNotListed);
         }
         let links = pod::spec::ENABLE_SERVICE_LINKS.find(&bound.object) != Some(false);
-        let (services, mut env) = (self.services.list(), empty_environment(bound));
+        let services = self.services.list();
+        let mut env = empty_environment(bound);
         service_variables(bound.object.namespace(), links, services.iter().map(AsRef::as_ref))
             .try_for_each(|(name, value)| env.set(&name, &value))
             .map_err(|_| EnvError::TooManyServices)?;
@@ -188,7 +189,9 @@ async fn read_key(
         Some(value) => Ok(Some(String::from_utf8_lossy(value).into_owned())),
         None if reference.optional => Ok(None),
         None => {
-            let (kind, namespace, name) = (reference.kind.name, pod.namespace(), reference.name);
+            let kind = reference.kind.name;
+            let namespace = pod.namespace();
+            let name = reference.name;
             Err(EnvError::InvalidReference(format!("couldn't find key {key} in {kind} {namespace}/{name}")))
         }
     }

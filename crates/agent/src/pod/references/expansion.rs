@@ -89,7 +89,8 @@ impl ContainerEnvironment {
 
     /// Replaces `$(NAME)`. Unknown names stay as they are. `None` if the result exceeds the rest of the budget.
     fn substitute(&self, text: &str) -> Option<String> {
-        let (mut expanded, room) = (String::new(), self.max_bytes - self.used_bytes);
+        let mut expanded = String::new();
+        let room = self.max_bytes - self.used_bytes;
         for part in split_references(text) {
             let value = part.variable.and_then(|name| self.get(name)).unwrap_or(part.text);
             (expanded.len() + value.len() <= room).then(|| expanded.push_str(value))?;
@@ -171,7 +172,8 @@ mod tests {
 
     #[test]
     fn large_result_is_refused_before_it_is_built() {
-        let (mut env, text) = (with_variable(&"x".repeat(1 << 20)), "$(A)".repeat(1000));
+        let mut env = with_variable(&"x".repeat(1 << 20));
+        let text = "$(A)".repeat(1000);
         let meter = AllocationMeter::start();
         assert_eq!(env.expand("args", &text).expect_err("1 GB").field, "args");
         assert!(meter.peak_bytes() < 2 * MAX_CONTAINER_BYTES, "{}", meter.peak_bytes());
@@ -179,7 +181,8 @@ mod tests {
 
     #[test]
     fn replaced_and_empty_values_are_paid_for() {
-        let (mut env, value) = (ContainerEnvironment::new(1), "x".repeat(1_000_000));
+        let mut env = ContainerEnvironment::new(1);
+        let value = "x".repeat(1_000_000);
         assert_eq!((0..100).take_while(|_| env.set("A", &value).is_ok()).count(), 4);
         let mut env = ContainerEnvironment::new(256);
         assert_eq!((0..100_000).take_while(|_| env.expand("args", "").is_ok()).count(), 4096);

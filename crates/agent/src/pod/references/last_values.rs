@@ -86,7 +86,8 @@ mod tests {
 
     #[test]
     fn readers_get_the_latest_value_until_they_are_gone() {
-        let (mut values, key) = (LastValues::default(), key("a"));
+        let mut values = LastValues::default();
+        let key = key("a");
         values.keep_for_pod("u1", &key, &value(1));
         values.keep_for_pod("u2", &key, &value(1));
         values.update(&key, value(2));
@@ -98,7 +99,8 @@ mod tests {
 
     #[test]
     fn large_values_do_not_displace_a_small_one() {
-        let (mut values, large) = (LastValues::default(), value(1 << 20));
+        let mut values = LastValues::default();
+        let large = value(1 << 20);
         values.keep_for_pod("proxy", &key("masters"), &value(50));
         (0..100).for_each(|number| values.keep_for_pod("tenant", &key(&number.to_string()), &large));
         assert_eq!((values.get("proxy", &key("masters")), values.values.len()), (Some(value(50)), 64));

@@ -142,7 +142,8 @@ impl<'a> SourceReader<'a> {
     }
 
     async fn read(&mut self, key: &SourceKey) -> Result<SourceValue, SourceError> {
-        let (cache, pod) = (self.cache, self.pod);
+        let cache = self.cache;
+        let pod = self.pod;
         // Boxed, so that the futures of all callers stay small.
         let read = Box::pin(cache.read(pod.uid(), key, self.freshness));
         // A refresh leaves the files as they are instead.

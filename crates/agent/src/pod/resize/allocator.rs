@@ -56,7 +56,8 @@ impl RequestAllocator {
     /// The node has no room for a request that grows.
     pub(crate) fn allocate(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
         let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
-        let (wanted, used) = (requests(desired).into(), self.used_by_others(&mut grants, desired.uid()));
+        let wanted = requests(desired).into();
+        let used = self.used_by_others(&mut grants, desired.uid());
         check_room(requests(allocated).into(), wanted, used, self.allocatable())?;
         grants.insert(desired.uid().to_owned(), wanted);
         Ok(())

@@ -58,7 +58,8 @@ fn plan_run<'a>(
 ) -> Option<ResizeStep<'a>> {
     let name = container::NAME.get(container);
     let run = active_run(Some(sandbox), name)?.id.as_str();
-    let (actual, wanted) = (sizing.run_size(name, run)?, RunSize::from_spec(run, pod, container));
+    let actual = sizing.run_size(name, run)?;
+    let wanted = RunSize::from_spec(run, pod, container);
     if (&actual.requirements, &actual.cgroup) == (&wanted.requirements, &wanted.cgroup) {
         return None;
     }

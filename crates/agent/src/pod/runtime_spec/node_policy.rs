@@ -52,7 +52,8 @@ impl NodePolicy {
         for HugePageLimit { page_size_bytes, limit_bytes } in &*limits {
             let pool_bytes = pools.remove(page_size_bytes).unwrap_or_default();
             if pool_bytes < *limit_bytes {
-                let (needed, found) = (limit_bytes.div_ceil(*page_size_bytes), pool_bytes / page_size_bytes);
+                let needed = limit_bytes.div_ceil(*page_size_bytes);
+                let found = pool_bytes / page_size_bytes;
                 let kib = page_size_bytes >> 10;
                 return Err(format!(
                     "the container needs {needed} huge pages of {kib} KiB, but the node has {found}: raise \

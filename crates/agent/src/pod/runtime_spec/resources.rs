@@ -45,7 +45,8 @@ fn convert(resources: &ResourceRequirements) -> Resources {
 
 /// The resources of a whole pod, computed as in the scheduler and in quotas.
 pub(crate) fn pod_resources(object: &Object, pids_limit: Option<u64>) -> Resources {
-    let (requests, limits) = (resources::requests(object), resources::limits(object));
+    let requests = resources::requests(object);
+    let limits = resources::limits(object);
     Resources {
         cpu_request_millis: Some(u64::try_from(requests.cpu_millis).unwrap_or_default()),
         cpu_limit_millis: limit(limits.cpu_millis),
@@ -83,7 +84,8 @@ fn check_memory(field: &str, text: &str) -> Result<(), String> {
     if memory.is_zero() || memory.value() >= MIN_MEMORY_BYTES {
         return Ok(());
     }
-    let (whole, fraction) = (memory.millis() / 1000, memory.millis() % 1000);
+    let whole = memory.millis() / 1000;
+    let fraction = memory.millis() % 1000;
     let fraction = format!(".{fraction:03}");
     let bytes = format!("{whole}{}", fraction.trim_end_matches('0').trim_end_matches('.'));
     let min_kib = MIN_MEMORY_BYTES >> 10;

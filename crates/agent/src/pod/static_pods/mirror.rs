@@ -100,7 +100,8 @@ impl MirrorSync {
             // A final phase cannot change, so the pod needs a new mirror.
             return self.delete(mirror).await;
         }
-        let (old, reported) = (pod::STATUS.get(mirror), pod::STATUS.get(&reported));
+        let old = pod::STATUS.get(mirror);
+        let reported = pod::STATUS.get(&reported);
         let Some(merged) = status::merge_if_changed(old, reported, self.clock.now()) else { return Ok(()) };
         let mut mirror = mirror.clone();
         pod::STATUS.set(&mut mirror, merged);

@@ -140,7 +140,8 @@ fn build_status(input: &StatusInput<'_>, container: &Container, init: bool) -> C
 }
 
 fn mount_status(mount: &VolumeMount) -> VolumeMountStatus {
-    let (name, path) = (volume_mount::NAME.get(mount), volume_mount::MOUNT_PATH.get(mount));
+    let name = volume_mount::NAME.get(mount);
+    let path = volume_mount::MOUNT_PATH.get(mount);
     let mut status = json!({"name": name, "mountPath": path}).into();
     if volume_mount::READ_ONLY.get(mount) {
         let recursive = if is_recursively_read_only(mount) { "Enabled" } else { "Disabled" };
@@ -328,7 +329,8 @@ fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedS
 fn crash_loop_state(input: &StatusInput<'_>, container: &Container, backoff_count: u32) -> Value {
     let pause = backoff(backoff_count).as_secs();
     let pause = if pause < 60 { format!("{pause}s") } else { format!("{}m{}s", pause / 60, pause % 60) };
-    let (container, pod) = (container::NAME.get(container), full_name(input.pod));
+    let container = container::NAME.get(container);
+    let pod = full_name(input.pod);
     let message = format!("back-off {pause} restarting failed container={container} pod={pod}");
     json!({"waiting": {"reason": "CrashLoopBackOff", "message": message}})
 }

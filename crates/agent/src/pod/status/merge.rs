@@ -25,7 +25,8 @@ fn merge(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> PodStatus {
 }
 
 fn conditions(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> Vec<Condition> {
-    let (old, reported) = (pod_status::CONDITIONS.get(old), pod_status::CONDITIONS.get(reported));
+    let old = pod_status::CONDITIONS.get(old);
+    let reported = pod_status::CONDITIONS.get(reported);
     let is_own = |kind: &str| {
         reported.clone().any(|own| condition::TYPE.get(own) == kind) || RESIZE_CONDITIONS.contains(&kind)
     };

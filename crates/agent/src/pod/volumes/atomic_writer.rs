@@ -85,7 +85,8 @@ fn write_file(path: &Path, file: &VolumeFile, group: Option<u32>) -> io::Result<
 
 /// Whether a folder has these files and no others. Reads one file at a time.
 fn holds_exactly(dir: &Path, files: &VolumeFiles) -> io::Result<bool> {
-    let (mut folders, mut found) = (vec![PathBuf::new()], 0);
+    let mut folders = vec![PathBuf::new()];
+    let mut found = 0;
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(dir.join(&folder))? {
             let path = folder.join(entry?.file_name());

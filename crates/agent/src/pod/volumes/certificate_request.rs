@@ -53,7 +53,8 @@ impl PendingRequest {
     ) -> Result<Self, String> {
         let (key, stub) = generate_key(KEY_TYPE.get(projection))?;
         let name = format!("pod-{:.20}", pinned::hash(&stub));
-        let (node, account) = (pod::spec::NODE_NAME.get(pod), service_account_name(pod));
+        let node = pod::spec::NODE_NAME.get(pod);
+        let account = service_account_name(pod);
         let node_uid = read_uid(client, node::KIND, "", node).await?;
         let account_uid = read_uid(client, service_account::KIND, pod.namespace(), account).await?;
         let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()});

@@ -137,8 +137,8 @@ mod tests {
     #[test]
     fn folder_gets_its_mode_and_unknown_medium_is_refused() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (path, mut volume) =
-            (dir.path().join("v"), serde_json::json!({"emptyDir": {"mode": 0o1750}}).into());
+        let path = dir.path().join("v");
+        let mut volume = serde_json::json!({"emptyDir": {"mode": 0o1750}}).into();
         create_folder(&path, &volume).expect("created");
         assert_eq!(fs::metadata(&path).expect("a folder").mode() & 0o7777, 0o1750);
         MEDIUM.set(&mut volume, "Tape");

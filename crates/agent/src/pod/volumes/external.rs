@@ -127,7 +127,8 @@ impl ExternalVolumes {
 
     /// A claim whose finalizer was removed by hand can return with another volume.
     async fn release_if_replaced(&self, request: &VolumeRequest) -> Result<(), VolumeError> {
-        let (uid, name) = (request.pod.uid(), request.name.as_str());
+        let uid = request.pod.uid();
+        let name = request.name.as_str();
         match self.records.get(uid, name)? {
             Some(record) if record.volume_uid != request.volume.uid() => {
                 self.release_volume(uid, name, record).await

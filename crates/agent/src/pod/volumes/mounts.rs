@@ -103,8 +103,8 @@ impl ContainerVolumes<'_> {
     }
 
     fn device(&self, device: &VolumeDevice) -> Result<BlockDevice, VolumeError> {
-        let (name, container_path) =
-            (volume_device::NAME.get(device), volume_device::DEVICE_PATH.get(device));
+        let name = volume_device::NAME.get(device);
+        let container_path = volume_device::DEVICE_PATH.get(device);
         match self.record(find_volume(self.bound, name)?)? {
             Some(VolumeRecord { path, is_block: true, read_only, .. }) => {
                 Ok(BlockDevice { host_path: path, container_path: container_path.into(), read_only })

@@ -18,7 +18,8 @@ const FILE_BITS: u32 = 0o660;
 pub(super) async fn assign_volume(path: &Path, pod: &Object) -> Result<(), VolumeError> {
     let Some(group) = fs_group(pod) else { return Ok(()) };
     let policy = pod::spec::security_context::FS_GROUP_CHANGE_POLICY.get(pod);
-    let (root, trusts_root) = (path.to_owned(), policy == "OnRootMismatch");
+    let root = path.to_owned();
+    let trusts_root = policy == "OnRootMismatch";
     let assigned = tokio::task::spawn_blocking(move || assign_tree(&root, group, trusts_root)).await;
     assigned
         .map_err(io::Error::other)
@@ -65,7 +66,8 @@ mod tests {
             return;
         }
         let dir = tempfile::tempdir().expect("a folder");
-        let (volume, outside) = (dir.path().join("volume"), dir.path().join("outside"));
+        let volume = dir.path().join("volume");
+        let outside = dir.path().join("outside");
         fs::create_dir_all(volume.join("sub")).and(fs::create_dir(&outside)).expect("mkdir");
         std::os::unix::fs::symlink(&outside, volume.join("link")).expect("a link");
         let file = volume.join("sub/file");

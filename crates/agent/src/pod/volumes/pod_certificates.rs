@@ -51,7 +51,8 @@ impl PodCertificates {
         projection: &PodCertificateProjection,
     ) -> Result<PodCredentials, String> {
         let shared = self.shared_state((pod.uid().to_owned(), volume.to_owned(), index));
-        let (mut state, now) = (shared.lock().await, self.clock.now());
+        let mut state = shared.lock().await;
+        let now = self.clock.now();
         if let Some(issued) = state.issued.as_ref().filter(|issued| now < issued.refresh_at) {
             return Ok(issued.clone());
         }

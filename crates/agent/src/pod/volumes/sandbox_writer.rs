@@ -43,7 +43,8 @@ impl SandboxWriter {
 
     /// An empty set of files for a volume, with the room that the pod's other volumes leave.
     pub(super) fn room_for(&self, bound: &BoundPod, volume: &Volume) -> BoundedFiles {
-        let (mut used_bytes, mut memory_bytes) = (0, 0);
+        let mut used_bytes = 0;
+        let mut memory_bytes = 0;
         if let Some(written) = self.written().get(bound.object.uid()) {
             for other in bound.volumes().filter(|other| volume::NAME.get(other) != volume::NAME.get(volume)) {
                 let bytes = written.get(volume::NAME.get(other)).map_or(0, |other| other.stored_bytes);

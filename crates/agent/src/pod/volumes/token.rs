@@ -53,7 +53,8 @@ impl TokenCache {
         seconds: i64,
     ) -> Result<String, VolumeError> {
         let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
-        let (cached, now) = (self.tokens().get(&key).cloned(), self.clock.now());
+        let cached = self.tokens().get(&key).cloned();
+        let now = self.clock.now();
         let ca_hash = xebec_rpc::pinned::hash(&std::fs::read(&self.ca_certificate).unwrap_or_default());
         if let Some(token) =
             cached.as_ref().filter(|token| now < token.renewal_time && token.ca_hash == ca_hash)

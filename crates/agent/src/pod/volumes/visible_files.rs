@@ -34,7 +34,8 @@ pub(super) fn pin(dir: &Path, mount_point: &Path) -> io::Result<()> {
     let mut below = PathBuf::new();
     for name in mount_point.iter().take_while(|name| !is_internal(name)) {
         below.push(name);
-        let (visible, original) = (dir.join(&below), dir.join(DATA_LINK).join(&below));
+        let visible = dir.join(&below);
+        let original = dir.join(DATA_LINK).join(&below);
         if !original.exists() {
             break;
         }
@@ -55,12 +56,14 @@ pub(super) fn pin(dir: &Path, mount_point: &Path) -> io::Result<()> {
 
 /// Updates the entries of one folder. Returns the folders among them.
 fn update_folder(dir: &Path, below: &Path) -> io::Result<Vec<PathBuf>> {
-    let (visible, data) = (dir.join(below), dir.join(DATA_LINK).join(below));
+    let visible = dir.join(below);
+    let data = dir.join(DATA_LINK).join(below);
     let mut missing = if data.is_dir() { read_names(&data)? } else { BTreeSet::new() };
     let is_top = below.as_os_str().is_empty();
     let mut folders = Vec::new();
     for name in read_names(&visible)?.iter().filter(|name| !(is_top && is_internal(name))) {
-        let (path, is_wanted) = (visible.join(name), missing.remove(name));
+        let path = visible.join(name);
+        let is_wanted = missing.remove(name);
         let kind = path.symlink_metadata()?.file_type();
         if kind.is_dir() {
             folders.push(below.join(name));

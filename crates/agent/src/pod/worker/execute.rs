@@ -170,8 +170,11 @@ impl PodWorker {
         if drain_delay.is_zero() && hook.is_none() {
             return self.signal(id, libc::SIGTERM).await;
         }
-        let (runtime, uid, run) = (self.node.runtime.clone(), self.uid.clone(), id.to_owned());
-        let (object, messages) = (bound.map(|bound| bound.object.clone()), self.tasks.messages.clone());
+        let runtime = self.node.runtime.clone();
+        let uid = self.uid.clone();
+        let run = id.to_owned();
+        let object = bound.map(|bound| bound.object.clone());
+        let messages = self.tasks.messages.clone();
         let events = self.node.events.clone();
         let stop = async move {
             let pre_stop = async {
@@ -195,15 +198,16 @@ impl PodWorker {
     /// it fails.
     fn start_post_start_hook(&mut self, bound: &BoundPod, id: &str) {
         let Some(hook) = self.find_hook(bound, id, container::lifecycle::POST_START) else { return };
-        let (object, messages) = (bound.object.clone(), self.tasks.messages.clone());
+        let object = bound.object.clone();
+        let messages = self.tasks.messages.clone();
         let events = self.node.events.clone();
         self.history.post_start_pending.insert(id.to_owned());
         let post_start = async move {
             let worker_message = match hook.execute().await {
                 Ok(()) => WorkerMessage::PostStartSucceeded { run: hook.target.run },
                 Err(error) => {
-                    let (name, message) =
-                        (container::NAME.get(&hook.container), format!("PostStartHook failed: {error}"));
+                    let name = container::NAME.get(&hook.container);
+                    let message = format!("PostStartHook failed: {error}");
                     events.warning(&object, name, "FailedPostStartHook", message);
                     let check = "its postStart hook";
                     WorkerMessage::RunFailed { run: hook.target.run, check, grace_seconds: None }

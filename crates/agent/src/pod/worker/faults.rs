@@ -119,6 +119,7 @@ impl PodWorker {
 
 /// No probe's result is applied while the worker fails, so the pod leaves its Services.
 fn unready_status(cause: FaultCause) -> PodStatus {
-    let (status, message) = (ConditionStatus::False, cause.to_string());
+    let status = ConditionStatus::False;
+    let message = cause.to_string();
     json!({"conditions": [{"type": "Ready", "status": status, "reason": REASON, "message": message}]}).into()
 }

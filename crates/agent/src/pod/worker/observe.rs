@@ -63,7 +63,9 @@ impl PodWorker {
         effects: impl IntoIterator<Item = SideEffect<'a>>,
     ) {
         let Some(bound) = bound else { return };
-        let (pod, node, events) = (&bound.object, &self.node, &self.node.events);
+        let pod = &bound.object;
+        let node = &self.node;
+        let events = &self.node.events;
         for effect in effects {
             match effect {
                 SideEffect::Normal(container, reason, message) => {

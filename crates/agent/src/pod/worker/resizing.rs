@@ -75,7 +75,8 @@ impl PodWorker {
             return;
         };
         self.sizing.adopt(bound, sandbox);
-        let (mut error, mut awaits_restart) = (None, false);
+        let mut error = None;
+        let mut awaits_restart = false;
         // One container that cannot shrink does not hold up the others.
         for step in plan_resize(bound, sandbox, &self.sizing) {
             awaits_restart |= matches!(step, ResizeStep::Restart { .. });

@@ -23,8 +23,14 @@ pub(super) struct PodTasks {
 
 impl PodTasks {
     pub(super) fn new(messages: mpsc::Sender<WorkerMessage>, refresher: JoinHandle<()>) -> Self {
-        let (probes, pulls, hooks, pre_stops) = Default::default();
-        Self { messages, probes, pulls, hooks, pre_stops, refresher }
+        Self {
+            messages,
+            probes: Default::default(),
+            pulls: Default::default(),
+            hooks: Default::default(),
+            pre_stops: Default::default(),
+            refresher,
+        }
     }
 
     /// Must be called before the volumes are removed, so that nothing writes to them.

@@ -32,7 +32,8 @@ impl NodeService {
             return Err(invalid_argument(format!("host: must have at most {MAX_NAME_BYTES} bytes")));
         }
         let uid = self.sandbox(PodRef { namespace, name: pod, uid: pod_uid }).await?.pod_uid;
-        let (resolver, address) = (dns::parse(&self.runtime.resolv_conf(&uid)), host.parse::<IpAddr>().ok());
+        let resolver = dns::parse(&self.runtime.resolv_conf(&uid));
+        let address = host.parse::<IpAddr>().ok();
         let peer = address.or_else(|| resolver.nameservers.first()?.parse().ok());
         let peer = peer
             .ok_or_else(|| invalid_argument(format!("pod {pod:?} has no nameserver: check its dnsPolicy")))?;
@@ -88,10 +89,8 @@ async fn resolve(
         let mut query = Message::query();
         query.metadata.recursion_desired = true;
         query.add_query(Query::query(Name::from_ascii(name).map_err(io::Error::other)?, kind));
-        let (query, patience) = (
-            query.to_vec().map_err(io::Error::other)?,
-            if index == 0 { Duration::MAX } else { PROBE_TIMEOUT / 2 },
-        );
+        let query = query.to_vec().map_err(io::Error::other)?;
+        let patience = if index == 0 { Duration::MAX } else { PROBE_TIMEOUT / 2 };
         let Ok(answer) = timeout(patience, exchange(socket, (server, 53).into(), &query)).await else {
             return Ok(ProbeResponse { error: format!("no answer for {name}"), ..missing });
         };

@@ -91,7 +91,8 @@ impl TokenWebhook {
         outbound: &Outbound,
         token: &str,
     ) -> Result<User, String> {
-        let (hash, now) = (xebec_rpc::pinned::hash(token.as_bytes()), settings.clock.now().as_second());
+        let hash = xebec_rpc::pinned::hash(token.as_bytes());
+        let now = settings.clock.now().as_second();
         let cached = self.answers().get(&hash).cloned();
         let user = match cached.filter(|answer| now.abs_diff(answer.asked_at) < self.cache_seconds) {
             Some(answer) => answer.user,

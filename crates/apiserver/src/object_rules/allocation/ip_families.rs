@@ -71,7 +71,8 @@ mod tests {
 
     #[test]
     fn families_follow_the_policy_and_the_cluster() {
-        let (single, dual) = ("10.43.0.0/16", "fd43::/112,10.43.0.0/16");
+        let single = "10.43.0.0/16";
+        let dual = "fd43::/112,10.43.0.0/16";
         let service = |spec: &Value| Object::from_typed(&json!({"spec": spec}));
         for (cluster, spec, expected) in [
             (dual, json!({}), "[V6]"),

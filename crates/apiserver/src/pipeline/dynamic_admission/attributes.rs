@@ -16,7 +16,8 @@ pub(super) fn equivalent_rows(admission: &AdmissionContext<'_>) -> Vec<Arc<Resou
     fn storage(row: &Resource) -> (&str, &str) {
         row.stored_as.map_or((row.plural(), row.group()), |form| (form.plural, form.group))
     }
-    let (own, subresource) = (&admission.requested.row, &admission.requested.subresource);
+    let own = &admission.requested.row;
+    let subresource = &admission.requested.subresource;
     let kinds = admission.kinds.registry(admission.state);
     let others = kinds.all_versions().filter(|row| {
         storage(row) == storage(own)
@@ -35,7 +36,8 @@ pub(super) fn describe_request(
     operation: Operation,
     rows: &[Arc<Resource>],
 ) -> AdmissionRequest {
-    let (ctx, target) = (admission.ctx, admission.requested);
+    let ctx = admission.ctx;
+    let target = admission.requested;
     let served =
         |row: &Arc<Resource>| ServedVersion { group: row.group().into(), version: row.version().into() };
     AdmissionRequest {

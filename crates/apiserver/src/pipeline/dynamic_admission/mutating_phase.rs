@@ -151,7 +151,8 @@ impl<'a> MutationRun<'a> {
     }
 
     async fn call_webhooks(&mut self) -> Result<(), ApiError> {
-        let (dynamic, phase) = (self.dynamic, CallPhase::Mutating { round: self.tracker.round() });
+        let dynamic = self.dynamic;
+        let phase = CallPhase::Mutating { round: self.tracker.round() };
         for (position, endpoint) in dynamic.configuration.mutating.endpoints().into_iter().enumerate() {
             if self.tracker.is_due(&endpoint.id)
                 && let Some((version, view)) =

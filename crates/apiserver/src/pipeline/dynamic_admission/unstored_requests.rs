@@ -55,7 +55,8 @@ impl AdmissionControl<'_> {
         }
         // No precondition protects this decision, so it needs a current state.
         self.store.barrier().await?;
-        let (write, state) = (WriteRequest::new(*self, ctx, target), self.store.state());
+        let write = WriteRequest::new(*self, ctx, target);
+        let state = self.store.state();
         let Some(mut dynamic) = DynamicAdmission::new(&write.on(&state), operation) else { return Ok(()) };
         dynamic.mutate(object, None, check).await?;
         dynamic.validate(Some(object.clone()), None).await

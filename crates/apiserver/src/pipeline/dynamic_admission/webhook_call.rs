@@ -59,7 +59,8 @@ impl DynamicAdmission<'_> {
 
     /// Asks the webhook, and returns its patch.
     pub(super) async fn ask_webhook(&self, call: &WebhookCall<'_>) -> Result<Option<Value>, ApiError> {
-        let (ctx, webhook) = (self.admission.ctx, &call.endpoint.webhook);
+        let ctx = self.admission.ctx;
+        let webhook = &call.endpoint.webhook;
         let name = &webhook.name;
         if ctx.dry_run && !webhook.supports_dry_run {
             return Err(bad_request(format!("admission webhook {name:?} does not support dry run")));

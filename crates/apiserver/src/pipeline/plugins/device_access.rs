@@ -83,8 +83,8 @@ fn find_refusal(
     resource: &str,
     [namespace, name]: [&str; 2],
 ) -> Option<String> {
-    let (user, request) =
-        (&admission.ctx.user, |verb| AccessRequest::new(verb, GROUP, resource, namespace, name));
+    let user = &admission.ctx.user;
+    let request = |verb| AccessRequest::new(verb, GROUP, resource, namespace, name);
     let is_allowed =
         verbs.iter().any(|verb| admission.authorizer.allows(admission.state, user, &request(verb)));
     (!is_allowed).then(|| request(verbs[0]).refusal(user))

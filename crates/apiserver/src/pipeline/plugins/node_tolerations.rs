@@ -45,7 +45,8 @@ mod tests {
     #[test]
     fn pods_tolerate_lost_nodes_for_five_minutes_by_default() {
         let default = |key: &str| json!({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300});
-        let (not_ready, unreachable) = (default(NOT_READY), default(UNREACHABLE));
+        let not_ready = default(NOT_READY);
+        let unreachable = default(UNREACHABLE);
         let brief = json!({"key": UNREACHABLE, "operator": "Exists", "tolerationSeconds": 20});
         let elsewhere = json!({"key": UNREACHABLE, "operator": "Exists", "effect": "NoSchedule"});
         for (own, expected) in [

@@ -30,7 +30,8 @@ pub(crate) fn check(
     } else {
         return Ok(());
     };
-    let (namespace, name) = (param_ref::NAMESPACE.get(new), param_ref::NAME.get(new));
+    let namespace = param_ref::NAMESPACE.get(new);
+    let name = param_ref::NAME.get(new);
     let verb = if param_ref::SELECTOR.is_set(new) { "list" } else { "get" };
     let access = AccessRequest::new(verb, &group, &resource, namespace, name);
     let user = &admission.ctx.user;
@@ -48,7 +49,8 @@ fn bound_policy(admission: &AdmissionContext<'_>, binding: &Object) -> Option<Ob
 
 /// The group and resource of a policy's parameters. What is not known yet could be anything.
 fn param_resource(admission: &AdmissionContext<'_>, policy: &Object) -> (String, String) {
-    let (api_version, kind) = (param_kind::API_VERSION.get(policy), param_kind::KIND.get(policy));
+    let api_version = param_kind::API_VERSION.get(policy);
+    let kind = param_kind::KIND.get(policy);
     match admission.kinds.registry(admission.state).by_kind(api_version, kind) {
         Some(row) => (row.group().into(), row.plural().into()),
         None => (api_version.split_once('/').map_or("*", |(group, _)| group).into(), "*".into()),

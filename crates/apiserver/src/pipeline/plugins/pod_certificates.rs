@@ -24,7 +24,8 @@ pub(crate) fn check(admission: &AdmissionContext<'_>, request: &Object) -> Resul
 
 fn check_names(admission: &AdmissionContext<'_>, node: &str, request: &Object) -> Result<(), String> {
     let find = |resource: &str, namespace: &str, name: Field<Object, Text>, uid: Field<Object, Text>| {
-        let (noun, name) = (name.name().trim_end_matches("Name"), name.get(request));
+        let noun = name.name().trim_end_matches("Name");
+        let name = name.get(request);
         let found = lookup::find(admission.state, resource, namespace, name)
             .filter(|found| found.uid() == uid.get(request));
         found.ok_or_else(|| format!("{uid} is not the UID of {noun} {name:?}"))

@@ -41,7 +41,8 @@ pub(crate) fn check(
             .ctx
             .audit
             .annotate("pod-security.kubernetes.io/audit-violations", &format!("would violate {detail}"));
-        let (audit_id, user) = (&admission.ctx.audit_id, &admission.ctx.user.name);
+        let audit_id = &admission.ctx.audit_id;
+        let user = &admission.ctx.user.name;
         tracing::info!(audit_id, user, target = ?admission.target, name = new.name(), "would violate {detail}");
     }
     Ok(())

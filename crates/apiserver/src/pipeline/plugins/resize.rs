@@ -15,7 +15,8 @@ pub(crate) fn admit(
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let (row, is_resize) = (&admission.target.row, admission.target.part() == Some(ObjectPart::Resize));
+    let row = &admission.target.row;
+    let is_resize = admission.target.part() == Some(ObjectPart::Resize);
     let Some(old) = old.filter(|old| is_resize && row.has_new_content(new, old)) else { return Ok(()) };
     let Some(node) = node_name(old) else { return Ok(()) };
     if let Some(node) = lookup::try_find(admission.state, "nodes", "", node)?

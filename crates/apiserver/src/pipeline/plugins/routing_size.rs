@@ -23,7 +23,8 @@ pub(crate) fn check(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let (row, namespace) = (&admission.target.row, new.namespace());
+    let row = &admission.target.row;
+    let namespace = new.namespace();
     if !ROUTED_RESOURCES.iter().any(|resource| row.storage_name() == *resource) {
         return Ok(());
     }

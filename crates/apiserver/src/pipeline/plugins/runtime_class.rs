@@ -51,7 +51,8 @@ pub(crate) fn apply(
 
 /// Sets the overhead. A pod may only specify the same overhead as the class.
 fn set_overhead(pod: &mut Object, class: &Object) -> Result<(), &'static str> {
-    let (own, fixed) = (spec::OVERHEAD.get(pod), overhead::POD_FIXED.get(class));
+    let own = spec::OVERHEAD.get(pod);
+    let fixed = overhead::POD_FIXED.get(class);
     if fixed.is_empty() {
         return if own.is_empty() {
             Ok(())

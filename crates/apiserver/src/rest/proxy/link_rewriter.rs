@@ -62,7 +62,8 @@ impl LinkRewriter<'_> {
     }
 
     async fn rewrite_body(&self, body: Body) -> Result<Body, ApiError> {
-        let (mut chunks, mut page) = (body.into_data_stream(), Vec::new());
+        let mut chunks = body.into_data_stream();
+        let mut page = Vec::new();
         while let Some(chunk) = chunks.next().await {
             page.extend_from_slice(&chunk.map_err(forward::unreachable)?);
             if page.len() > MAX_PAGE_BYTES {

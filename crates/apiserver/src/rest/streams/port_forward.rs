@@ -25,7 +25,8 @@ const PROTOCOLS: StreamProtocols = StreamProtocols {
 };
 
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
-    let (ctx, target) = (&stream.context, &stream.target);
+    let ctx = &stream.context;
+    let target = &stream.target;
     let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await;
     let ports = pod_streams::forward_ports(server, ctx, &target.namespace, &target.name, "").await?;
     let upgrade = upgrade?;

@@ -47,7 +47,8 @@ impl StreamSelection {
 
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     let selection = StreamSelection::from_query(&stream.query)?;
-    let (ctx, target) = (&stream.context, &stream.target);
+    let ctx = &stream.context;
+    let target = &stream.target;
     // The pod's status explains a failure better than the agent or a missing header does.
     let container = stream.query.get("container");
     let explained = |error| async move {
@@ -65,8 +66,8 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         }
         outputs => outputs?,
     };
-    let (version, sends_exit_code) =
-        (ChannelVersion::from_protocol(upgrade.protocol), target.subresource == "exec");
+    let version = ChannelVersion::from_protocol(upgrade.protocol);
+    let sends_exit_code = target.subresource == "exec";
     let session = move |incoming, outgoing| {
         let forwarding = async move {
             tokio::select! {
@@ -93,8 +94,10 @@ async fn start(
     StreamSelection { stdin, tty, .. }: StreamSelection,
     input: mpsc::Receiver<ClientInput>,
 ) -> Result<ProcessOutputStream, ApiError> {
-    let (namespace, pod) = (target.namespace.clone(), target.name.clone());
-    let (container, input) = (query.get("container").to_owned(), ReceiverStream::new(input));
+    let namespace = target.namespace.clone();
+    let pod = target.name.clone();
+    let container = query.get("container").to_owned();
+    let input = ReceiverStream::new(input);
     if target.subresource == "attach" {
         let start = attach_request::Start { namespace, pod, container, stdin, ..Default::default() };
         return pod_streams::attach(server, ctx, start, input.map(attach_message).boxed()).await;

@@ -106,7 +106,8 @@ impl StreamUpgrade {
         self,
         session: impl FnOnce(SocketReader, mpsc::Sender<Bytes>) -> BoxFuture<'static, ()>,
     ) -> Response {
-        let ((input, incoming), (outgoing, output)) = (mpsc::channel(1), mpsc::channel(CHANNEL_CAPACITY));
+        let (input, incoming) = mpsc::channel(1);
+        let (outgoing, output) = mpsc::channel(CHANNEL_CAPACITY);
         self.respond(SessionEnds { session: session(incoming, outgoing), input, output })
     }
 
@@ -127,7 +128,8 @@ impl StreamUpgrade {
 }
 
 async fn serve_websocket(socket: WebSocket, encoding: MessageEncoding, ends: SessionEnds) {
-    let ((mut sink, messages), mut output) = (socket.split(), ends.output);
+    let (mut sink, messages) = socket.split();
+    let mut output = ends.output;
     let messages = messages
         .scan((), |(), message| ready(message.ok().filter(|message| !matches!(message, Message::Close(_)))))
         .filter_map(move |message| ready(encoding.decode(message)));
@@ -143,7 +145,8 @@ async fn serve_websocket(socket: WebSocket, encoding: MessageEncoding, ends: Ses
 
 async fn serve_spdy(upgrade: OnUpgrade, ends: SessionEnds) {
     let Ok(connection) = upgrade.await else { return };
-    let ((reader, mut writer), mut output) = (tokio::io::split(TokioIo::new(connection)), ends.output);
+    let (reader, mut writer) = tokio::io::split(TokioIo::new(connection));
+    let mut output = ends.output;
     let pieces = ReaderStream::with_capacity(reader, spdy::DATA_BYTES).filter_map(|piece| ready(piece.ok()));
     let writing = async move {
         while let Some(bytes) = output.recv().await {

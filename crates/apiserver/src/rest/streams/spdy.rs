@@ -53,8 +53,10 @@ pub(super) enum FrameError {
 pub(super) fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
     loop {
         let Some(mut head) = buffer.get(..HEADER_BYTES) else { return Ok(None) };
-        let (first, second) = (head.get_u32(), head.get_u32());
-        let (flags, length) = ((second >> 24) as u8, (second & 0x00ff_ffff) as usize);
+        let first = head.get_u32();
+        let second = head.get_u32();
+        let flags = (second >> 24) as u8;
+        let length = (second & 0x00ff_ffff) as usize;
         if length > MAX_FRAME_BYTES {
             return Err(FrameError::TooLarge(length));
         }
@@ -207,7 +209,8 @@ mod tests {
     }
 
     fn decode_all(chunks: &[&[u8]]) -> Result<Vec<Frame>, FrameError> {
-        let (mut buffer, mut found) = (BytesMut::new(), Vec::new());
+        let mut buffer = BytesMut::new();
+        let mut found = Vec::new();
         for chunk in chunks {
             buffer.extend_from_slice(chunk);
             while let Some(frame) = decode(&mut buffer)? {
@@ -235,7 +238,8 @@ mod tests {
         fn long_data_is_split_into_frames(length in 0usize..300_000, fin in any::<bool>()) {
             let bytes: Vec<u8> = (0..length).map(|index| index as u8).collect();
             let frames = decode_all(&[&data(7, &bytes, fin)]).expect("our own frames");
-            let (mut whole, mut ends) = (Vec::new(), Vec::new());
+            let mut whole = Vec::new();
+            let mut ends = Vec::new();
             for frame in frames {
                 let Frame::Data { stream: 7, data, fin } = frame else { panic!("{frame:?}") };
                 prop_assert!(data.len() <= DATA_BYTES);

@@ -37,8 +37,8 @@ pub(super) async fn run(
     session: ChannelSession,
 ) {
     let streams = ChannelStreams { streams: Default::default(), expected, all_open: Notify::new(), outgoing };
-    let ((input, session_input), (session_output, output)) =
-        (mpsc::channel(CHANNEL_CAPACITY), mpsc::channel(1));
+    let (input, session_input) = mpsc::channel(CHANNEL_CAPACITY);
+    let (session_output, output) = mpsc::channel(1);
     let translation = async {
         tokio::select! {
             _ = streams.read(incoming, input) => {}
@@ -50,7 +50,8 @@ pub(super) async fn run(
 
 impl ChannelStreams {
     async fn read(&self, mut incoming: SocketReader, input: mpsc::Sender<Bytes>) -> Option<()> {
-        let (mut buffer, mut inflater) = (BytesMut::new(), Inflater::new());
+        let mut buffer = BytesMut::new();
+        let mut inflater = Inflater::new();
         loop {
             match spdy::decode(&mut buffer).ok()? {
                 None => buffer.extend_from_slice(&incoming.recv().await?),

@@ -86,7 +86,8 @@ async fn each_subresource_writes_only_its_part() {
 
 #[tokio::test]
 async fn ephemeral_containers_are_only_added() {
-    let (api, mut log) = (api_with_pod().await, String::new());
+    let api = api_with_pod().await;
+    let mut log = String::new();
     for spec in [
         debugger(json!({"name": "a", "targetContainerName": "main"})),
         debugger(json!({"name": "a", "stdin": false})),
@@ -114,7 +115,8 @@ async fn ephemeral_containers_are_only_added() {
 
 #[tokio::test]
 async fn a_resize_changes_only_cpu_and_memory() {
-    let (api, mut log) = (api_with_pod().await, String::new());
+    let api = api_with_pod().await;
+    let mut log = String::new();
     let policy = json!([{"resourceName": "pods", "restartPolicy": "NotRequired"}]);
     for spec in [
         with_cpu("2"),
@@ -148,7 +150,8 @@ async fn a_resize_changes_only_cpu_and_memory() {
 
 #[tokio::test]
 async fn a_resize_obeys_limits_and_frees_no_quota_before_it_takes_effect() {
-    let (api, mut log) = (api_with_pod().await, String::new());
+    let api = api_with_pod().await;
+    let mut log = String::new();
     api.create("resourcequotas", named("q", &json!({"hard": {"cpu": "4"}}))).await;
     let limits = json!({"limits": [{"type": "Container", "min": {"cpu": "500m"}}]});
     api.create("limitranges", named("l", &limits)).await;

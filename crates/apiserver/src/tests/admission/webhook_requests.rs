@@ -43,7 +43,8 @@ async fn every_operation_is_reviewed_once() {
     let deployment = target("deployments", "web");
     api.create("deployments", sample(&deployment.row, "web")).await;
     api.create("nodes", object(json!({"metadata": {"name": "n1"}}))).await;
-    let (mutating, validating) = (TestWebhook::start(allow).await, TestWebhook::start(allow).await);
+    let mutating = TestWebhook::start(allow).await;
+    let validating = TestWebhook::start(allow).await;
     configure(&api, MUTATING, &[mutating.entry("a", "*/*")]).await;
     configure(&api, VALIDATING, &[validating.entry("b", "*/*")]).await;
     api.create("pods", pod("web")).await;
@@ -104,7 +105,8 @@ async fn connections_can_be_denied() {
     api.create("pods", pod("web")).await;
     let webhook = TestWebhook::start(deny).await;
     configure(&api, VALIDATING, &[webhook.entry("a", "pods/*")]).await;
-    let (namespace, pod) = ("default".to_owned(), "web".to_owned());
+    let namespace = "default".to_owned();
+    let pod = "web".to_owned();
     let exec = exec_request::Start {
         namespace: namespace.clone(),
         pod: pod.clone(),

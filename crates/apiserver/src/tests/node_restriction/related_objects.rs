@@ -18,7 +18,8 @@ async fn cluster() -> TestServer {
     let pod =
         json!({"nodeName": "n1", "containers": containers, "volumes": volumes, "resourceClaims": devices});
     create("pods", "p", pod).await;
-    let (modes, size) = (json!(["ReadWriteOnce"]), json!({"storage": "1Gi"}));
+    let modes = json!(["ReadWriteOnce"]);
+    let size = json!({"storage": "1Gi"});
     let claim = json!({"accessModes": modes, "resources": {"requests": size}, "volumeName": "disk"});
     create("persistentvolumeclaims", "data", claim).await;
     let secret = |name| json!({"namespace": "csi", "name": name});

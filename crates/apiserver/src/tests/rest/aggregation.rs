@@ -137,9 +137,12 @@ async fn the_leader_keeps_local_services_and_the_config_map() {
 
 #[tokio::test]
 async fn metrics_are_handed_over_while_their_server_is_available() {
-    let (name, api) = ("v1beta1.metrics.k8s.io", "/apis/metrics.k8s.io/v1beta1");
+    let name = "v1beta1.metrics.k8s.io";
+    let api = "/apis/metrics.k8s.io/v1beta1";
     let site = Router::new().route(api, get(Json(json!({"resources": []})))).fallback(echo);
-    let (rest, server, nodes) = (rest().await, TlsServer::start(site).await, format!("{api}/nodes"));
+    let rest = rest().await;
+    let server = TlsServer::start(site).await;
+    let nodes = format!("{api}/nodes");
     let is_remote = async || {
         [
             rest.get(api).await.json()["resources"] == json!([]),
@@ -169,11 +172,13 @@ async fn other_built_in_versions_are_never_handed_over() {
 
 #[tokio::test]
 async fn invalid_services_are_refused_and_stored_ones_do_nothing() {
-    let (rest, mut service) = (RestFixture::new().await, api_service("wardle.example.com", "v1", ""));
+    let rest = RestFixture::new().await;
+    let mut service = api_service("wardle.example.com", "v1", "");
     service["metadata"] = json!({"name": "old", "uid": "1"});
     let refusal = rest.send("POST", SERVICES, &service).await.failure();
     assert!(refusal.starts_with("422") && refusal.contains(NAME), "{refusal}");
-    (service["apiVersion"], service["kind"]) = ("apiregistration.k8s.io/v1".into(), "APIService".into());
+    service["apiVersion"] = "apiregistration.k8s.io/v1".into();
+    service["kind"] = "APIService".into();
     let put =
         Operation::Put(Key::new("apiregistration.k8s.io/apiservices", "", "old"), service.to_string().into());
     rest.api

@@ -131,7 +131,8 @@ async fn a_dropped_field_takes_its_defaults_along_and_leaves_the_items_of_others
 #[tokio::test]
 async fn each_subresource_writes_and_owns_only_its_part() {
     let rest = &RestFixture::new().await;
-    let (status, scale) = (&format!("{DEPLOYMENT}/status"), &format!("{DEPLOYMENT}/scale"));
+    let status = &format!("{DEPLOYMENT}/status");
+    let scale = &format!("{DEPLOYMENT}/scale");
     let mut body = deployment(json!({"name": "a", "image": "i"}));
     body["status"] = json!({"replicas": 7});
     assert_eq!(rest.call(request(status, "one", &body)).await.code, 404);

@@ -75,7 +75,8 @@ async fn undecodable_bodies_have_specific_errors() {
 
 /// A document below two megabytes whose aliases expand to much more.
 fn bomb() -> String {
-    let (text, aliases) = ("x".repeat(1 << 20), "*a, ".repeat(100_000));
+    let text = "x".repeat(1 << 20);
+    let aliases = "*a, ".repeat(100_000);
     format!("metadata: {{name: bomb}}\na: &a {text}\ndata: [{aliases}]\n")
 }
 
@@ -96,7 +97,8 @@ async fn decompression_bombs_are_rejected() {
 #[tokio::test]
 async fn unauthorized_writes_are_refused_before_their_body_is_read() {
     let rest = RestFixture::new().await;
-    let (one, patch) = (format!("{MAPS}/a"), "application/json-patch+json");
+    let one = format!("{MAPS}/a");
+    let patch = "application/json-patch+json";
     for (method, path, content_type) in [
         ("POST", MAPS, "application/yaml"),
         ("PUT", &one, "application/yaml"),
@@ -127,7 +129,8 @@ async fn stored_objects_can_be_read_and_deleted() {
     assert_eq!(rest.get(REVISIONS).await.json()["items"].as_array().map(Vec::len), Some(1));
 
     let deeper = nested("deep", 101);
-    let (merge, patch) = ("application/merge-patch+json", "application/json-patch+json");
+    let merge = "application/merge-patch+json";
+    let patch = "application/json-patch+json";
     let add = json!([{"op": "add", "path": "/data", "value": deeper["data"]}]);
     let further = json!([{"op": "copy", "from": "/data", "path": "/data/x"}]);
     for (request, content_type, body) in [

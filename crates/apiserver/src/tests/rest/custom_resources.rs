@@ -133,8 +133,8 @@ async fn objects_are_pruned_defaulted_and_validated() {
     assert!(created.header("warning").contains("spec.sails"));
     assert_eq!(accepted(created)["spec"], json!({"crew": 2}));
     assert_refused(create(&rest, BOATS, "b", json!({"crew": 10})).await, 422, "spec.crew: Invalid value: 10");
-    let (strict, typo) =
-        (format!("{BOATS}?fieldValidation=Strict"), json!({"metadata": {"name": "b", "lables": {}}}));
+    let strict = format!("{BOATS}?fieldValidation=Strict");
+    let typo = json!({"metadata": {"name": "b", "lables": {}}});
     assert_refused(rest.send("POST", &strict, &typo).await, 400, r#"unknown field "metadata.lables""#);
     assert_refused(rest.call(TestRequest::new("GET", BOAT).by("ann", "crew")).await, 403, "boats");
 }
@@ -143,7 +143,8 @@ async fn objects_are_pruned_defaulted_and_validated() {
 async fn status_and_scale_write_only_their_fields() {
     let rest = serving(&boats()).await;
     accepted(create(&rest, BOATS, "a", json!({})).await);
-    let (status, scale) = (format!("{BOAT}/status"), format!("{BOAT}/scale"));
+    let status = format!("{BOAT}/status");
+    let scale = format!("{BOAT}/scale");
     let boat = accepted(merge(&rest, &status, json!({"spec": {"crew": 5}, "status": {"crew": 3}})).await);
     assert_eq!([&boat["metadata"]["generation"], &boat["spec"]["crew"], &boat["status"]["crew"]], [1, 2, 3]);
     let scaled = accepted(merge(&rest, &scale, json!({"spec": {"replicas": 4}})).await);
@@ -225,7 +226,8 @@ async fn the_name_of_a_built_in_kind_brings_none_of_its_rules() {
         let anything = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
         definition["spec"]["versions"] =
             json!([{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": anything}}]);
-        let (rest, spec) = (serving(&definition).await, json!({"finalizers": ["a"], "hostNetwork": false}));
+        let rest = serving(&definition).await;
+        let spec = json!({"finalizers": ["a"], "hostNetwork": false});
         let created = create(&rest, BOATS, "a.b", spec.clone()).await;
         assert_eq!(created.header("warning"), "", "{kind}");
         assert_eq!(accepted(created)["spec"], spec, "{kind}");

@@ -18,7 +18,8 @@ const COUNT: usize = 12;
 
 /// A server with large ConfigMaps, and those objects.
 async fn filled() -> (RestFixture, Vec<Value>) {
-    let (rest, mut maps) = (RestFixture::new().await, Vec::new());
+    let rest = RestFixture::new().await;
+    let mut maps = Vec::new();
     for number in 0..COUNT {
         let metadata = json!({"name": format!("c{number:02}"), "labels": {"n": number.to_string()}});
         let map = json!({"metadata": metadata, "data": {"a": "x".repeat(70_000)}});
@@ -95,7 +96,8 @@ async fn with_megabytes(count: usize) -> RestFixture {
 #[tokio::test]
 async fn pages_end_at_a_size_and_a_list_without_a_limit_is_complete() {
     let rest = with_megabytes(7).await;
-    let (mut pages, mut token) = (Vec::new(), Some(String::new()));
+    let mut pages = Vec::new();
+    let mut token = Some(String::new());
     while let Some(position) = token {
         let page = rest.get(&format!("{MAPS}?limit=500&continue={position}")).await.json();
         pages.push((page["items"].as_array().map(Vec::len), page["metadata"]["remainingItemCount"].as_u64()));
@@ -118,7 +120,8 @@ async fn pages_end_at_a_size_and_a_list_without_a_limit_is_complete() {
 async fn a_grpc_list_fits_into_a_message() {
     let rest = with_megabytes(68).await;
     let service = ResourcesService::new(rest.api.0.clone());
-    let (resource, namespace) = ("configmaps".into(), "default".into());
+    let resource = "configmaps".into();
+    let namespace = "default".into();
     let target = Some(v1::Target { resource, namespace, ..v1::Target::default() });
     let mut request = v1::ListRequest { target, encoding: v1::Encoding::Json.into(), ..Default::default() };
     let refused = service.list(admin_request(request.clone())).await.map(drop).expect_err("too large");

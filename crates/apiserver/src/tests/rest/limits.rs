@@ -85,7 +85,8 @@ async fn errors_and_warnings_quote_little_of_the_input() {
     let long = rest.send("POST", MAPS, &json!({"metadata": {"name": "\u{1}".repeat(100_000)}})).await;
     assert!(long.code == 422 && long.body.len() < 32 << 10, "{} bytes", long.body.len());
 
-    let (ctx, variable) = (admin(), json!({"name": "A".repeat(100_000)}));
+    let ctx = admin();
+    let variable = json!({"name": "A".repeat(100_000)});
     let twice = pod(vec![json!({"name": "a", "image": "b", "env": [variable, variable]})]);
     rest.api.0.create(&ctx, &target("pods", ""), object(twice)).await.expect("created");
     assert!(matches!(&ctx.warnings.take()[..], [warning] if warning.len() <= 4 << 10));
@@ -119,7 +120,8 @@ async fn a_stored_object_over_the_limits_can_change_but_not_grow() {
     let path = format!("{PODS}/a");
     let grown = merge_patch(&path, &json!({"metadata": {"annotations": {"a": "x".repeat(10_000)}}}));
     assert!(rest.call(grown).await.failure().starts_with("400 BadRequest: the object has"));
-    let (controller, status) = (RequestContext::system("test", 1), target("pods", "a").subresource("status"));
+    let controller = RequestContext::system("test", 1);
+    let status = target("pods", "a").subresource("status");
     let report =
         Patch::Merge(json!({"status": {"message": "x".repeat(10_000), "podIPs": [{"ip": "10.0.0.1"}]}}));
     rest.api.0.patch(&controller, &status, &report).await.expect("a controller can report");
@@ -175,7 +177,8 @@ async fn with_hook(hook: impl Fn() + Send + Sync + 'static) -> RestFixture {
 
 #[tokio::test]
 async fn a_panic_costs_only_its_request() {
-    let (rest, maps) = (with_hook(|| panic!("a bug")).await, target("configmaps", ""));
+    let rest = with_hook(|| panic!("a bug")).await;
+    let maps = target("configmaps", "");
     let failed = rest.api.0.create(&admin(), &maps, config_map("a", "1")).await.expect_err("a panic");
     assert!(failed.message.starts_with("the request met a bug in the master"), "{failed}");
     rest.api.0.create(&admin(), &maps, config_map("a", "1")).await.expect("created");

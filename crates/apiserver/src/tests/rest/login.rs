@@ -66,7 +66,8 @@ async fn published_keys_verify_a_token_that_names_its_node() {
     let id = jsonwebtoken::decode_header(token).expect("a JWT").kid.expect("a key ID");
     let key = DecodingKey::from_jwk(key_set.find(&id).expect("published")).expect("a key");
     let mut validation = Validation::new(Algorithm::ES256);
-    (validation.validate_exp, validation.validate_aud) = (false, false);
+    validation.validate_exp = false;
+    validation.validate_aud = false;
     let claims = jsonwebtoken::decode::<Value>(token, &key, &validation).expect("verifies").claims;
     assert_eq!(claims["iss"], configuration["issuer"]);
     assert_eq!(claims["kubernetes.io"]["node"]["name"], "n1");
@@ -95,7 +96,8 @@ fn provider_routes(keys: Arc<ArcSwap<TokenKeys>>) -> Router {
 
 #[tokio::test]
 async fn id_tokens_log_in_across_a_key_rotation() {
-    let (keys, clock) = (Arc::new(ArcSwap::from_pointee(new_keys())), Arc::new(FixedClock::default()));
+    let keys = Arc::new(ArcSwap::from_pointee(new_keys()));
+    let clock = Arc::new(FixedClock::default());
     let provider = TlsServer::start(provider_routes(keys.clone())).await;
     let ca = ca_file(&provider);
     let config = json!({"issuer_url": provider.url(""), "client_id": "xebec", "ca_file": ca.path(),
@@ -108,8 +110,8 @@ async fn id_tokens_log_in_across_a_key_rotation() {
     let claims = json!({"iss": provider.url(""), "aud": "xebec", "exp": 4_000_000_000_u64,
         "email": "jane@a.io", "teams": ["dev"], "hd": "a.io"});
     let sign = |claims: &Value| keys.load().sign(claims).expect("signed");
-    let (first, jane) =
-        (sign(&claims), r#"{"groups":["dev","system:authenticated"],"username":"jane@a.io"}"#);
+    let first = sign(&claims);
+    let jane = r#"{"groups":["dev","system:authenticated"],"username":"jane@a.io"}"#;
     assert_eq!(log_in(&rest, &first).await, jane);
     for (claim, value, expected) in [
         ("aud", json!("other"), "InvalidAudience"),
@@ -138,7 +140,8 @@ async fn id_tokens_log_in_across_a_key_rotation() {
 #[tokio::test]
 async fn a_fetch_of_keys_outlives_the_client_that_gave_up() {
     let keys = Arc::new(ArcSwap::from_pointee(new_keys()));
-    let ((counter, mut calls), (gate, is_open)) = (watch::channel(0), watch::channel(false));
+    let (counter, mut calls) = watch::channel(0);
+    let (gate, is_open) = watch::channel(false);
     let hold = map_request(move |request: Request| {
         counter.send_modify(|calls| *calls += 1);
         let mut is_open = is_open.clone();
@@ -148,7 +151,8 @@ async fn a_fetch_of_keys_outlives_the_client_that_gave_up() {
         }
     });
     let provider = TlsServer::start(provider_routes(keys.clone()).layer(hold)).await;
-    let (ca, issuer) = (ca_file(&provider), provider.url(""));
+    let ca = ca_file(&provider);
+    let issuer = provider.url("");
     let config = json!({"issuer_url": issuer, "client_id": "a", "ca_file": ca.path(), "username_prefix": ""});
     let oidc = Some(OidcProvider::new(&serde_json::from_value(config).expect("valid")).expect("valid"));
     let rest = RestFixture::with_settings(ApiServerSettings { oidc, ..Default::default() }).await;
@@ -207,7 +211,8 @@ async fn an_anonymous_user_lacks_the_rights_of_authenticated_ones() {
 
 #[tokio::test]
 async fn webhook_reviews_each_foreign_token_once() {
-    let (calls, clock) = (Arc::new(AtomicUsize::new(0)), Arc::new(FixedClock::default()));
+    let calls = Arc::new(AtomicUsize::new(0));
+    let clock = Arc::new(FixedClock::default());
     let counter = calls.clone();
     let status = move |token: &Value| {
         counter.fetch_add(1, Ordering::Relaxed);

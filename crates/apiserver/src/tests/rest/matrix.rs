@@ -39,7 +39,8 @@ fn name(object: &Value) -> &str {
 #[tokio::test(start_paused = true)]
 async fn every_kind_is_created_read_listed_and_deleted() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let (kind, path) = (row.kind(), format!("{}/{}", collection(row), name(&created)));
+        let kind = row.kind();
+        let path = format!("{}/{}", collection(row), name(&created));
         assert_eq!((&created["kind"], &created["apiVersion"]), (&json!(kind), &json!(row.api_version())));
         assert_eq!(rest.get(&path).await.json(), created, "{kind}");
 
@@ -164,7 +165,8 @@ async fn every_kind_can_be_watched_after_a_list() {
 #[tokio::test(start_paused = true)]
 async fn status_and_scale_routes_match_discovery() {
     for_every_row(async |rest: &RestFixture, row: &'static Resource, created: Value| {
-        let (kind, path) = (row.kind(), format!("{}/{}", collection(row), name(&created)));
+        let kind = row.kind();
+        let path = format!("{}/{}", collection(row), name(&created));
         if row.has_subresource("status") {
             let expected = status(row, "first");
             let patch = TestRequest::new("PATCH", &format!("{path}/status"))

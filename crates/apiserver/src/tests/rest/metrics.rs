@@ -19,7 +19,9 @@ impl NodeUsage for FakeAgents {
             return Err(format!("node {node} is unreachable"));
         }
         let usage = Some(Usage { cpu_nanocores: 7, memory_working_set_bytes: 9 });
-        let (namespace, pod, container) = ("default".to_owned(), "web".to_owned(), "a".to_owned());
+        let namespace = "default".to_owned();
+        let pod = "web".to_owned();
+        let container = "a".to_owned();
         let own = usage_response::Container { namespace, pod, container, usage };
         Ok(UsageResponse { node: usage, containers: if node_only { Vec::new() } else { vec![own] } })
     }

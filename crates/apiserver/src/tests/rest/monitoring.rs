@@ -32,7 +32,8 @@ async fn metrics_count_requests_objects_and_watches() {
 
 #[tokio::test]
 async fn metrics_need_a_permission() {
-    let (rest, scrape) = (RestFixture::new().await, || TestRequest::new("GET", "/metrics"));
+    let rest = RestFixture::new().await;
+    let scrape = || TestRequest::new("GET", "/metrics");
     assert_eq!(rest.call(scrape().anonymous()).await.code, 401);
     assert_eq!(rest.call(scrape().by("eve", "people")).await.code, 403);
 }

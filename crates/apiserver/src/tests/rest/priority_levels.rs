@@ -32,7 +32,8 @@ async fn headers_name_the_default_schema_and_level() {
 #[tokio::test(start_paused = true)]
 async fn full_level_leaves_the_others_their_seats() {
     let rest = RestFixture::with_settings(ApiServerSettings { seats: 20, ..Default::default() }).await;
-    let (busy, mut seats) = (user("busy", &[AUTHENTICATED_GROUP]), Vec::new());
+    let busy = user("busy", &[AUTHENTICATED_GROUP]);
+    let mut seats = Vec::new();
     while let Ok(Some(seat)) =
         rest.api.0.priority_levels().acquire_seat(&busy, &AccessRequest::for_path("get", "/api")).await
     {
@@ -55,10 +56,8 @@ async fn invalid_objects_are_refused_or_else_ignored() {
     let rest = RestFixture::new().await;
     let spec =
         json!({"type": "Limited", "limited": {"lendablePercent": 101, "limitResponse": {"type": "Queue"}}});
-    let (levels, level) = (
-        format!("{API}/prioritylevelconfigurations"),
-        json!({"metadata": {"name": "global-default"}, "spec": spec}),
-    );
+    let levels = format!("{API}/prioritylevelconfigurations");
+    let level = json!({"metadata": {"name": "global-default"}, "spec": spec});
     let refusal = rest.send("PUT", &format!("{levels}/global-default"), &level).await.failure();
     assert!(
         refusal.contains("limited.lendablePercent") && refusal.contains("limitResponse.queuing"),

@@ -36,7 +36,8 @@ async fn web_cluster() -> (RestFixture, u16) {
         .route("/socket", any(echo_socket))
         .fallback(echo);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let (rest, port) = (rest().await, listener.local_addr().expect("bound").port());
+    let rest = rest().await;
+    let port = listener.local_addr().expect("bound").port();
     tokio::spawn(async move { axum::serve(listener, site).await });
     expose(&rest.api, port).await;
     let addresses =
@@ -49,7 +50,8 @@ async fn web_cluster() -> (RestFixture, u16) {
 
 #[tokio::test]
 async fn every_method_reaches_pods_services_and_nodes() {
-    let ((rest, port), secure) = (web_cluster().await, TlsServer::start(Router::new().fallback(echo)).await);
+    let (rest, port) = web_cluster().await;
+    let secure = TlsServer::start(Router::new().fallback(echo)).await;
     for object in [
         format!("{NAMESPACE}/pods/web:{port}"),
         format!("{NAMESPACE}/pods/https:web:{}", secure.port()),
@@ -69,7 +71,8 @@ async fn every_method_reaches_pods_services_and_nodes() {
 
 #[tokio::test]
 async fn redirects_links_and_upgrades_lead_through_the_proxy() {
-    let ((rest, _), proxy) = (web_cluster().await, format!("{NAMESPACE}/services/web:main/proxy"));
+    let (rest, _) = web_cluster().await;
+    let proxy = format!("{NAMESPACE}/services/web:main/proxy");
     let root = rest.get(&format!("{proxy}?a=b")).await;
     assert_eq!((root.code, root.header("location")), (301, &*format!("{proxy}/?a=b")));
     assert_eq!(rest.get(&format!("{proxy}/moved")).await.header("location"), format!("{proxy}/page"));
@@ -135,7 +138,8 @@ async fn refusals_say_why() {
 
 #[tokio::test]
 async fn a_policy_can_deny_a_proxied_path() {
-    let ((rest, _), proxy) = (web_cluster().await, format!("{NAMESPACE}/services/web:main/proxy"));
+    let (rest, _) = web_cluster().await;
+    let proxy = format!("{NAMESPACE}/services/web:main/proxy");
     let rule = json!({"operations": ["CONNECT"], "apiGroups": [""], "apiVersions": ["v1"],
         "resources": ["services/proxy"], "resourceNames": ["web"]});
     let policy = json!({"matchConstraints": {"resourceRules": [rule]},

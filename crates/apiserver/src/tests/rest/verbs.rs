@@ -156,7 +156,8 @@ async fn field_validation_of_patches_follows_the_query() {
             .body("application/merge-patch+json", text);
         rest.call(request).await
     };
-    let (unknown, twice) = (r#"{"dta": {"a": "2"}}"#, r#"{"data": {"a": "2", "a": "3"}}"#);
+    let unknown = r#"{"dta": {"a": "2"}}"#;
+    let twice = r#"{"data": {"a": "2", "a": "3"}}"#;
     expect![[
         r#"422 Invalid: ConfigMap "" is invalid: patch: Invalid value: strict decoding error: unknown field "dta""#
     ]]
@@ -333,8 +334,8 @@ async fn only_two_kinds_orphan_their_pods_by_default() {
         ),
     ] {
         let mut template = pod("a");
-        (template["metadata"], template["spec"]["restartPolicy"]) =
-            (json!({"labels": {"a": "b"}}), restart.into());
+        template["metadata"] = json!({"labels": {"a": "b"}});
+        template["spec"]["restartPolicy"] = restart.into();
         let owner = json!({"metadata": {"name": "a"}, "spec": {"selector": selector, "template": template}});
         for (options, expected) in
             [(json!({"propagationPolicy": "Background"}), Value::Null), (json!({}), by_default)]
@@ -352,8 +353,10 @@ async fn only_two_kinds_orphan_their_pods_by_default() {
 
 #[tokio::test]
 async fn host_and_service_names_follow_kubernetes() {
-    let (rest, mut pod) = (RestFixture::new().await, pod("a"));
-    (pod["spec"]["hostnameOverride"], pod["spec"]["hostNetwork"]) = ("a".repeat(65).into(), true.into());
+    let rest = RestFixture::new().await;
+    let mut pod = pod("a");
+    pod["spec"]["hostnameOverride"] = "a".repeat(65).into();
+    pod["spec"]["hostNetwork"] = true.into();
     expect![[r#""Pod \"a\" is invalid: spec.hostnameOverride: Forbidden: may not be specified when hostNetwork is true; spec.hostnameOverride: Too long: may not be more than 64 bytes""#]].assert_eq(&rest.send("POST", PODS, &pod).await.json()["message"].to_string());
     let service = json!({"metadata": {"name": "1st"}, "spec": {"ports": [{"port": 80}]}});
     assert_eq!(

@@ -92,7 +92,8 @@ struct DocumentPatcher<'a> {
 
 impl DocumentPatcher<'_> {
     fn run(&mut self, operation: &Value) -> Result<(), OperationError> {
-        let (path, value) = (operation["path"].as_str().unwrap_or_default(), &operation["value"]);
+        let path = operation["path"].as_str().unwrap_or_default();
+        let value = &operation["value"];
         let from = || operation["from"].as_str().ok_or(OperationError::InvalidFrom);
         match operation["op"].as_str().unwrap_or_default() {
             "add" => self.add(path, value.clone()),
@@ -210,7 +211,8 @@ mod tests {
     /// The results follow from the source of `gopkg.in/evanphx/json-patch.v4`, which Kubernetes uses.
     #[test]
     fn operations_depart_from_the_rfc_as_in_kubernetes() {
-        let (unchanged, refused) = (json!([1, 2, [3]]), Value::Null);
+        let unchanged = json!([1, 2, [3]]);
+        let refused = Value::Null;
         for (operation, expected) in [
             (json!({"op": "add", "path": "/a/-1", "value": 9}), json!([1, 2, [3], 9])),
             (json!({"op": "add", "path": "/a/-2", "value": 9}), json!([1, 2, 9, [3]])),

@@ -33,8 +33,8 @@ pub(super) fn evaluate(
                 authorizer.allows(state, user, &attributes)
             }
             (false, true) => {
-                let (verb, path) =
-                    (non_resource_attributes::VERB.get(review), non_resource_attributes::PATH.get(review));
+                let verb = non_resource_attributes::VERB.get(review);
+                let path = non_resource_attributes::PATH.get(review);
                 authorizer.allows(state, user, &AccessRequest::for_path(verb, path))
             }
             _ => {

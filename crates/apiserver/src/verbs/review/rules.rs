@@ -27,7 +27,8 @@ pub(super) fn evaluate(
         let cause = FieldError::required(NAMESPACE.to_string(), "no namespace on request");
         return Err(ApiError::invalid("authorization.k8s.io", review.kind(), "", vec![cause]));
     }
-    let (mut resources, mut paths) = (Vec::new(), Vec::new());
+    let mut resources = Vec::new();
+    let mut paths = Vec::new();
     if user.is_in(MASTERS_GROUP) {
         resources.push(json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}));
         paths.push(json!({"verbs": ["*"], "nonResourceURLs": ["*"]}));

@@ -43,7 +43,8 @@ pub(super) fn check(
     // Specs and roles name the API server by the empty audience.
     let is_for_api = *requested == claims.iss;
     let names: &[&str] = if is_for_api { &["", requested] } else { &[requested] };
-    let (namespace, name) = (&claims.objects.namespace, &claims.objects.account.name);
+    let namespace = &claims.objects.namespace;
+    let name = &claims.objects.account.name;
     let is_granted = |audience: &&str| {
         let request = AccessRequest::new(AUDIENCE_VERB, "", audience, namespace, name);
         authorizer.allows(state, user, &request)

@@ -114,7 +114,8 @@ impl Watcher {
     }
 
     async fn visible_events(&self, events: &[Arc<Event>]) -> Result<Vec<StoredEvent>, ApiError> {
-        let (filter, row) = (&self.filter, &self.filter.target.row);
+        let filter = &self.filter;
+        let row = &self.filter.target.row;
         let in_scope =
             events.iter().filter(|event| self.scope.as_ref().is_none_or(|scope| scope.contains(&event.key)));
         let mut changes: Vec<_> = in_scope.filter_map(|event| ObjectChange::new(event, filter)).collect();

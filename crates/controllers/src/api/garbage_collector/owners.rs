@@ -31,7 +31,8 @@ pub(super) fn owner_state(
     dependent: &Object,
     reference: &OwnerReference,
 ) -> OwnerState {
-    let (name, uid) = (owner_reference::NAME.get(reference), owner_reference::UID.get(reference));
+    let name = owner_reference::NAME.get(reference);
+    let uid = owner_reference::UID.get(reference);
     if name.is_empty() || uid.is_empty() {
         return OwnerState::Incomplete;
     }
@@ -66,7 +67,8 @@ pub(super) fn referenced_resource(
     view: &dyn ClusterView,
     reference: &OwnerReference,
 ) -> Option<(String, bool)> {
-    let (kinds, api_version) = (view.kinds(), owner_reference::API_VERSION.get(reference));
+    let kinds = view.kinds();
+    let api_version = owner_reference::API_VERSION.get(reference);
     let row = kinds.stored_by_kind(api_version, owner_reference::KIND.get(reference))?;
     Some((row.storage_name(), row.namespaced))
 }

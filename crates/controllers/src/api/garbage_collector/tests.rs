@@ -121,10 +121,8 @@ fn reference_without_uid_keeps_the_dependent() {
 #[test]
 fn cluster_scoped_dependent_of_namespaced_owner_is_kept() {
     let mut cluster = TestCluster::new();
-    let (lives, gone) = (
-        put(&mut cluster, "v1", "ConfigMap", "lives", &[]),
-        put(&mut cluster, "v1", "ConfigMap", "gone", &[]),
-    );
+    let lives = put(&mut cluster, "v1", "ConfigMap", "lives", &[]);
+    let gone = put(&mut cluster, "v1", "ConfigMap", "gone", &[]);
     let role = |owners: &[&Object]| {
         json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
             "metadata": {"name": "r", "ownerReferences": owned_by(owners)}})

@@ -62,7 +62,8 @@ fn discovery_problem(versions: &BTreeSet<String>) -> Option<DeletionProblem> {
 }
 
 fn content_problem(failures: &BTreeSet<String>) -> Option<DeletionProblem> {
-    let (count, causes) = (failures.len(), join(failures.iter().cloned())?);
+    let count = failures.len();
+    let causes = join(failures.iter().cloned())?;
     Some((
         "ContentDeletionFailed",
         format!("Failed to delete all resource types, {count} remaining: {causes}"),

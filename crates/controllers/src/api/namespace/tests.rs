@@ -83,7 +83,8 @@ fn conditions_list_the_remaining_content() {
 
 #[test]
 fn namespace_waits_for_aggregated_apis() {
-    let (mut cluster, key) = (cluster(), ObjectKey::new(NAMESPACES, "", "x"));
+    let mut cluster = cluster();
+    let key = ObjectKey::new(NAMESPACES, "", "x");
     cluster.delete(PODS, "x", "p", Some(0));
     cluster.delete(NAMESPACES, "", "x", None);
     cluster.aggregated_content = None;

@@ -13,7 +13,8 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: IpFamily)
     }
     let address = pod::addresses(pod).find(|address| family.has(*address))?;
     let publishes_not_ready = service::spec::PUBLISH_NOT_READY_ADDRESSES.get(service);
-    let (serving, terminating) = (pod::is_ready(pod), pod.is_terminating());
+    let serving = pod::is_ready(pod);
+    let terminating = pod.is_terminating();
     let ready = publishes_not_ready || (serving && !terminating);
     let mut endpoint = Endpoint::from(json!({
         "addresses": [address],

@@ -96,7 +96,8 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
 }
 
 fn to_slice_port(port: &EndpointPort) -> Value {
-    let (name, number) = (endpoint_port::NAME.get(port), endpoint_port::PORT.find(port));
+    let name = endpoint_port::NAME.get(port);
+    let number = endpoint_port::PORT.find(port);
     let protocol = protocol_or_tcp(endpoint_port::PROTOCOL, port);
     let mut entry = json!({"name": name, "port": number, "protocol": protocol}).into();
     endpoint_port::APP_PROTOCOL.copy(port, &mut entry);

@@ -37,8 +37,9 @@ impl PortGroups {
     pub(crate) fn new(service: &Object, members: impl Iterator<Item = (Endpoint, Object)>) -> Self {
         let mut targets: Vec<_> = service::spec::PORTS.get(service).filter_map(named_target).collect();
         targets.sort_unstable();
-        let (mut groups, mut bytes, mut is_truncated) =
-            (BTreeMap::<NamedPorts<'_>, PortGroup>::new(), 0, false);
+        let mut groups = BTreeMap::<NamedPorts<'_>, PortGroup>::new();
+        let mut bytes = 0;
+        let mut is_truncated = false;
         for (endpoint, pod) in members {
             // The keys borrow from the Service, so that the pod can be dropped.
             let mut numbers = NamedPorts::new();

@@ -54,7 +54,8 @@ impl SliceSet<'_> {
         let mut stored: BTreeMap<String, Object> =
             managed.map(|slice| (slice.name().to_owned(), slice)).collect();
         let metadata_bytes = object_tree_bytes(&self.slice_metadata(None, ""));
-        let (mut count, mut repeated_bytes) = (0, 0);
+        let mut count = 0;
+        let mut repeated_bytes = 0;
         'groups: for ((family, ports_key), PortGroup { ports, endpoints }) in contents {
             let name = |index: usize| self.name(family, &ports_key, index);
             let members = |index: usize| Some((index, identities(stored.get(&name(index))?)));
@@ -69,7 +70,8 @@ impl SliceSet<'_> {
                     self.warn_of_omissions(view, plan);
                     break 'groups;
                 }
-                (count, repeated_bytes) = (count + 1, repeated_bytes + metadata_bytes + tree_bytes(&ports));
+                count += 1;
+                repeated_bytes += metadata_bytes + tree_bytes(&ports);
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);

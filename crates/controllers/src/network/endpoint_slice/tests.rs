@@ -42,7 +42,8 @@ fn slices(cluster: &TestCluster) -> String {
         );
         let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).expect("the slice has endpoints");
         for endpoint in endpoints {
-            let (address, target) = (&endpoint["addresses"][0], &endpoint["targetRef"]["name"]);
+            let address = &endpoint["addresses"][0];
+            let target = &endpoint["targetRef"]["name"];
             lines += &format!("  {address} {target} {} {}\n", endpoint["nodeName"], endpoint["conditions"]);
         }
     }
@@ -178,8 +179,8 @@ fn automatic_hints_follow_the_zones_of_the_nodes() {
         service.set(&["spec", "trafficDistribution"], json!("PreferSameNode"));
     });
     let hints = |zone: &str| json!({"forZones": [{"name": zone}]});
-    let (unhinted, shared) =
-        (json!([["a", null], ["a", null]]), json!([["a", hints("a")], ["a", hints("b")]]));
+    let unhinted = json!([["a", null], ["a", null]]);
+    let shared = json!([["a", hints("a")], ["a", hints("b")]]);
     for (node, zone, cpu, ready, expected) in [
         ("n1", "a", "2", "True", &unhinted),
         ("n2", "b", "2", "True", &shared),

@@ -78,7 +78,8 @@ impl<'a> TrafficHints<'a> {
 
 /// The Services whose zones or hints depend on what has changed in a node.
 pub(super) fn affected_services(view: &dyn ClusterView, node: &Object) -> Vec<ObjectKey> {
-    let (before, now) = (view.previous(NODES, "", node.name()), view.get(NODES, "", node.name()));
+    let before = view.previous(NODES, "", node.name());
+    let now = view.get(NODES, "", node.name());
     let mut keys = Vec::new();
     if before.as_ref().map_or("", zone) != zone(node) {
         keys.extend(view.pods_on(node.name()).iter().flat_map(|pod| super::affected_services(view, pod)));

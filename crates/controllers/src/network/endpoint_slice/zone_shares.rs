@@ -24,7 +24,8 @@ pub(super) fn assign_zones(
 ) -> Result<Vec<String>, NoZoneShares> {
     let largest = millicores.iter().max_by_key(|(_, own)| **own).filter(|_| millicores.len() > 1);
     let (largest, _) = largest.ok_or(NoZoneShares::OneZone)?;
-    let (count, total) = (zones.len() as u128, millicores.values().sum::<u128>());
+    let count = zones.len() as u128;
+    let total = millicores.values().sum::<u128>();
     let minimum = |own: u128| (count * own * 100).div_ceil(total * MAX_LOAD_PERCENT);
     let mut missing: BTreeMap<&str, u128> =
         millicores.iter().map(|(zone, own)| (zone.as_str(), minimum(*own))).collect();

@@ -65,7 +65,8 @@ fn port_problem(gateway: &Object, service: &Object, port: TransportPort) -> Opti
     if is_declared && (has_foreign_addresses(service) || granted_ports(service).contains(&port)) {
         return None;
     }
-    let (namespace, name) = (gateway.namespace(), gateway.name());
+    let namespace = gateway.namespace();
+    let name = gateway.name();
     let why = format!("`xctl why -n {namespace} service {}`", gateway_service_name(name));
     let message = if !is_declared {
         format!("the Gateway's Service lacks port {port} so far: see the Gateway's events")

@@ -125,7 +125,8 @@ impl ServiceWriter {
             metadata::LABELS.remove_key(&mut base, key);
             metadata::ANNOTATIONS.remove_key(&mut base, key);
         }
-        let (labels, annotations) = (self.spec.labels(), self.spec.annotations());
+        let labels = self.spec.labels();
+        let annotations = self.spec.annotations();
         let ports = self.ports.iter().map(|(port, pod_port)| {
             json!({"name": port_name(*port), "protocol": port.protocol.name(), "port": port.number, "targetPort": pod_port})
         });
@@ -152,7 +153,8 @@ impl ServiceWriter {
 
     fn write_slices(&self, view: &dyn ClusterView, service: &Object, plan: &mut Plan) {
         let ports = self.ports.iter().map(|(port, pod_port)| json!({"name": port_name(*port), "protocol": port.protocol.name(), "port": pod_port}));
-        let (ports, is_usable) = (ports.collect::<Value>(), usable_addresses(&self.spec, service).is_ok());
+        let ports = ports.collect::<Value>();
+        let is_usable = usable_addresses(&self.spec, service).is_ok();
         // The slices keep their names when a listener is added.
         let contents = ip_families(service).into_iter().filter(|_| is_usable).map(|family| {
             (

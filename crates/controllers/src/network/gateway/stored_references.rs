@@ -58,7 +58,8 @@ impl ReferenceLookup for StoredReferences<'_> {
     fn ca_bundle(&self, key @ (namespace, name): &ObjectName) -> Option<Arc<str>> {
         let read = || {
             let stored = self.view.get(CONFIG_MAPS, namespace, name)?;
-            let (bundle, mut totals) = (bundle_of(&stored), self.bundle_bytes.borrow_mut());
+            let bundle = bundle_of(&stored);
+            let mut totals = self.bundle_bytes.borrow_mut();
             let total = totals.entry(namespace.clone()).or_default();
             ca_certificates(bundle).next().filter(|_| *total + bundle.len() <= MAX_NAMESPACE_BYTES)?;
             *total += bundle.len();

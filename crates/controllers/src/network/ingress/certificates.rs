@@ -35,7 +35,8 @@ impl Controller for IngressCertificates {
     }
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
-        let (mut plan, classes) = (Plan::empty(), view.list(INGRESS_CLASSES, None));
+        let mut plan = Plan::empty();
+        let classes = view.list(INGRESS_CLASSES, None);
         // Each Secret is checked once, however many Ingresses name it.
         let mut problems = BTreeMap::new();
         for ingress in view.scan(INGRESSES, Some(&key.name)).filter(|ingress| is_served(ingress, &classes)) {

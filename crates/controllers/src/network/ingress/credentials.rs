@@ -42,8 +42,10 @@ impl Controller for IngressCredentials {
     }
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
-        let (mut plan, classes) = (Plan::empty(), view.list(INGRESS_CLASSES, None));
-        let (mut texts, mut room) = (BTreeMap::new(), MAX_COPY_BYTES);
+        let mut plan = Plan::empty();
+        let classes = view.list(INGRESS_CLASSES, None);
+        let mut texts = BTreeMap::new();
+        let mut room = MAX_COPY_BYTES;
         for ingress in view.scan(INGRESSES, Some(&key.name)).filter(|ingress| is_served(ingress, &classes)) {
             for source in access_policy(&ingress).unwrap_or_default().credential_sources() {
                 let text = texts.entry(source.key.clone()).or_insert_with(|| {

@@ -42,9 +42,12 @@ pub(super) fn record(view: &dyn ClusterView, owners: &HostOwners, plan: &mut Pla
 fn within_limits(owners: &HostOwners, recorded: &HostOwners) -> HostOwners {
     let (known, new): (Vec<_>, Vec<_>) =
         owners.iter().partition(|(host, owner)| recorded.get(*host) == Some(owner));
-    let (mut kept, mut total, mut by_namespace) = (HostOwners::new(), 0, BTreeMap::<_, usize>::new());
+    let mut kept = HostOwners::new();
+    let mut total = 0;
+    let mut by_namespace = BTreeMap::<_, usize>::new();
     for (host, owner) in known.into_iter().chain(new) {
-        let (bytes, used) = (host.len() + owner.len() + SYNTAX_BYTES, by_namespace.entry(owner).or_default());
+        let bytes = host.len() + owner.len() + SYNTAX_BYTES;
+        let used = by_namespace.entry(owner).or_default();
         if total + bytes <= MAX_BYTES && *used + bytes <= MAX_NAMESPACE_BYTES {
             total += bytes;
             *used += bytes;

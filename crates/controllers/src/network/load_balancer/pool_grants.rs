@@ -45,7 +45,8 @@ impl<'a> PoolGrants<'a> {
 
     /// Returns no address for a Service that the nodes' own addresses serve. Call this for the oldest Service first.
     pub(super) fn grant(&mut self, service: &'a Object) -> Result<Vec<IpAddr>, PoolRefusal> {
-        let (held, requested) = (pool_addresses(service), requested_address(service));
+        let held = pool_addresses(service);
+        let requested = requested_address(service);
         let is_of_pool =
             |address: IpAddr| held.contains(&address) || self.pool.addresses().any(|it| it == address);
         if !requested.map_or(granted_ports(service).is_empty(), is_of_pool) {

@@ -155,8 +155,8 @@ fn components_have_the_least_privileges() {
     let privileges = |resource, name| {
         let object = cluster.get(resource, "kube-system", name).expect("the object was created");
         let pod = object.get(&["spec", "template", "spec"]).expect("the template has a spec").clone();
-        let (container_context, pod_context) =
-            (&pod["containers"][0]["securityContext"], &pod["securityContext"]);
+        let container_context = &pod["containers"][0]["securityContext"];
+        let pod_context = &pod["securityContext"];
         let profile = if container_context["seccompProfile"].is_null() {
             pod_context
         } else {

@@ -19,7 +19,8 @@ impl<'a> DestinationNodes<'a> {
 
     /// Whether the pod's node affinity and tolerations allow one of the nodes.
     pub(super) fn admit(&mut self, pod: &Object) -> bool {
-        let (affinity, tolerations) = (NodeAffinity::from_pod(pod), tolerations(pod));
+        let affinity = NodeAffinity::from_pod(pod);
+        let tolerations = tolerations(pod);
         let is_tolerated = |taint: &Taint| {
             taint.effect == TaintEffect::PreferNoSchedule
                 || tolerations.iter().any(|toleration| toleration.tolerates(taint))

@@ -151,7 +151,8 @@ fn report(
     now: Timestamp,
     plan: &mut Plan,
 ) {
-    let (mut error, mut failed) = (VolumeError::default(), attachment.clone());
+    let mut error = VolumeError::default();
+    let mut failed = attachment.clone();
     volume_error::TIME.set(&mut error, now);
     volume_error::MESSAGE.set(&mut error, failure.message);
     volume_error::ERROR_CODE.set_or_omit(&mut error, failure.code.unwrap_or_default());

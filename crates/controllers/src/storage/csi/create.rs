@@ -71,7 +71,8 @@ pub(super) fn prepare(
     node: &str,
     capabilities: DriverCapabilities,
 ) -> Result<PreparedCall, CallFailure> {
-    let (name, driver) = (volume_name(claim), storage_class::PROVISIONER.get(class));
+    let name = volume_name(claim);
+    let driver = storage_class::PROVISIONER.get(class);
     let parameters = ClassParameters { class, claim, volume_name: &name };
     let source = source_volume(view, claim, driver)?;
     check_demands(claim, source.is_some(), capabilities)?;
@@ -194,7 +195,8 @@ pub(super) fn conclude(
 
 /// A volume that is too small never binds. It is stored all the same, so that it goes with its claim.
 fn report_volume(claim: &Object, volume: Object, plan: &mut Plan) {
-    let (name, is_too_small) = (volume_name(claim), capacity_bytes(&volume) < requested_bytes(claim));
+    let name = volume_name(claim);
+    let is_too_small = capacity_bytes(&volume) < requested_bytes(claim);
     plan.create(volume);
     if is_too_small {
         let message = format!("the driver has made volume {name} too small: create the claim again");
@@ -230,7 +232,8 @@ fn report_failure(
 }
 
 fn new_volume(claim: &Object, class: &Object, created: &CreatedVolume) -> Result<Object, CallFailure> {
-    let (name, driver) = (volume_name(claim), storage_class::PROVISIONER.get(class));
+    let name = volume_name(claim);
+    let driver = storage_class::PROVISIONER.get(class);
     let parameters = ClassParameters { class, claim, volume_name: &name };
     let size = match created.capacity_bytes {
         ..=0 => requested_size(claim),

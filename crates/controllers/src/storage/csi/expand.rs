@@ -55,7 +55,8 @@ pub(super) fn prepare(
     capabilities: DriverCapabilities,
     now: Timestamp,
 ) -> Result<PreparedCall, CallFailure> {
-    let (mut started, mut writes) = (claim.clone(), Plan::empty());
+    let mut started = claim.clone();
+    let mut writes = Plan::empty();
     let size = target_size(claim);
     pvc::status::ALLOCATED_RESOURCES.insert(&mut started, STORAGE, size.clone());
     if !capabilities.expands {

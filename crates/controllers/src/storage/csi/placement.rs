@@ -67,7 +67,8 @@ pub(super) fn topologies(
     selected_node: Option<&str>,
     called_node: &str,
 ) -> Result<Vec<StringMap>, CallFailure> {
-    let (driver, node) = (storage_class::PROVISIONER.get(class), selected_node.unwrap_or(called_node));
+    let driver = storage_class::PROVISIONER.get(class);
+    let node = selected_node.unwrap_or(called_node);
     let elsewhere = |message| CallFailure { kind: FailureKind::Exhausted, code: None, message };
     let stored = view.find(NODES, "", node).ok_or_else(|| elsewhere(format!("node {node:?} is gone")))?;
     let unknown = format!("the driver has reported no topology for node {node:?}: check that it runs there");

@@ -16,8 +16,8 @@ impl CallSecrets {
     /// Reads the Secret of a `SecretReference`, if there is one.
     pub(super) fn read(view: &dyn CsiView, reference: Option<&SecretReference>) -> Result<Self, CallFailure> {
         let Some(reference) = reference else { return Ok(Self::default()) };
-        let (namespace, name) =
-            (secret_reference::NAMESPACE.get(reference), secret_reference::NAME.get(reference));
+        let namespace = secret_reference::NAMESPACE.get(reference);
+        let name = secret_reference::NAME.get(reference);
         let missing = || CallFailure::invalid(format!("Secret {namespace}/{name} does not exist: create it"));
         let stored = view.find(SECRETS, namespace, name).ok_or_else(missing)?;
         let data = secret::DATA.get(&stored);

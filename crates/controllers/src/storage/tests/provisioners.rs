@@ -27,7 +27,8 @@ fn local_path_provisions_on_the_selected_node_expands_and_releases() {
     put_claim(&mut cluster, "data", &json!({}));
     assert_eq!(binding(&cluster, "data"), "Pending WaitForFirstConsumer");
     edit_claim(&mut cluster, &SELECTED_NODE, "n2");
-    let (name, volume) = (format!("pvc-{}", stored_claim(&cluster, "data").uid()), only_volume(&cluster));
+    let name = format!("pvc-{}", stored_claim(&cluster, "data").uid());
+    let volume = only_volume(&cluster);
     assert_eq!(binding(&cluster, "data"), format!("Bound {name} WaitForFirstConsumer ProvisioningSucceeded"));
     assert_eq!(volume.text(&["spec", "local", "path"]), format!("/data/{name}"));
     assert_eq!(volume.text(&["spec", "persistentVolumeReclaimPolicy"]), "Delete");
@@ -47,7 +48,8 @@ fn a_volume_that_is_given_to_a_new_claim_is_no_longer_to_be_deleted() {
     edit_claim(&mut cluster, &SELECTED_NODE, "n1");
     delete(&mut cluster, VOLUME_CLAIMS, "data");
     put_claim(&mut cluster, "data", &json!({"resources": {"requests": {"storage": "9Gi"}}}));
-    let (volume, heir) = (only_volume(&cluster), stored_claim(&cluster, "data"));
+    let volume = only_volume(&cluster);
+    let heir = stored_claim(&cluster, "data");
     assert_eq!(phase(&cluster, volume.name()), "Released");
     cluster.edit(VOLUMES, "", volume.name(), |volume| volume.set(&["spec", "claimRef", "uid"], heir.uid()));
     settle(&mut cluster);

@@ -54,7 +54,8 @@ impl TestCluster {
         if broken || pod::is_ready(pod) || pod::is_terminal(pod) {
             return false;
         }
-        let (now, name) = (self.now, pod.name().to_owned());
+        let now = self.now;
+        let name = pod.name().to_owned();
         let number = self.list(PODS, None).iter().position(|other| other.name() == name);
         self.edit_unchecked(PODS, pod.namespace(), &name, |pod| {
             let address = format!("10.42.0.{}", number.unwrap_or_default() + 2);

@@ -109,7 +109,9 @@ impl ScalingRound<'_> {
             pods: &pods,
             now: report.now,
         };
-        let (mut statuses, mut proposals, mut failure) = (Vec::new(), Vec::new(), None);
+        let mut statuses = Vec::new();
+        let mut proposals = Vec::new();
+        let mut failure = None;
         for metric in self.metrics {
             match input.propose(metric, self.measurement) {
                 Ok(proposal) => {

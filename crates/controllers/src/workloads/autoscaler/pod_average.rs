@@ -101,7 +101,8 @@ pub(super) fn propose(
         Ordering::Less => missing.assumed_busy(target),
         Ordering::Equal => PodTotals::default(),
     };
-    let (all, current) = (measured.plus(assumed), input.target.replicas());
+    let all = measured.plus(assumed);
+    let current = input.target.replicas();
     let ratio = all.ratio(target);
     let proposed = ratio.of_pods(all.pods);
     let is_reversed =

@@ -48,7 +48,8 @@ impl ProposalInput<'_> {
         metric: &MetricSpec<'_>,
         measurement: &MetricMeasurement,
     ) -> Result<ReplicaProposal, String> {
-        let (query, target) = (metric.query.as_ref().map_err(Clone::clone)?, metric.target()?);
+        let query = metric.query.as_ref().map_err(Clone::clone)?;
+        let target = metric.target()?;
         let failure = |error: &str| format!("unable to get metric {}: {error}", query.metric);
         let answer = measurement.answer(query).ok_or_else(|| failure("it was not measured"))?;
         let samples = answer.as_ref().map_err(|error| failure(error))?;

@@ -25,7 +25,8 @@ impl ScaleTarget {
     pub(super) fn find(view: &dyn ClusterView, owner: &Object) -> Result<Self, String> {
         let reference = hpa::spec::SCALE_TARGET_REF.get(owner);
         let rows = versions_of_kind(&view.kinds(), reference)?;
-        let (resource, name) = (rows[0].qualified_name(), reference::NAME.get(reference));
+        let resource = rows[0].qualified_name();
+        let name = reference::NAME.get(reference);
         let object = view.get(&rows[0].storage_name(), owner.namespace(), name);
         let object = object.ok_or_else(|| format!("{resource} \"{name}\" not found"))?;
         // The paths of a custom kind's Scale may differ between its versions.

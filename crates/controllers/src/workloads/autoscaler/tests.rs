@@ -73,7 +73,8 @@ impl ScaledWorkload {
                     pass < 4 || plan.actions.iter().all(|it| matches!(it, crate::Action::Record(_))),
                     "{plan:?}"
                 );
-                let (pods, taken_at) = (cluster.list(PODS, None), cluster.now);
+                let pods = cluster.list(PODS, None);
+                let taken_at = cluster.now;
                 let memory = cluster.autoscalers.entry(key).or_default();
                 match plan.autoscaler_task.expect("every plan has a task") {
                     AutoscalerTask::Measure(request) => {

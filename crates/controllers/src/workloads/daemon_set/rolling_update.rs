@@ -89,7 +89,8 @@ fn create_then_delete(
 ) -> Vec<String> {
     let nodes = eligible_nodes(nodes_by_name);
     let mut surge_left = max_surge(rollout.set, count(nodes.iter()));
-    let (mut to_create, mut waiting) = (Vec::new(), Vec::new());
+    let mut to_create = Vec::new();
+    let mut waiting = Vec::new();
     for (node, node_pods) in nodes {
         let active = || node_pods.pods.iter().filter(|pod| pod::is_active(pod));
         let new = active().find(|pod| rollout.is_current(pod)).cloned();

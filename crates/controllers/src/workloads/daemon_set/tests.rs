@@ -70,7 +70,8 @@ fn pending_pod_of_a_deleted_node_is_deleted() {
 
 #[test]
 fn pod_without_its_owner_is_adopted_again_or_replaced() {
-    let (mut cluster, controllers) = (cluster(), [Box::new(DaemonSet) as Box<dyn Controller>]);
+    let mut cluster = cluster();
+    let controllers = [Box::new(DaemonSet) as Box<dyn Controller>];
     cluster.put(set("v1"));
     cluster.run_by_events(&controllers);
     for (node, app, pods) in [("n1", "log", 1), ("n2", "debug", 2)] {

@@ -68,7 +68,8 @@ fn set_replica_failure(new: &mut Object, sets: &ReplicaSets, now: Timestamp) {
     let Some(failure) = newest_first.find_map(|set| condition::find(&set.object, REPLICA_FAILURE)) else {
         return conditions::remove(new, REPLICA_FAILURE);
     };
-    let (reason, message) = (condition::REASON.get(failure), condition::MESSAGE.get(failure).to_owned());
+    let reason = condition::REASON.get(failure);
+    let message = condition::MESSAGE.get(failure).to_owned();
     conditions::set(new, &NewCondition { kind: REPLICA_FAILURE, status: True, reason, message }, now);
 }
 

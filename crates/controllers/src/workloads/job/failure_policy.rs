@@ -33,8 +33,8 @@ pub(super) fn find_action(job: &Object, pod: &Object) -> FailureAction {
 
 fn match_exit_code(rule: &PodFailurePolicyRule, pod: &Object) -> Option<String> {
     pod::regular_container_statuses(pod).find_map(|status| {
-        let (name, code) =
-            (container_status::NAME.get(status), container_status::state::terminated::EXIT_CODE.get(status));
+        let name = container_status::NAME.get(status);
+        let code = container_status::state::terminated::EXIT_CODE.get(status);
         let operator = if rule::on_exit_codes::VALUES.get(rule).contains(code) { "In" } else { "NotIn" };
         let matches = code != 0
             && rule::on_exit_codes::OPERATOR.get(rule) == operator

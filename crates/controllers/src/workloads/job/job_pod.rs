@@ -36,7 +36,8 @@ impl<'a> JobPod<'a> {
             .chain(status::uncounted_terminated_pods::FAILED.get(job))
             .collect();
         let read = |object: &'a Object| {
-            let (index, is_tracked) = (indexed_pods::index(job, object), tracking::is_tracked(object));
+            let index = indexed_pods::index(job, object);
+            let is_tracked = tracking::is_tracked(object);
             let has_work = index.is_some() || !indexed_pods::is_indexed(job);
             let awaits_record = is_tracked && has_work && !listed.contains(object.uid());
             Self { object, outcome: outcome(job, object), index, is_tracked, awaits_record }

@@ -24,7 +24,8 @@ pub(super) fn update<'a>(
     now: Timestamp,
     plan: &mut Plan,
 ) -> Vec<&'a JobPod<'a>> {
-    let (job, mut new) = (progress.job, progress.job.clone());
+    let job = progress.job;
+    let mut new = progress.job.clone();
     let recorded = pods_to_record(progress, verdict.is_some());
     let is_failing = verdict.is_some_and(|verdict| verdict.outcome == JobOutcome::Failure);
     record_outcomes(progress, &recorded, is_failing, &mut new);
@@ -55,7 +56,8 @@ fn pods_to_record<'a>(progress: &JobProgress<'a>, has_verdict: bool) -> Vec<&'a 
 /// that a failing Job stops count as failed.
 fn record_outcomes(progress: &JobProgress<'_>, recorded: &[&JobPod<'_>], is_failing: bool, new: &mut Object) {
     let job = progress.job;
-    let (mut successes, mut failures) = (Vec::new(), Vec::new());
+    let mut successes = Vec::new();
+    let mut failures = Vec::new();
     for pod in recorded.iter().filter(|pod| pod.awaits_record) {
         if pod.outcome == PodOutcome::Succeeded && !is_indexed(job) {
             successes.push(pod.object.uid());

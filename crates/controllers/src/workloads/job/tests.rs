@@ -34,7 +34,8 @@ impl JobRun {
 
     fn start_indexed(size: i64, mut spec: Value) -> Self {
         spec["completionMode"] = "Indexed".into();
-        (spec["completions"], spec["parallelism"]) = (size.into(), size.into());
+        spec["completions"] = size.into();
+        spec["parallelism"] = size.into();
         Self::start(spec)
     }
 
@@ -145,7 +146,8 @@ fn restarts_in_place_reach_the_limit() {
         job.set(&["spec", "template", "spec", "restartPolicy"], "OnFailure")
     });
     for restarts in [1, 2] {
-        let (pod, statuses) = (run.active().remove(0), json!([{"restartCount": restarts}]));
+        let pod = run.active().remove(0);
+        let statuses = json!([{"restartCount": restarts}]);
         run.0.edit_unchecked(PODS, "default", pod.name(), |pod| {
             pod.set(&["status", "containerStatuses"], statuses)
         });
@@ -324,7 +326,8 @@ proptest! {
     #[test]
     fn each_pod_counts_once(steps in vec((0..2_i64, 0..5_usize), 1..25)) {
         let mut run = JobRun::start(json!({"completions": 100, "parallelism": 3, "backoffLimit": 100}));
-        let (mut succeeded, mut failed) = (0, 0);
+        let mut succeeded = 0;
+        let mut failed = 0;
         for (code, executed) in steps {
             if let Some(pod) = run.active().first() {
                 run.report_exit(pod, code);

@@ -65,13 +65,15 @@ pub(super) fn deadline(job: &Object) -> Option<Timestamp> {
 fn stored_verdict(job: &Object) -> Option<JobVerdict<'_>> {
     [JobOutcome::Success, JobOutcome::Failure].into_iter().find_map(|outcome| {
         let entry = condition::find_with(job, outcome.interim_type(), True)?;
-        let (reason, message) = (condition::REASON.get(entry), condition::MESSAGE.get(entry).to_owned());
+        let reason = condition::REASON.get(entry);
+        let message = condition::MESSAGE.get(entry).to_owned();
         Some(JobVerdict { outcome, reason, message })
     })
 }
 
 fn find_failure<'a>(progress: &JobProgress<'a>, now: Timestamp) -> Option<JobVerdict<'a>> {
-    let (job, failed_indexes) = (progress.job, progress.failed_indexes.count());
+    let job = progress.job;
+    let failed_indexes = progress.failed_indexes.count();
     let fatal = progress.pods.iter().find_map(|pod| match &pod.outcome {
         PodOutcome::Failed(FailureAction::FailJob { message }) if pod.awaits_record => Some(message.as_str()),
         _ => None,

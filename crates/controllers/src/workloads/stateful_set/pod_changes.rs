@@ -78,8 +78,8 @@ fn pods_to_update<'a>(members: &'a SetMembers<'_>, revision: &str) -> Vec<&'a Ob
 }
 
 fn allowed_disruptions(members: &SetMembers<'_>) -> usize {
-    let (limit, desired) =
-        (spec::update_strategy::rolling_update::MAX_UNAVAILABLE.find(members.set), members.desired_count());
+    let limit = spec::update_strategy::rolling_update::MAX_UNAVAILABLE.find(members.set);
+    let desired = members.desired_count();
     let max_unavailable = workloads::int_or_percent(limit, "1", desired, PercentRounding::Down).max(1);
     let required = usize::try_from(desired - max_unavailable).unwrap_or_default();
     members.replicas().filter(|pod| members.is_available(pod)).count().saturating_sub(required)

@@ -18,7 +18,9 @@ pub(super) fn update(members: &SetMembers<'_>, mut new: Object, plan: &mut Plan)
     let count_revision =
         |name: &str| count(pods().filter(|pod| !pod.is_terminating() && hash_label(pod) == name));
     let update_revision = status::UPDATE_REVISION.get(&new).to_owned();
-    let (total, ready, updated) = (count(pods()), count(waits.iter()), count_revision(&update_revision));
+    let total = count(pods());
+    let ready = count(waits.iter());
+    let updated = count_revision(&update_revision);
     if [total, ready, updated] == [members.desired_count(); 3] {
         status::CURRENT_REVISION.set(&mut new, update_revision);
     }

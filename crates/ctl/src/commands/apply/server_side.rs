@@ -55,7 +55,8 @@ impl ServerSideArgs {
         resource: &Resource,
         manifest: &Object,
     ) -> Result<Object> {
-        let (client, mut manifest) = (&session.client, without_server_fields(manifest));
+        let client = &session.client;
+        let mut manifest = without_server_fields(manifest);
         ANNOTATIONS.remove_key(&mut manifest, LAST_APPLIED);
         let migrates = client.settings().field_manager == SERVER_SIDE_MANAGER && !client.settings().dry_run;
         let before =

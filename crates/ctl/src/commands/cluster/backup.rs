@@ -141,7 +141,8 @@ async fn save_to_target(
 
 /// Drops the work on a signal, so that it removes its temporary file.
 async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     tokio::select! {
         outcome = work => outcome,
         _ = interrupt.recv() => bail!("interrupted"),
@@ -192,7 +193,8 @@ async fn encrypt<W: Write>(
     sink: &mut W,
     drain: impl AsyncFn(&mut W) -> Result<()>,
 ) -> Result<(Summary, WrittenBackup)> {
-    let (mut parts, mut writer) = (pin!(parts), BackupWriter::new(sink, passphrase)?);
+    let mut parts = pin!(parts);
+    let mut writer = BackupWriter::new(sink, passphrase)?;
     loop {
         match parts.try_next().await?.context("the backup is incomplete")? {
             Part::Data(chunk) => writer.add(&chunk)?,

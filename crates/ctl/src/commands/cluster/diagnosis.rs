@@ -33,7 +33,8 @@ pub(crate) fn problem(master: &MasterStatus) -> Option<&str> {
 pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Explanation) {
     let voters = status.masters.iter().filter(|master| master.voter);
     let reachable = voters.clone().filter(|master| master.reachable).count();
-    let (all, healthy) = (voters.clone().count(), voters.filter(|master| problem(master).is_none()).count());
+    let all = voters.clone().count();
+    let healthy = voters.filter(|master| problem(master).is_none()).count();
     let problems = status
         .masters
         .iter()
@@ -78,8 +79,8 @@ pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Exp
             Some(repair),
         )
     };
-    let (healthy, fixes) =
-        (condition == ClusterCondition::Healthy, fix.into_iter().map(str::to_owned).collect());
+    let healthy = condition == ClusterCondition::Healthy;
+    let fixes = fix.into_iter().map(str::to_owned).collect();
     (
         condition,
         Explanation {
@@ -105,8 +106,9 @@ mod tests {
                 reachable: number + silent <= masters,
                 ..MasterStatus::default()
             };
-            let (masters, leader, growth_refusal) =
-                ((1..=masters).map(master).collect(), leader.to_owned(), growth_refusal.to_owned());
+            let masters = (1..=masters).map(master).collect();
+            let leader = leader.to_owned();
+            let growth_refusal = growth_refusal.to_owned();
             let (condition, explanation) = diagnose(&ClusterStatusResponse {
                 masters,
                 leader,

@@ -52,7 +52,8 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
     let packages = args.packages.iter().map(read).collect::<Result<Vec<_>>>()?;
     let hosts = prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
     for host in &hosts {
-        let (from, to) = (&host.release.version, &host.package.contents.version);
+        let from = &host.release.version;
+        let to = &host.package.contents.version;
         out.line(match (host.is_done, args.dry_run) {
             (true, _) => format!("{host}: runs {to} already"),
             (false, true) => format!("{host}: would go from {from} to {to}"),

@@ -195,7 +195,8 @@ mod tests {
     #[test]
     fn a_directory_survives_a_round_trip_except_for_links() {
         let directory = tempfile::tempdir().expect("directory is accessible");
-        let (from, to) = (directory.path().join("from"), directory.path().join("to"));
+        let from = directory.path().join("from");
+        let to = directory.path().join("to");
         fs::create_dir_all(from.join("deep")).expect("creation succeeds");
         fs::write(from.join("deep/run"), "text").expect("file is written");
         fs::set_permissions(from.join("deep/run"), PermissionsExt::from_mode(0o750)).expect("mode is set");
@@ -213,7 +214,8 @@ mod tests {
         let directory = tempfile::tempdir().expect("directory is accessible");
         let path = directory.path().join("holes");
         fs::File::create(&path).and_then(|file| file.write_all_at(b"end", 1 << 20)).expect("file is written");
-        let (bytes, mut text) = (packed(&path, "holes"), Vec::new());
+        let bytes = packed(&path, "holes");
+        let mut text = Vec::new();
         let mut archive = Archive::new(&bytes[..]);
         let mut entry = archive
             .entries()
@@ -235,7 +237,8 @@ mod tests {
             header.set_size(4);
             append_file(&mut archive, header, Path::new(name), data.as_bytes()).expect("packing succeeds");
         }
-        let (bytes, mut texts) = (archive.into_inner().expect("complete archive"), Vec::new());
+        let bytes = archive.into_inner().expect("complete archive");
+        let mut texts = Vec::new();
         for entry in Archive::new(&bytes[..]).entries().expect("valid archive") {
             texts.push(io::read_to_string(entry.expect("complete archive")).expect("valid UTF-8"));
         }
@@ -260,11 +263,14 @@ mod tests {
     #[test]
     fn hard_links_do_not_write_through_symbolic_links() {
         let scratch = tempfile::tempdir().expect("directory is accessible");
-        let (to, outside) = (scratch.path().join("d"), scratch.path().join("beside"));
+        let to = scratch.path().join("d");
+        let outside = scratch.path().join("beside");
         fs::create_dir(&to).expect("creation succeeds");
         fs::write(&outside, "ours").expect("file is written");
         symlink(&outside, to.join("b")).expect("creation succeeds");
-        let (directory, file, link) = (EntryType::Directory, EntryType::Regular, EntryType::Link);
+        let directory = EntryType::Directory;
+        let file = EntryType::Regular;
+        let link = EntryType::Link;
         let entries =
             [("d", directory, ""), ("d/a", file, "text"), ("d/b", link, "d/a"), ("d/a", link, "d/a")];
         unpack(&raw_archive(&entries)[..], Path::new("d"), &to).expect("unpacking succeeds");

@@ -133,7 +133,8 @@ mod tests {
     #[test]
     fn a_copy_keeps_the_name_from_the_command_line() {
         let directory = tempfile::tempdir().expect("directory is accessible");
-        let (current, release) = (directory.path().join("current"), directory.path().join("release"));
+        let current = directory.path().join("current");
+        let release = directory.path().join("release");
         std::fs::create_dir(&release).expect("creation succeeds");
         std::os::unix::fs::symlink(&release, &current).expect("creation succeeds");
         let name = |path: &Path| copied_name(path).expect("path has a name");

@@ -159,7 +159,8 @@ fn check_key_matches(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'st
 }
 
 fn build_registry_secret(args: &RegistryArgs) -> Object {
-    let (name, password) = (&args.docker_username, &args.docker_password);
+    let name = &args.docker_username;
+    let password = &args.docker_password;
     let auth = STANDARD.encode(format!("{name}:{password}"));
     let mut entry = BTreeMap::from([("username", name), ("password", password), ("auth", &auth)]);
     entry.extend(args.docker_email.as_ref().map(|email| ("email", email)));

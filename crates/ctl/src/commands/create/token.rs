@@ -28,7 +28,8 @@ pub(crate) struct TokenArgs {
 
 /// Prints the token.
 pub(super) async fn run(session: &Session, args: &TokenArgs, out: &mut Output) -> Result<ExitCode> {
-    let (request, namespace) = (token_request(args), &session.namespace);
+    let request = token_request(args);
+    let namespace = &session.namespace;
     let created =
         session.client.create_subresource(service_account::KIND, namespace, &args.name, "token", &request);
     let created = created.await?;

@@ -53,7 +53,8 @@ fn format_ports(spec: &Container, field: Field<ContainerPort, Integer>) -> Strin
 
 /// The seccomp profile of a container or of a whole pod, as `Localhost my.json`.
 pub(super) fn seccomp_profile(profile: &SeccompProfile, page: &mut DescriptionPage) {
-    let (kind, file) = (seccomp_profile::TYPE.text(profile), seccomp_profile::LOCALHOST_PROFILE.get(profile));
+    let kind = seccomp_profile::TYPE.text(profile);
+    let file = seccomp_profile::LOCALHOST_PROFILE.get(profile);
     page.optional("Seccomp Profile", format!("{kind} {file}").trim_end());
 }
 
@@ -96,15 +97,18 @@ fn format_probe(spec: &Probe) -> String {
     let action = if probe::HTTP_GET.is_set(spec) {
         let scheme =
             probe::http_get::SCHEME.find(spec).unwrap_or(UriScheme::Http).as_str().to_ascii_lowercase();
-        let (host, port) = (probe::http_get::HOST.get(spec), scalar(probe::http_get::PORT.json(spec)));
+        let host = probe::http_get::HOST.get(spec);
+        let port = scalar(probe::http_get::PORT.json(spec));
         format!("http-get {scheme}://{host}:{port}{}", probe::http_get::PATH.get(spec))
     } else if probe::TCP_SOCKET.is_set(spec) {
-        let (host, port) = (probe::tcp_socket::HOST.get(spec), scalar(probe::tcp_socket::PORT.json(spec)));
+        let host = probe::tcp_socket::HOST.get(spec);
+        let port = scalar(probe::tcp_socket::PORT.json(spec));
         format!("tcp-socket {host}:{port}")
     } else if probe::EXEC.is_set(spec) {
         format!("exec [{}]", join(probe::exec::COMMAND.get(spec), " "))
     } else {
-        let (port, service) = (scalar(probe::grpc::PORT.json(spec)), probe::grpc::SERVICE.get(spec));
+        let port = scalar(probe::grpc::PORT.json(spec));
+        let service = probe::grpc::SERVICE.get(spec);
         format!("grpc :{port} {service}").trim_end().to_owned()
     };
     format!(
@@ -130,7 +134,8 @@ fn source(source: &EnvFromSource) -> String {
     } else {
         (if SECRET_REF.is_set(source) { "secret" } else { "unknown" }, secret_ref::NAME, secret_ref::OPTIONAL)
     };
-    let (name, suffix) = (name.get(source), optional_suffix(optional.get(source)));
+    let name = name.get(source);
+    let suffix = optional_suffix(optional.get(source));
     format!("{kind} {name:?}{}{suffix}", prefix.unwrap_or_default())
 }
 
@@ -157,7 +162,8 @@ fn variable(variable: &EnvVar) -> String {
 fn mount(mount: &VolumeMount) -> String {
     let mode = if volume_mount::READ_ONLY.get(mount) { "ro" } else { "rw" };
     let path = volume_mount::SUB_PATH.non_empty(mount).map(|path| format!(", path {path:?}"));
-    let (target, name) = (volume_mount::MOUNT_PATH.get(mount), volume_mount::NAME.get(mount));
+    let target = volume_mount::MOUNT_PATH.get(mount);
+    let name = volume_mount::NAME.get(mount);
     format!("{target} from {name} ({mode}{})", path.unwrap_or_default())
 }
 

@@ -46,7 +46,8 @@ pub(super) fn describe(events: &[Object], now: i64, page: &mut DescriptionPage) 
             }
             let from =
                 event::source::COMPONENT.non_empty(event).unwrap_or(event::REPORTING_COMPONENT.get(event));
-            let (kind, reason) = (event::TYPE.get(event), event::REASON.get(event));
+            let kind = event::TYPE.get(event);
+            let reason = event::REASON.get(event);
             vec![kind.to_owned(), reason.to_owned(), age, from.to_owned(), message(event)]
         })
         .collect();

@@ -12,7 +12,8 @@ use super::page::{DescriptionPage, scalar};
 /// Describes an object.
 pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
     page.metadata(object);
-    let (is_secret, is_config) = (object.kind() == "Secret", object.kind() == "ConfigMap");
+    let is_secret = object.kind() == "Secret";
+    let is_config = object.kind() == "ConfigMap";
     let common_fields = [object::METADATA.name(), object::KIND.name(), object::API_VERSION.name()];
     for (key, value) in object.as_map() {
         match key.as_str() {

@@ -28,7 +28,8 @@ pub(super) async fn list_limits(session: &Session, namespace: &Object) -> Result
 /// Describes a Namespace.
 pub(super) fn describe(namespace: &Object, limits: &[Object], page: &mut DescriptionPage) {
     generic::describe(namespace, page);
-    let (mut quotas, mut ranges) = (Vec::new(), Vec::new());
+    let mut quotas = Vec::new();
+    let mut ranges = Vec::new();
     for limit in limits {
         for (resource, hard_limit) in status::HARD.get(limit).untyped() {
             let used = scalar(status::USED.get(limit).json(resource));

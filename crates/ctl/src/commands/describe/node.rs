@@ -63,7 +63,8 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
 /// The sum of the pods' requests and limits, also as a share of the node's allocatable resources.
 fn allocated_resources(node: &Object, pods: &[Object]) -> Vec<Vec<String>> {
     let allocatable = Resources::from_quantities(status::ALLOCATABLE.get(node));
-    let (mut requests, mut limits) = (Resources::default(), Resources::default());
+    let mut requests = Resources::default();
+    let mut limits = Resources::default();
     for pod in pods {
         requests.add(&resources::requests(pod));
         for container in pod::spec::CONTAINERS.get(pod) {

@@ -87,7 +87,8 @@ impl DescriptionPage {
         self.optional("Deleted", metadata::DELETION_TIMESTAMP.text(object));
         let mut owners = metadata::OWNER_REFERENCES.get(object);
         if let Some(owner) = owners.find(|owner| owner_reference::CONTROLLER.get(owner)) {
-            let (kind, name) = (owner_reference::KIND.get(owner), owner_reference::NAME.get(owner));
+            let kind = owner_reference::KIND.get(owner);
+            let name = owner_reference::NAME.get(owner);
             self.field("Controlled By", format!("{kind}/{name}"));
         }
         self.optional("Finalizers", join(metadata::FINALIZERS.get(object), "\n"));

@@ -85,7 +85,8 @@ fn format_status(object: &Object) -> String {
 }
 
 fn format_toleration(toleration: &TolerationSpec) -> String {
-    let (value, effect) = (toleration_spec::VALUE.get(toleration), toleration_spec::EFFECT.text(toleration));
+    let value = toleration_spec::VALUE.get(toleration);
+    let effect = toleration_spec::EFFECT.text(toleration);
     let equals = if value.is_empty() { "" } else { "=" };
     let colon = if effect.is_empty() { "" } else { ":" };
     let operator = if toleration_spec::OPERATOR.get(toleration) == "Exists" { " op=Exists" } else { "" };

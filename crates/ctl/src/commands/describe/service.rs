@@ -36,7 +36,8 @@ pub(super) fn describe(service: &Object, slices: &[Object], page: &mut Descripti
     for port in spec::PORTS.get(service) {
         let name = service_port::NAME.get(port);
         let display_name = if name.is_empty() { "<unset>" } else { name };
-        let (number, protocol) = (scalar(service_port::PORT.json(port)), service_port::PROTOCOL.text(port));
+        let number = scalar(service_port::PORT.json(port));
+        let protocol = service_port::PROTOCOL.text(port);
         page.field("Port", format!("{display_name}  {number}/{protocol}"));
         page.field("Target Port", scalar(service_port::TARGET_PORT.json(port)));
         page.optional("Node Port", scalar(service_port::NODE_PORT.json(port)));

@@ -51,7 +51,8 @@ pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionP
         .iter()
         .map(|set| {
             let revision = set.annotation(REVISION).unwrap_or_default();
-            let (desired, ready) = (scalar(spec::REPLICAS.json(set)), status::READY_REPLICAS.get(set));
+            let desired = scalar(spec::REPLICAS.json(set));
+            let ready = status::READY_REPLICAS.get(set);
             vec![set.name().to_owned(), revision.to_owned(), desired, ready.to_string()]
         })
         .collect();

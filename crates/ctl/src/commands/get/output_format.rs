@@ -143,7 +143,8 @@ fn read_template(path: &str) -> Result<String, String> {
 /// Parses a file with headings in the first line and paths in the second.
 fn parse_columns_file(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
     let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-    let (headings, paths) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
+    let headings = lines.next().unwrap_or_default();
+    let paths = lines.next().unwrap_or_default();
     if headings.is_empty() || headings.len() != paths.len() {
         return Err(
             "expected headers in the first line and the same number of paths in the second".to_owned()

@@ -42,7 +42,8 @@ pub(super) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
     };
     let (cache, _) = Cache::start(session.client.clone(), selection);
     cache.synced().await;
-    let (mut versions, mut printer) = (PrintedVersions::default(), WatchPrinter::default());
+    let mut versions = PrintedVersions::default();
+    let mut printer = WatchPrinter::default();
     // No `await` between subscribing and listing: each change is either in the list or in the subscription.
     let mut changes = cache.changes();
     let first = versions.catch_up(&cache.list());

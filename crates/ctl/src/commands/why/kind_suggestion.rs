@@ -31,7 +31,8 @@ pub(super) async fn reject_bare_name(session: &Session, words: &[String]) -> Res
     if name.contains(['/', ',']) || session.resolve_kind(name).await.is_ok() {
         return Ok(());
     }
-    let (mut exact, mut similar) = (Vec::new(), Vec::new());
+    let mut exact = Vec::new();
+    let mut similar = Vec::new();
     for kind in KINDS {
         let resource = resource_arg::resolve_kind(kind)?;
         // Kinds that the user may not read are skipped.

@@ -119,8 +119,8 @@ async fn follows_a_limited_number_of_redirects() {
 
 #[tokio::test]
 async fn retries_only_server_errors() {
-    let (busy, missing) =
-        ("HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n", "HTTP/1.1 404 No\r\ncontent-length: 0\r\n\r\n");
+    let busy = "HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n";
+    let missing = "HTTP/1.1 404 No\r\ncontent-length: 0\r\n\r\n";
     let server = WebServer::start(&[busy, busy, FILE], None).await;
     assert_eq!(fetch(&server.address("/")).await, "a: 1\n");
     let server = WebServer::start(&[busy], None).await;

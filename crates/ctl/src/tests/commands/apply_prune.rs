@@ -12,8 +12,9 @@ fn config_map(name: &str, labels: &str) -> String {
 #[tokio::test]
 async fn prunes_only_objects_with_the_label() {
     let cluster = TestCluster::start().await;
-    let (a, b, other) =
-        (config_map("a", "app: shop"), config_map("b", "app: shop"), config_map("c", "app: other"));
+    let a = config_map("a", "app: shop");
+    let b = config_map("b", "app: shop");
+    let other = config_map("c", "app: other");
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s, labels: {app: shop}}\n";
     cluster.write("all.yaml", &format!("{a}{b}{other}{secret}"));
     cluster.write("less.yaml", &format!("{a}{other}"));
@@ -79,7 +80,8 @@ async fn prunes_only_objects_with_the_label() {
 #[tokio::test]
 async fn prunes_nothing_after_an_error_or_in_other_namespaces() {
     let cluster = TestCluster::start().await;
-    let (a, b) = (config_map("a", "app: shop"), config_map("b", "app: shop"));
+    let a = config_map("a", "app: shop");
+    let b = config_map("b", "app: shop");
     cluster.write("both.yaml", &format!("{a}{b}"));
     cluster.write("a.yaml", &a);
     cluster.write("wrong.yaml", &format!("{a}apiVersion: v1\nkind: Ship\n"));

@@ -200,11 +200,9 @@ async fn creates_jobs_from_images_and_cron_jobs() {
         [failed]
     "#]]
     .assert_eq(&cluster.transcript(lines).await.replace(&directory, "DIR"));
-    let (once, now, often) = (
-        get_json(&cluster, "job once").await,
-        get_json(&cluster, "job now").await,
-        get_json(&cluster, "cronjob often").await,
-    );
+    let once = get_json(&cluster, "job once").await;
+    let now = get_json(&cluster, "job now").await;
+    let often = get_json(&cluster, "cronjob often").await;
     let spec = &once["spec"]["template"]["spec"];
     assert_eq!(
         (&spec["restartPolicy"], &spec["containers"][0]["command"]),

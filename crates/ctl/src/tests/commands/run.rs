@@ -18,7 +18,9 @@ async fn runs_a_pod_with_all_options() {
         let text = xctl(&format!("get pod {name} -o json")).await;
         serde_json::from_str::<Value>(&text).expect("valid JSON")
     };
-    let (web, job, tool) = (created("web").await, created("job").await, created("tool").await);
+    let web = created("web").await;
+    let job = created("job").await;
+    let tool = created("tool").await;
     assert_eq!(
         (&web["metadata"]["labels"], &web["spec"]["restartPolicy"]),
         (&json!({"run": "web"}), &json!("Always"))

@@ -53,8 +53,8 @@ impl NamespaceObjects {
 
     /// The pods that a Service selects, or that belong to another object.
     pub(super) fn pods_of(&self, object: &Object) -> Vec<&Object> {
-        let (owners, selector) =
-            (self.owners_by_uid(), selector(object).filter(|_| object.kind() == "Service"));
+        let owners = self.owners_by_uid();
+        let selector = selector(object).filter(|_| object.kind() == "Service");
         let belongs = |pod: &&Object| match &selector {
             Some(selector) => selector.matches(pod),
             None => lineage(&owners, (built_in(pod::KIND), pod))
@@ -107,7 +107,8 @@ impl NamespaceObjects {
     }
 
     fn workload_lanes(&self) -> Vec<Lane<'_>> {
-        let (owners, mut lanes) = (self.owners_by_uid(), BTreeMap::<&str, Lane<'_>>::new());
+        let owners = self.owners_by_uid();
+        let mut lanes = BTreeMap::<&str, Lane<'_>>::new();
         for (kind, object) in
             flatten(&self.owners).chain(self.pods.iter().map(|pod| (built_in(pod::KIND), &**pod)))
         {

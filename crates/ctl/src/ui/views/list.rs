@@ -16,7 +16,8 @@ use crate::ui::route::Route;
 pub(super) const ROWS_PER_PAGE: usize = 100;
 
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
-    let (kind, namespace) = (frame.kind(frame.route.get("kind"))?, frame.namespace()?);
+    let kind = frame.kind(frame.route.get("kind"))?;
+    let namespace = frame.namespace()?;
     let all = frame.objects(kind, namespace)?;
     let text =
         |object| table_view::cells(kind, object, true, true, frame.seconds()).join(" ") + &label_text(object);
@@ -43,8 +44,8 @@ pub(super) fn table(
     if is_event {
         objects.sort_by_cached_key(|event| std::cmp::Reverse(event_time::last_observed_at(event)));
     }
-    let (shown, headers) =
-        (page_of(frame, &objects, ROWS_PER_PAGE), table_view::headers(kind, !is_event, with_namespace));
+    let shown = page_of(frame, &objects, ROWS_PER_PAGE);
+    let headers = table_view::headers(kind, !is_event, with_namespace);
     let rows: Vec<_> = shown
         .iter()
         .map(|it| table_view::cells(kind, it, !is_event, with_namespace, frame.seconds()))
@@ -88,7 +89,8 @@ pub(super) fn page_of<'a, T>(frame: &PageFrame<'_>, all: &'a [T], size: usize) -
 }
 
 pub(super) fn pager(frame: &PageFrame<'_>, total: usize, size: usize) -> Markup {
-    let (page, last) = (page_number(frame, total, size), total.div_ceil(size));
+    let page = page_number(frame, total, size);
+    let last = total.div_ceil(size);
     html! { @if last > 1 { p.row.pager {
         @if page > 1 { a href=(frame.route.with("page", page - 1)) data-shortcut="[" { "← Previous" } }
         small { "Page " (page) " of " (last) }
@@ -97,7 +99,8 @@ pub(super) fn pager(frame: &PageFrame<'_>, total: usize, size: usize) -> Markup 
 }
 
 pub(super) fn kinds(frame: &PageFrame<'_>) -> Loaded<Markup> {
-    let (namespace, mut groups) = (frame.namespace()?, BTreeMap::<_, BTreeMap<_, Kind>>::new());
+    let namespace = frame.namespace()?;
+    let mut groups = BTreeMap::<_, BTreeMap<_, Kind>>::new();
     for kind in frame.all_kinds()?.into_iter().filter(|kind| frame.may("list", kind, [namespace, "", ""])) {
         if passes_filter(frame, || {
             format!("{} {} {}", kind.kind(), kind.qualified_name(), kind.short_names().join(" "))

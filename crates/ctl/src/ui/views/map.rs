@@ -40,10 +40,8 @@ pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let problems = problems.unwrap_or_default();
     let objects = NamespaceObjects::load(frame, namespace(frame))?;
     let nodes = frame.objects(built_in(node::KIND), "").unwrap_or_default();
-    let (map, mut lanes) = (
-        NamespaceMap { frame, objects: &objects, nodes, problems: &problems, knows_all_problems },
-        objects.lanes(),
-    );
+    let map = NamespaceMap { frame, objects: &objects, nodes, problems: &problems, knows_all_problems };
+    let mut lanes = objects.lanes();
     lanes.retain(|lane| passes_filter(frame, || format!("{} {}", lane.name(), lane.services.join(" "))));
     Ok(html! {
         div.heading { h1 { "Map of " (namespace(frame)) } (filter_box(frame, "Filter by name")) }
@@ -89,7 +87,8 @@ impl NamespaceMap<'_> {
     }
 
     fn service(&self, name: &str) -> Markup {
-        let (kind, known) = (built_in(service::KIND), self.objects.services.as_ref());
+        let kind = built_in(service::KIND);
+        let known = self.objects.services.as_ref();
         let Some(found) = known.into_iter().flatten().find(|it| it.name() == name) else {
             return html! { a.station.missing.bad[known.is_some()] href=(Route::object(kind, namespace(self.frame), name)) {
                 strong { i.dot {} (name) } small { "Service" @if known.is_some() { " · does not exist" } }
@@ -124,8 +123,8 @@ pub(super) fn configuration(frame: &PageFrame<'_>, workload: KindObject<'_>, pod
     let with_claims = pods.iter().filter(|_| workload.0.kind() == "StatefulSet").take(MAX_PODS_OF_NODE);
     let specs = pod_spec(workload).into_iter().chain(with_claims.map(|it| pod::SPEC.get(it)));
     let references: Vec<_> = specs.flat_map(xebec_why::spec_references).collect();
-    let (namespace, references) =
-        (workload.1.namespace(), references.iter().map(|it| (it.kind, it.name, it.optional)));
+    let namespace = workload.1.namespace();
+    let references = references.iter().map(|it| (it.kind, it.name, it.optional));
     html! { div.chips { @for (word, name, is_optional) in references.collect::<BTreeSet<_>>() { @if let Ok(kind) = frame.kind(word) {
         @let is_missing = !is_optional && frame.lacks(kind, namespace, name);
         a.bad[is_missing] href=(Route::object(kind, namespace, name)) {

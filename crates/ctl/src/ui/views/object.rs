@@ -16,7 +16,8 @@ use crate::ui::live_page::PageState;
 use crate::ui::route::Route;
 
 pub(super) fn view(frame: &PageFrame<'_>, state: &PageState) -> Loaded<Markup> {
-    let (route, kind) = (frame.route, frame.kind(frame.route.get("kind"))?);
+    let route = frame.route;
+    let kind = frame.kind(frame.route.get("kind"))?;
     let [namespace, name, tab] = ["ns", "name", "tab"].map(|it| route.get(it));
     let subject = frame.subject();
     let history = || timeline::changes(frame, Some(kind), namespace, CHANGES_PER_PAGE);

@@ -26,10 +26,8 @@ pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let trouble = masters.as_ref().ok().map(|status| diagnose(status).1).filter(|it| !it.healthy);
     let problems = problems::find(frame, namespace);
     let groups = group_by_cause(problems.as_deref().map_or(&[], Vec::as_slice));
-    let (pods, nodes) = (
-        frame.objects(built_in(pod::KIND), namespace).unwrap_or_default(),
-        frame.objects(built_in(node::KIND), ""),
-    );
+    let pods = frame.objects(built_in(pod::KIND), namespace).unwrap_or_default();
+    let nodes = frame.objects(built_in(node::KIND), "");
     let (tone, verdict) = match (&problems, groups.len() + usize::from(trouble.is_some())) {
         _ if matches!(frame.user(), Err(Unavailable::Failed(_))) => {
             (Tone::Bad, "The cluster does not answer".to_owned())
@@ -112,7 +110,8 @@ fn master_cards(status: &ClusterStatusResponse) -> Markup {
 }
 
 fn node_cards(frame: &PageFrame<'_>, mut nodes: Objects, pods: &Objects) -> Markup {
-    let (kind, mut by_node) = (built_in(node::KIND), BTreeMap::<_, Vec<&Object>>::new());
+    let kind = built_in(node::KIND);
+    let mut by_node = BTreeMap::<_, Vec<&Object>>::new();
     for pod in pods.iter().filter(|pod| !pod::is_terminal(pod)) {
         by_node.entry(pod::node_name(pod)).or_default().push(pod);
     }

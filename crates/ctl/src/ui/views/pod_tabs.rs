@@ -11,7 +11,8 @@ use crate::ui::pod_streams::{PodStream, chosen_container};
 
 pub(super) fn log(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) -> Markup {
     let bytes: Vec<u8> = stream.log.iter().copied().collect();
-    let (text, is_previous) = (String::from_utf8_lossy(&bytes), !frame.route.get("previous").is_empty());
+    let text = String::from_utf8_lossy(&bytes);
+    let is_previous = !frame.route.get("previous").is_empty();
     let lines = text.lines().map(|line| anstream::adapter::strip_str(line).to_string());
     html! {
         div.heading {

@@ -13,7 +13,8 @@ use crate::ui::cluster_data::Loaded;
 use crate::ui::frame::{Kind, PageFrame, STABLE};
 
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
-    let (namespace, wanted) = (frame.namespace()?, frame.route.get("q").trim());
+    let namespace = frame.namespace()?;
+    let wanted = frame.route.get("q").trim();
     let is_searched =
         |kind: &Kind| kind.built_in_kind() != Some("Event") && frame.may("list", kind, [namespace, "", ""]);
     let load = |kind: Kind| {

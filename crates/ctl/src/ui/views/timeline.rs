@@ -26,8 +26,8 @@ pub(super) fn changes(
     namespace: &str,
     limit: u64,
 ) -> Loaded<Markup> {
-    let (name, before) =
-        (kind.map_or("", |_| frame.route.get("name")), frame.route.get("before").parse().unwrap_or(0));
+    let name = kind.map_or("", |_| frame.route.get("name"));
+    let before = frame.route.get("before").parse().unwrap_or(0);
     let key = format!("{:?}", (kind.map(|it| it.qualified_name()), namespace, name, limit, before));
     let list = frame.poll(&key, LIVE, |session, _| {
         let request = session.in_namespace(namespace).history_request(kind, name, None);

@@ -68,8 +68,8 @@ impl UsageSeries {
         now: i64,
         measured: impl Iterator<Item = (String, Option<Usage>)>,
     ) -> Self {
-        let (mut series, mut sums) =
-            (Arc::unwrap_or_clone(before.unwrap_or_default()), BTreeMap::<_, Amounts>::new());
+        let mut series = Arc::unwrap_or_clone(before.unwrap_or_default());
+        let mut sums = BTreeMap::<_, Amounts>::new();
         for (name, usage) in measured.filter_map(|(name, usage)| Some((name, usage?))) {
             let [cores, bytes] = sums.entry(name).or_default();
             *cores += usage.cpu_nanocores as f64 / 1e9;

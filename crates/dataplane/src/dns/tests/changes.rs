@@ -59,7 +59,9 @@ fn every_name(table: &DnsTable) -> String {
 proptest! {
     #[test]
     fn the_table_depends_only_on_the_current_objects(steps in prop::collection::vec(step(), 0..40)) {
-        let (mut incremental, mut services, mut slices) = (zone(), [None, None, None], [None, None, None, None]);
+        let mut incremental = zone();
+        let mut services = [None, None, None];
+        let mut slices = [None, None, None, None];
         for step in &steps {
             match step {
                 ZoneOperation::Service(name, spec) => {
@@ -80,7 +82,8 @@ proptest! {
         for (name, contents) in slices.iter().enumerate() {
             fresh.set_slice("default", &format!("x{name}"), contents.and_then(make_slice));
         }
-        let (incremental, fresh) = (incremental.publish(2), fresh.publish(2));
+        let incremental = incremental.publish(2);
+        let fresh = fresh.publish(2);
         prop_assert_eq!(every_name(&incremental), every_name(&fresh));
         prop_assert_eq!(incremental.pointers.len(), fresh.pointers.len());
         prop_assert_eq!(incremental.services.len(), fresh.services.len());

@@ -40,7 +40,8 @@ fn a_service_over_the_budget_has_no_records_until_it_fits() {
 fn one_address_may_have_any_number_of_names() {
     let mut zone = zone();
     (0..30).for_each(|number| add_headless(&mut zone, &format!("s{number}"), 0, 1000));
-    let (table, name) = (zone.publish(0), Name::parse("1.0.42.10.in-addr.arpa").expect("a name"));
+    let table = zone.publish(0);
+    let name = Name::parse("1.0.42.10.in-addr.arpa").expect("a name");
     let found = table.lookup(name.wire(), RecordType::Ptr);
     assert!(matches!(found, LookupResult::Found(Records::Names(names)) if names.len() == 4096));
     zone.set_service("default", "s0", None);

@@ -44,14 +44,16 @@ impl ExternalCheck {
     /// If the request's target makes that of the question invalid.
     pub fn question(&self, request: &RoutedRequest<'_>) -> Result<request::Parts, ErrorReason> {
         let mut head = request.head.clone();
-        (head.method, head.uri) = (self.method.clone(), to_target(self.target.expand(request, None))?.into());
+        head.uri = to_target(self.target.expand(request, None))?.into();
+        head.method = self.method.clone();
         for name in [CONNECTION, CONTENT_LENGTH, EXPECT, UPGRADE] {
             head.headers.remove(name);
         }
         if let Some(host) = &self.host {
             head.headers.insert(HOST, host.clone());
         }
-        let (scheme, target) = (if request.is_https { "https" } else { "http" }, request.target());
+        let scheme = if request.is_https { "https" } else { "http" };
+        let target = request.target();
         for (name, value) in [
             ("x-original-url", format!("{scheme}://{}{target}", request.host()).as_str()),
             ("x-original-uri", target),

@@ -39,7 +39,8 @@ pub struct GatewayObjects<'a> {
 impl<'a> GatewayObjects<'a> {
     /// Sorts objects of all kinds.
     pub fn new(resources: impl IntoIterator<Item = &'a GatewayResource>) -> Self {
-        let (mut objects, mut resources) = (Self::default(), Vec::from_iter(resources));
+        let mut objects = Self::default();
+        let mut resources = Vec::from_iter(resources);
         // The stable sort is quick on names that are in order already.
         resources.sort_by_key(|resource| &resource.identity);
         for GatewayResource { identity, spec } in resources {
@@ -89,8 +90,8 @@ impl<'a> GatewayObjects<'a> {
         slices: &'a [O],
         lookup: &'a dyn ReferenceLookup,
     ) -> CompiledGateways<'a> {
-        let (mut compiled, references) =
-            (CompiledGateways::default(), ReferenceResolver::new(lookup, &self.grants));
+        let mut compiled = CompiledGateways::default();
+        let references = ReferenceResolver::new(lookup, &self.grants);
         for &(identity, spec) in &self.gateways {
             if let Some(class) = self.classes.get(spec.gateway_class_name.as_str()) {
                 compiled.gateways.push(CompiledGateway::new(identity, spec, class, &references));
@@ -176,7 +177,8 @@ impl<'a> CompiledGateways<'a> {
             output: CompiledRules::default(),
         };
         let mut rules = compiler.compile(&spec.rules);
-        let (hostnames, matches) = (&spec.hostnames, &std::mem::take(&mut rules.matches));
+        let hostnames = &spec.hostnames;
+        let matches = &std::mem::take(&mut rules.matches);
         let mut attachment = RouteAttachment {
             route,
             hostnames,

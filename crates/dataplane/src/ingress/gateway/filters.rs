@@ -67,7 +67,8 @@ pub(super) fn apply_timeouts(
     {
         if let Some(text) = text {
             *limit = Some(read_duration(text)?).filter(|it| !it.is_zero());
-            (timeouts.send, timeouts.read) = (EndpointTimeouts::MAX, EndpointTimeouts::MAX);
+            timeouts.send = EndpointTimeouts::MAX;
+            timeouts.read = EndpointTimeouts::MAX;
         }
     }
     Ok(())

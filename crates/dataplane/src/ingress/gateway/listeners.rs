@@ -29,10 +29,17 @@ impl<'a> CompiledListener<'a> {
         gateway: (&'a ResourceIdentity, &'a GatewaySpec),
         references: &ReferenceResolver<'a>,
     ) -> Self {
-        let (kinds, refusal, conflict, unresolved, attached_routes, routes) = Default::default();
         let namespaces = NamespaceRule::new(&spec.allowed_routes.namespaces, owner);
-        let mut listener =
-            Self { spec, kinds, namespaces, refusal, conflict, unresolved, attached_routes, routes };
+        let mut listener = Self {
+            spec,
+            kinds: Default::default(),
+            namespaces,
+            refusal: Default::default(),
+            conflict: Default::default(),
+            unresolved: Default::default(),
+            attached_routes: Default::default(),
+            routes: Default::default(),
+        };
         let Some((protocol, kinds)) = listener.refusal.check(read_protocol(spec)) else { return listener };
         if let Some(option) = spec.tls.options.keys().next() {
             listener.refusal.add(GatewayProblem::unsupported(format!(

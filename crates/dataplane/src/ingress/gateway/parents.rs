@@ -110,7 +110,8 @@ impl<'a> CompiledGateway<'a> {
         let mut claims = Vec::new();
         for (index, listener) in listeners.iter_mut().enumerate() {
             let Some(routes) = &listener.routes else { continue };
-            let (protocol, host) = (routes.protocol.of_port(), listener.spec.hostname.as_str());
+            let protocol = routes.protocol.of_port();
+            let host = listener.spec.hostname.as_str();
             let port = protocol.port(listener.spec.port);
             listener.conflict = self.ports.get(&port).and_then(|first| {
                 find_conflict(port, first.protocol == protocol, first.hosts.contains(host))

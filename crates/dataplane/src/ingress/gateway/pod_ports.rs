@@ -89,7 +89,8 @@ impl PodPorts {
         let held = |it: &PortRequest<'_>| self.find(it.uid, it.protocol.port(it.number));
         requests.sort_by_cached_key(|request| held(request).is_none());
         let mut taken: BTreeSet<u16> = self.0.values().flatten().map(|(_, pod_port)| *pod_port).collect();
-        let (mut next, mut counts) = (Self::default(), BTreeMap::<&str, usize>::new());
+        let mut next = Self::default();
+        let mut counts = BTreeMap::<&str, usize>::new();
         let admitted = requests.iter().filter(|request| {
             let count = counts.entry(request.namespace).or_default();
             *count += 1;

@@ -149,7 +149,8 @@ impl GatewayPort {
         if !is_own_connection || !listener.is_open {
             return Err(MISDIRECTED);
         }
-        let (path, mut budget) = (request.uri().path(), MatchBudget::default());
+        let path = request.uri().path();
+        let mut budget = MatchBudget::default();
         let mut find_as_spelled = |path: &str| {
             let path = normalize_path(path);
             for candidate in listener.candidates(&host, &path) {

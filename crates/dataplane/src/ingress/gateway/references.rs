@@ -94,7 +94,8 @@ impl<'a> ReferenceResolver<'a> {
                 format!("{name:?} is a {found} of the group {group:?}: name a {kind} of the group \"\""),
             ));
         }
-        let (own_kind, own_namespace) = (from.kind.name(), from.namespace.as_str());
+        let own_kind = from.kind.name();
+        let own_namespace = from.namespace.as_str();
         let is_granted = |name| self.grants.contains(&[own_kind, own_namespace, kind, namespace, name]);
         if namespace == own_namespace || is_granted(name) || is_granted("") {
             return Ok((namespace, name));

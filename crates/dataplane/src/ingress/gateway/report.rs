@@ -127,7 +127,8 @@ impl<'a> CompiledGateways<'a> {
 }
 
 fn route_status(route: &CompiledRoute<'_>) -> GatewayStatus {
-    let (rules, invalid) = (&route.rules, route.rules.invalid.0.as_ref());
+    let rules = &route.rules;
+    let invalid = route.rules.invalid.0.as_ref();
     let entries = route.parents.iter().map(|(reference, attached)| {
         let refusal = attached.as_ref().err().or(invalid.filter(|_| !rules.has_valid_rule));
         let mut entry = own_entry(refusal, rules.unresolved.0.as_ref());

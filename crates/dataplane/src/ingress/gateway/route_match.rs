@@ -81,10 +81,8 @@ impl RouteMatch {
         };
         let method =
             if let Some(MethodSpec::Http(name)) = spec.method.as_deref() { Some(name.clone()) } else { None };
-        let (headers, parameters) = (
-            read_conditions(&spec.headers, allowance, invalid),
-            read_conditions(&spec.query_params, allowance, invalid),
-        );
+        let headers = read_conditions(&spec.headers, allowance, invalid);
+        let parameters = read_conditions(&spec.query_params, allowance, invalid);
         Self {
             path_type,
             path,

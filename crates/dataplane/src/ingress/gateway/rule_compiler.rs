@@ -66,7 +66,9 @@ impl<'a> RuleCompiler<'_, 'a> {
 
     /// Returns the first thing that is invalid. The matches that it concerns fail their requests.
     fn add_rule(&mut self, rule: &'a RuleSpec) -> Option<GatewayProblem> {
-        let (mut of_rule, mut first, everything) = (FirstProblem::default(), None, [MatchSpec::default()]);
+        let mut of_rule = FirstProblem::default();
+        let mut first = None;
+        let everything = [MatchSpec::default()];
         let backends =
             WeightedBackends(of_rule.check(self.compile_backends(rule)).unwrap_or_default().into());
         self.output.backends.extend(backends.0.iter().map(|(_, backend)| Arc::clone(backend)));
@@ -181,7 +183,8 @@ impl<'a> RuleCompiler<'_, 'a> {
                 return Ok(self.failing(policy, "the BackendTLSPolicy of the service is invalid"));
             };
             let policy = Arc::make_mut(&mut policy);
-            (policy.protocol.has_tls, policy.verification) = (true, Some(Arc::clone(verification)));
+            policy.protocol.has_tls = true;
+            policy.verification = Some(Arc::clone(verification));
         } else if port.app_protocol == "kubernetes.io/wss" && self.route.kind == GatewayKind::HttpRoute {
             return Err(GatewayProblem::new(
                 "UnsupportedProtocol",

@@ -78,7 +78,8 @@ fn compile(objects: &[Object]) -> Outcome {
 
 /// The Gateway `g` shares the ports of the Ingresses, if there are any.
 fn compile_beside(ingresses: Vec<Object>, held: &PodPorts, objects: &[Object]) -> Outcome {
-    let (shared, cluster) = ((!ingresses.is_empty()).then_some("default/g"), TestCluster::new(ingresses));
+    let shared = (!ingresses.is_empty()).then_some("default/g");
+    let cluster = TestCluster::new(ingresses);
     let class = resource("GatewayClass", "xebec", json!({"controllerName": GATEWAY_CONTROLLER}));
     let resources = Vec::from_iter(
         objects.iter().chain([&class]).map(|it| GatewayResource::from_object(it).expect("valid")),
@@ -87,7 +88,8 @@ fn compile_beside(ingresses: Vec<Object>, held: &PodPorts, objects: &[Object]) -
     assert_eq!(serde_json::from_value::<Vec<GatewayResource>>(json!(resources)).expect("valid"), resources);
     let compiled =
         GatewayObjects::new(&resources).compile(&cluster.services, &cluster.slices, &KnownReferences);
-    let (ports, mut table) = (compiled.assign_ports(held, shared), cluster.table());
+    let ports = compiled.assign_ports(held, shared);
+    let mut table = cluster.table();
     let mut statuses = compiled.statuses(|_, name| GatewayExposure {
         addresses: Vec::new(),
         ports: ports.of_gateway(name).iter().map(|(port, _)| (*port, None)).collect(),

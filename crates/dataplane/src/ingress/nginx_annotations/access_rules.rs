@@ -126,7 +126,8 @@ fn parse_check_url(
     let (scheme, rest) =
         url.split_once("://").filter(|(scheme, _)| ["http", "https", "$scheme"].contains(scheme))?;
     let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-    let (template, path) = (UrlTemplate::parse(target)?, target.split(['?', '$']).next()?.to_owned());
+    let template = UrlTemplate::parse(target)?;
+    let path = target.split(['?', '$']).next()?.to_owned();
     if ["$host", "$http_host"].contains(&authority) {
         return Some((CheckServer::Rule { host: None, path }, None, template));
     }

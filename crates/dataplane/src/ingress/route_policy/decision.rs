@@ -104,7 +104,8 @@ impl IngressBackend {
         request: &RoutedRequest<'_>,
         table: &IngressTable,
     ) -> Result<RouteDecision<'_>, ErrorReason> {
-        let (policy, head) = (&self.policy, request.head);
+        let policy = &self.policy;
+        let head = request.head;
         if self.is_refused {
             return Err(RESTRICTION_NOT_ENFORCED);
         }
@@ -150,7 +151,8 @@ impl IngressBackend {
         request: &RoutedRequest<'_>,
         table: &IngressTable,
     ) -> Option<(StatusCode, String)> {
-        let (policy, pattern) = (&self.policy, self.pattern.as_deref());
+        let policy = &self.policy;
+        let pattern = self.pattern.as_deref();
         let path = || normalize_path(request.head.uri.path());
         let host = || normalize_host(request.host());
         if let Some(url) = policy.root_redirect.as_ref().filter(|_| path() == "/") {

@@ -55,7 +55,8 @@ impl<'a> TableBuilder<'a> {
 impl<'a> IngressBuilder<'_, 'a> {
     /// Returns whether the Ingress may use the host.
     fn claim_host(&mut self, host: &str) -> bool {
-        let (table, namespace) = (&mut self.shared.table, self.ingress.namespace());
+        let table = &mut self.shared.table;
+        let namespace = self.ingress.namespace();
         let owner = &table.narrowest_rules(host).owner;
         if table.has_exclusive_hosts && !owner.is_empty() && owner != namespace {
             let message = format!("host {host:?} belongs to namespace {owner}: use another host");

@@ -21,7 +21,9 @@ impl IngressBuilder<'_, '_> {
         }
         self.template.is_refused = true;
         let refusal = self.register(self.template.clone());
-        let (hosts, paths, table) = (self.hosts(), self.paths(), &mut self.shared.table);
+        let hosts = self.hosts();
+        let paths = self.paths();
+        let table = &mut self.shared.table;
         for host in hosts.iter().filter(|_| scope == RestrictionScope::Hosts) {
             table.rules_mut(host).guard_host(Arc::clone(&refusal));
         }

@@ -54,7 +54,9 @@ impl IngressBuilder<'_, '_> {
             }
             Entry::Occupied(first) if first.get() == secret => {}
             Entry::Occupied(first) => {
-                let (host, (namespace, first), name) = (first.key(), first.get(), &secret.1);
+                let host = first.key();
+                let (namespace, first) = first.get();
+                let name = &secret.1;
                 let message = format!(
                     "tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"
                 );

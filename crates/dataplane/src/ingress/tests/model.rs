@@ -153,7 +153,8 @@ proptest! {
             super::object(json!({"metadata": metadata, "spec": spec, "addressType": "IPv4",
                 "ports": spec.get("ports"), "endpoints": spec.get("endpoints")}))
         };
-        let (mut ingresses, others) = (vec![object(&spec)], vec![object(&other)]);
+        let mut ingresses = vec![object(&spec)];
+        let others = vec![object(&other)];
         ingresses[0].set(&["metadata", "annotations", "kubernetes.io/ingress.class"], "xebec");
         let sources: IngressSources<'_, Object> =
             IngressSources { ingresses: &ingresses, classes: &others, services: &others, slices: &others, secrets: &[], owners: &Default::default() };

@@ -169,7 +169,8 @@ fn a_header_selects_a_canary_before_a_cookie_and_the_weight() {
 
 #[test]
 fn a_canary_needs_endpoints_and_a_rule_of_its_namespace() {
-    let (main, canary) = (annotated("/", ""), canary("/", "canary-weight=100"));
+    let main = annotated("/", "");
+    let canary = canary("/", "canary-weight=100");
     let foreign = table(&[in_other_namespace(main.clone()), canary.clone()]);
     assert_eq!(foreign.problems[0].reason, "CanaryWithoutRule");
     assert!(foreign.find("x.com", "/").ok().flatten().expect("a rule").canary.get().is_none());

@@ -155,7 +155,8 @@ fn a_server_snippet_closes_the_whole_host() {
 
 #[test]
 fn a_refusal_wins_the_same_rule_only_in_its_own_namespace() {
-    let (open, copy) = (site("open", 1, "x.com/", "Prefix"), protected(site("copy", 2, "x.com/", "Prefix")));
+    let open = site("open", 1, "x.com/", "Prefix");
+    let copy = protected(site("copy", 2, "x.com/", "Prefix"));
     assert_eq!(answers(&[open.clone(), copy.clone()], &["x.com/"]), ["403"]);
     assert_eq!(answers(&[open, in_other_namespace(copy)], &["x.com/"]), ["open"]);
 }

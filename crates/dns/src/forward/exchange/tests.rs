@@ -85,7 +85,8 @@ fn valid_responses_are_accepted() {
 
 #[test]
 fn a_datagram_that_ends_inside_a_record_keeps_its_whole_records() {
-    let (whole, first_record) = (valid_response(0), HEADER_BYTES + QUESTION.len());
+    let whole = valid_response(0);
+    let first_record = HEADER_BYTES + QUESTION.len();
     for flags in [0x81, 0x83] {
         for length in first_record..whole.len() {
             let mut cut = whole[..length].to_vec();

@@ -87,7 +87,8 @@ fn find_in_containers<'a, T: Ord>(
     pod: &PodSpec<'a>,
     values: impl Fn(&'a Container) -> Vec<T>,
 ) -> (Vec<&'a str>, Vec<T>) {
-    let (mut names, mut all) = (Vec::new(), BTreeSet::new());
+    let mut names = Vec::new();
+    let mut all = BTreeSet::new();
     for container in pod.containers() {
         let found = values(container);
         if !found.is_empty() {

@@ -65,8 +65,8 @@ fn volumes(pod: &PodSpec<'_>) -> Option<Violation> {
             kinds.push(kind);
         }
     }
-    let (verb, types) =
-        (if names.len() == 1 { "uses" } else { "use" }, if kinds.len() == 1 { "type" } else { "types" });
+    let verb = if names.len() == 1 { "uses" } else { "use" };
+    let types = if kinds.len() == 1 { "type" } else { "types" };
     let subject = super::quoted_with_noun("volume", &names)?;
     let detail = format!("{subject} {verb} restricted volume {types} {}", quoted(&kinds));
     Some(("restricted volume types", detail))

@@ -45,7 +45,8 @@ impl CronDateTime for LocalTime {
         if civil.year().abs_diff(self.0.year().into()) > MAX_SEARCH_YEARS {
             return Err(CronError::TimeSearchLimitExceeded);
         }
-        let (zone, civil) = (self.0.time_zone(), to_date_time(civil).ok_or(CronError::InvalidDate)?);
+        let zone = self.0.time_zone();
+        let civil = to_date_time(civil).ok_or(CronError::InvalidDate)?;
         let with_offset = |offset: Offset| {
             offset
                 .to_timestamp(civil)

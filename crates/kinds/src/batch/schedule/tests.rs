@@ -11,7 +11,8 @@ fn runs(text: &str, zone: &str, day: &str) -> String {
     let zone = find_time_zone(zone).expect("the zone exists");
     let schedule = CronSchedule { recurrence: syntax::parse(text).expect("the schedule is valid"), zone };
     let start: Timestamp = format!("{day}T00:00:00Z").parse().expect("the day is valid");
-    let (mut previous, mut times) = (start, Vec::new());
+    let mut previous = start;
+    let mut times = Vec::new();
     while let Some(next) = schedule.next_run(previous, previous).filter(|_| times.len() < 3) {
         assert_eq!(schedule.latest_run(previous, next - Duration::from_millis(1)), None, "{text}");
         assert_eq!(schedule.latest_run(start, next + Duration::from_millis(1)), Some(next), "{text}");

@@ -56,7 +56,8 @@ pub(super) fn validate_rule(
         (rule::API_VERSIONS, "*", "API versions"),
         (rule::RESOURCES, "*/*", "resources"),
     ] {
-        let (list, items) = (rule.at(field), rule.items(field));
+        let list = rule.at(field);
+        let items = rule.items(field);
         if items.is_empty() {
             errors.push(list.required(""));
         } else if items.len() > 1 && items.iter().any(|item| item.text() == wildcard) {

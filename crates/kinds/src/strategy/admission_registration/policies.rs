@@ -47,7 +47,8 @@ pub(super) fn validate_mutating(policy: &Object) -> Vec<FieldError> {
 }
 
 fn validate_shared_fields(policy: &Object, operations: &[&str]) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::in_object(policy, admission_policy::SPEC), Vec::new());
+    let spec = FieldRef::in_object(policy, admission_policy::SPEC);
+    let mut errors = Vec::new();
     spec.at(spec::FAILURE_POLICY).validate_choice(&mut errors);
     let param_kind = spec.at(spec::PARAM_KIND);
     if param_kind.is_set() {
@@ -71,8 +72,8 @@ fn validate_audit_annotations(
     list.validate_max_items(MAX_AUDIT_ANNOTATIONS, errors);
     let annotations = list.elements();
     for annotation in &annotations {
-        let (key, value) =
-            (annotation.at(audit_annotation::KEY), annotation.at(audit_annotation::VALUE_EXPRESSION));
+        let key = annotation.at(audit_annotation::KEY);
+        let value = annotation.at(audit_annotation::VALUE_EXPRESSION);
         let problem = name::qualified(&format!("{policy}/{}", key.text())).err();
         errors.extend(problem.map(|detail| key.invalid(&detail)));
         if value.text().trim().len() > MAX_VALUE_EXPRESSION_BYTES {

@@ -32,7 +32,8 @@ pub(super) fn validate_mutating(binding: &Object) -> Vec<FieldError> {
 }
 
 fn validate_shared_fields(binding: &Object, operations: &[&str]) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::in_object(binding, admission_policy_binding::SPEC), Vec::new());
+    let spec = FieldRef::in_object(binding, admission_policy_binding::SPEC);
+    let mut errors = Vec::new();
     spec.at(spec::POLICY_NAME).require(name::dns_subdomain, &mut errors);
     validate_match_resources(&spec.at(spec::MATCH_RESOURCES), operations, &mut errors);
     if spec.has(spec::PARAM_REF) {
@@ -42,7 +43,8 @@ fn validate_shared_fields(binding: &Object, operations: &[&str]) -> Vec<FieldErr
 }
 
 fn validate_param_ref(reference: &FieldRef<'_, ParamRef>, errors: &mut Vec<FieldError>) {
-    let (name, selector) = (reference.at(param_ref::NAME), reference.at(param_ref::SELECTOR));
+    let name = reference.at(param_ref::NAME);
+    let selector = reference.at(param_ref::SELECTOR);
     match (name.is_empty(), selector.is_set()) {
         (false, false) => name.validate(name::path_segment, errors),
         (false, true) => errors.push(name.forbidden("name and selector are mutually exclusive")),

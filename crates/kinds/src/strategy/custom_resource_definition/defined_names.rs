@@ -37,7 +37,8 @@ pub(super) fn validate_spelling(
 ) {
     names.at(names::PLURAL).validate_unless_empty(name::dns1035_label, errors);
     names.at(names::SINGULAR).validate_unless_empty(name::dns1035_label, errors);
-    let (kind, list_kind) = (names.at(names::KIND), names.at(names::LIST_KIND));
+    let kind = names.at(names::KIND);
+    let list_kind = names.at(names::LIST_KIND);
     kind.validate_unless_empty(kind_name, errors);
     list_kind.validate_unless_empty(kind_name, errors);
     if !kind.is_empty() && kind.value == list_kind.value {

@@ -20,7 +20,8 @@ const MAX_PRECEDENCE: i64 = 10_000;
 const MAX_QUEUES: i64 = 10_000_000;
 
 pub(super) fn validate_schema(object: &Object) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::in_object(object, flow_schema::SPEC), Vec::new());
+    let spec = FieldRef::in_object(object, flow_schema::SPEC);
+    let mut errors = Vec::new();
     let precedence = spec.at(schema::MATCHING_PRECEDENCE);
     precedence.validate_between(1, MAX_PRECEDENCE, &mut errors);
     if precedence.int() == Some(1) && object.name() != "exempt" {
@@ -76,7 +77,8 @@ fn validate_subject(subject: &FieldRef<'_, FlowSubject>, errors: &mut Vec<FieldE
 }
 
 pub(super) fn validate_level(object: &Object) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::in_object(object, priority_level_configuration::SPEC), Vec::new());
+    let spec = FieldRef::in_object(object, priority_level_configuration::SPEC);
+    let mut errors = Vec::new();
     spec.at(level::TYPE).require_one_of(&["Exempt", "Limited"], &mut errors);
     if (spec.get(level::TYPE) == "Exempt") != (object.name() == "exempt") {
         errors.push(spec.at(level::TYPE).invalid("must be 'Exempt' if and only if `name` is 'exempt'"));

@@ -104,7 +104,8 @@ fn require_absolute(path: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
 }
 
 fn validate_backend(backend: &FieldRef<'_, IngressBackend>, errors: &mut Vec<FieldError>) {
-    let (service, resource) = (backend.at(ingress_backend::SERVICE), backend.at(ingress_backend::RESOURCE));
+    let service = backend.at(ingress_backend::SERVICE);
+    let resource = backend.at(ingress_backend::RESOURCE);
     match (service.is_set(), resource.is_set()) {
         (true, true) => errors.push(backend.invalid("cannot set both resource and service backends")),
         (false, false) => errors.push(backend.invalid("resource or service backend is required")),
@@ -124,7 +125,8 @@ fn validate_port(
     port: &FieldRef<'_, ServiceBackendPort>,
     errors: &mut Vec<FieldError>,
 ) {
-    let (number, name) = (port.at(service_backend_port::NUMBER), port.at(service_backend_port::NAME));
+    let number = port.at(service_backend_port::NUMBER);
+    let name = port.at(service_backend_port::NAME);
     match (number.int().is_some_and(|number| number != 0), !name.is_empty()) {
         (true, false) => number.validate_port(errors),
         (false, true) => name.validate(name::port_name, errors),

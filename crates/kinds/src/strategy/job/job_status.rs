@@ -11,7 +11,8 @@ use crate::field_ref::FieldRef;
 
 /// Defects that the stored status has already may stay.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let (mut errors, known) = (find_defects(new), find_defects(old));
+    let mut errors = find_defects(new);
+    let known = find_defects(old);
     errors.retain(|error| !known.contains(error));
     for kind in ["Complete", "Failed", "FailureTarget", "SuccessCriteriaMet"] {
         if condition::is_true(old, kind) && !condition::is_true(new, kind) {

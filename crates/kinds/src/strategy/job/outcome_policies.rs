@@ -24,7 +24,8 @@ const MAX_EXIT_CODES: usize = 255;
 const MAX_INDEX_LIST_BYTES: usize = 64 * 1024;
 
 pub(super) fn validate_failure_policy(spec: &FieldRef<'_, JobSpec>, errors: &mut Vec<FieldError>) {
-    let (rules, pod) = (spec.at(job_spec::pod_failure_policy::RULES), spec.at(job_spec::template::SPEC));
+    let rules = spec.at(job_spec::pod_failure_policy::RULES);
+    let pod = spec.at(job_spec::template::SPEC);
     rules.validate_max_items(MAX_RULES, errors);
     for rule in rules.elements().iter().take(MAX_RULES) {
         let action = rule.at(pod_failure_policy_rule::ACTION);
@@ -69,7 +70,8 @@ fn validate_exit_codes(
     errors: &mut Vec<FieldError>,
 ) {
     requirement.at(exit_codes::OPERATOR).require_one_of(&["In", "NotIn"], errors);
-    let (name, values) = (requirement.at(exit_codes::CONTAINER_NAME), requirement.at(exit_codes::VALUES));
+    let name = requirement.at(exit_codes::CONTAINER_NAME);
+    let values = requirement.at(exit_codes::VALUES);
     let mut containers = pod.get(pod_spec::CONTAINERS).chain(pod.get(pod_spec::INIT_CONTAINERS));
     if name.is_set() && !containers.any(|container| container::NAME.get(container) == name.text()) {
         errors.push(name.invalid("must be one of the container or initContainer names in the pod template"));
@@ -78,7 +80,8 @@ fn validate_exit_codes(
         errors.push(values.invalid("at least one value is required"));
     }
     values.validate_max_items(MAX_EXIT_CODES, errors);
-    let (codes, mut seen) = (values.elements(), BTreeSet::new());
+    let codes = values.elements();
+    let mut seen = BTreeSet::new();
     for code in codes.iter().take(MAX_EXIT_CODES) {
         if code.int() == Some(0) && requirement.get(exit_codes::OPERATOR) == "In" {
             errors.push(code.invalid("must not be 0 for the In operator"));

@@ -35,7 +35,8 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
 /// All violations of an update.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new, old) = (FieldRef::in_object(new, pod::SPEC), FieldRef::in_object(old, pod::SPEC));
+    let new = FieldRef::in_object(new, pod::SPEC);
+    let old = FieldRef::in_object(old, pod::SPEC);
     for field in CONTAINER_LISTS {
         if new.get(field).len() != old.get(field).len() {
             errors.push(new.forbidden(&format!("pod updates may not add or remove {field}")));
@@ -69,7 +70,8 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
 }
 
 fn validate_deadline(new: &FieldRef<'_, PodSpec>, old: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
-    let (new, old) = (new.at(pod_spec::ACTIVE_DEADLINE_SECONDS), old.at(pod_spec::ACTIVE_DEADLINE_SECONDS));
+    let new = new.at(pod_spec::ACTIVE_DEADLINE_SECONDS);
+    let old = old.at(pod_spec::ACTIVE_DEADLINE_SECONDS);
     let Some(before) = old.int() else { return };
     if new.int().is_none_or(|after| after > before) {
         errors.push(new.invalid(&format!("must be less than or equal to previous value {before}")));

@@ -15,7 +15,8 @@ const HUGE_PAGES_PREFIX: &str = "hugepages-";
 
 /// All violations of a new pod.
 pub(in crate::strategy) fn validate(pod: &Object) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::in_object(pod, pod::SPEC), Vec::new());
+    let spec = FieldRef::in_object(pod, pod::SPEC);
+    let mut errors = Vec::new();
     if let Some(own) = spec.find(pod_spec::RESOURCES) {
         resources::validate(&own, &mut errors);
         validate_names(&own, &mut errors);

@@ -18,16 +18,19 @@ use crate::field_ref::FieldRef;
 
 /// All violations of a write.
 pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let (spec, old_spec) = (FieldRef::in_object(new, pod::SPEC), FieldRef::in_object(old, pod::SPEC));
+    let spec = FieldRef::in_object(new, pod::SPEC);
+    let old_spec = FieldRef::in_object(old, pod::SPEC);
     if old_spec.get(pod_spec::os::NAME) == "windows" {
         return vec![spec.forbidden("windows pods cannot be resized")];
     }
     let mut errors = Vec::new();
     if qos_class(new) != qos_class(old) {
-        let (class, why) = (qos_class(old).as_str(), "Pod QOS Class may not change as a result of resizing");
+        let class = qos_class(old).as_str();
+        let why = "Pod QOS Class may not change as a result of resizing";
         errors.push(FieldError::invalid(&spec.path, format!("Invalid value: {class:?}: {why}")));
     }
-    let (own, old_own) = (spec.at(pod_spec::RESOURCES), old_spec.at(pod_spec::RESOURCES));
+    let own = spec.at(pod_spec::RESOURCES);
+    let old_own = old_spec.at(pod_spec::RESOURCES);
     if own.value != old_own.value {
         resources::validate(&own, &mut errors);
         validate_change(&own, &old_own, &mut errors);
@@ -60,7 +63,8 @@ fn validate_containers(
     old_spec: &FieldRef<'_, PodSpec>,
     errors: &mut Vec<FieldError>,
 ) {
-    let (new, old) = (spec.items(list), old_spec.items(list));
+    let new = spec.items(list);
+    let old = old_spec.items(list);
     if new.len() != old.len() {
         let why = format!("{list} may not be added or removed on resize");
         return errors.push(spec.at(list).forbidden(&why));
@@ -92,7 +96,8 @@ fn validate_change(
 ) {
     let immutable = "only cpu and memory resources are mutable";
     for field in [resource_requirements::REQUESTS, resource_requirements::LIMITS] {
-        let (new, old) = (new.at(field), old.at(field));
+        let new = new.at(field);
+        let old = old.at(field);
         if old.entries().iter().any(|(name, _)| !new.key(name).is_set()) {
             errors.push(new.forbidden(&format!("resource {field} cannot be removed")));
         } else if fixed_amounts(&new) != fixed_amounts(&old) {

@@ -75,7 +75,8 @@ fn validate_topology_spread(
 }
 
 fn validate_toleration(toleration: &FieldRef<'_, TolerationSpec>, errors: &mut Vec<FieldError>) {
-    let (key, operator) = (toleration.at(toleration_spec::KEY), toleration.at(toleration_spec::OPERATOR));
+    let key = toleration.at(toleration_spec::KEY);
+    let operator = toleration.at(toleration_spec::OPERATOR);
     if key.is_empty() {
         if operator.text() != "Exists" {
             errors.push(operator.invalid(

@@ -19,14 +19,15 @@ const MAX_EXPRESSION_BYTES: usize = 10 * 1024;
 
 /// Validates the field `devices` of a claim's spec.
 pub(super) fn validate(devices: &FieldRef<'_, DeviceClaim>) -> Vec<FieldError> {
-    let (mut errors, mut names) = (Vec::new(), Vec::new());
+    let mut errors = Vec::new();
+    let mut names = Vec::new();
     devices.at(device_claim::REQUESTS).validate_max_items(MAX_ITEMS, &mut errors);
     devices.at(device_claim::CONSTRAINTS).validate_max_items(MAX_ITEMS, &mut errors);
     devices.at(device_claim::CONFIG).validate_max_items(MAX_ITEMS, &mut errors);
     for request in devices.items(device_claim::REQUESTS).into_iter().take(MAX_ITEMS) {
         add_name("", &request.at(device_request::NAME), &mut names, &mut errors);
-        let (exact, ranked) =
-            (request.at(device_request::EXACTLY), request.items(device_request::FIRST_AVAILABLE));
+        let exact = request.at(device_request::EXACTLY);
+        let ranked = request.items(device_request::FIRST_AVAILABLE);
         request.at(device_request::FIRST_AVAILABLE).validate_max_items(MAX_SUBREQUESTS, &mut errors);
         match (exact.is_set(), ranked.is_empty()) {
             (true, true) => validate_request(&exact, &mut errors),
@@ -39,8 +40,8 @@ pub(super) fn validate(devices: &FieldRef<'_, DeviceClaim>) -> Vec<FieldError> {
             validate_request(&subrequest.cast(), &mut errors);
         }
     }
-    let (constraints, config) =
-        (devices.items(device_claim::CONSTRAINTS), devices.items(device_claim::CONFIG));
+    let constraints = devices.items(device_claim::CONSTRAINTS);
+    let config = devices.items(device_claim::CONFIG);
     constraints.iter().for_each(|constraint| validate_constraint(constraint, &mut errors));
     let constrained = constraints.iter().flat_map(|rule| rule.items(device_constraint::REQUESTS));
     let configured = config.iter().flat_map(|rule| rule.items(device_claim_configuration::REQUESTS));

@@ -103,8 +103,8 @@ fn node_ports(service: &Object) -> HashSet<i64> {
 /// The ClusterIP is immutable while the Service has one.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new_ip, old_ip) =
-        (FieldRef::in_object(new, spec::CLUSTER_IP), FieldRef::in_object(old, spec::CLUSTER_IP));
+    let new_ip = FieldRef::in_object(new, spec::CLUSTER_IP);
+    let old_ip = FieldRef::in_object(old, spec::CLUSTER_IP);
     if !is_external_name(new) && !is_external_name(old) && !old_ip.is_empty() && new_ip.value != old_ip.value
     {
         let reported = serde_json::json!([new_ip.text()]);

@@ -108,7 +108,9 @@ fn validate_ports(spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>
     if all.is_empty() && !ports_are_optional {
         errors.push(spec.at(spec::PORTS).required(""));
     }
-    let (mut names, mut seen, mut node_ports) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut seen = BTreeSet::new();
+    let mut node_ports = BTreeSet::new();
     for port in &all {
         validate_port_name(port, all.len() > 1, &mut names, errors);
         let protocol = port.text_of(service_port::PROTOCOL);

@@ -44,8 +44,8 @@ pub(super) fn renewal_of_chain(chain: &str, key: &str, wanted: &WantedCertificat
         .ok()
         .filter(|key| key.subject_public_key_info() == certificate.public_key().raw)?;
     let names = &certificate.subject_alternative_name().ok()??.value.general_names;
-    let (start, end) =
-        (certificate.validity.not_before.timestamp(), certificate.validity.not_after.timestamp());
+    let start = certificate.validity.not_before.timestamp();
+    let end = certificate.validity.not_after.timestamp();
     wanted
         .hosts
         .iter()
@@ -70,7 +70,8 @@ mod tests {
     #[test]
     fn only_an_own_secret_is_renewed() {
         let mut params = CertificateParams::new(["a.com".to_owned()]).expect("a name");
-        (params.not_before, params.not_after) = (date_time_ymd(2027, 1, 1), date_time_ymd(2027, 1, 31));
+        params.not_before = date_time_ymd(2027, 1, 1);
+        params.not_after = date_time_ymd(2027, 1, 31);
         let [key, other_key] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
         let [own, mismatched] = [&key, &other_key].map(|stored_key| {
             let mut secret = Object::default();

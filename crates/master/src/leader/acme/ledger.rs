@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn a_namespace_that_keeps_ordering_slows_only_itself() {
-        let (mut ledger, now) = (OrderLedger::default(), 1_000_000);
+        let mut ledger = OrderLedger::default();
+        let now = 1_000_000;
         let certificate =
             WantedCertificate { owner: Default::default(), secret: String::new(), hosts: [].into() };
         for _ in 0..BURST {

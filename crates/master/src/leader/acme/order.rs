@@ -83,7 +83,8 @@ impl OrderRun<'_> {
         // A CA may give two Secrets with the same hosts the same order.
         renewal_of_chain(&chain, &key_pem, self.certificate).ok_or(OrderError::WrongCertificate)?;
         // Somebody may have taken the Secret meanwhile.
-        let (stored, directory) = (self.storage.secret_of(self.certificate), &self.settings.directory);
+        let stored = self.storage.secret_of(self.certificate);
+        let directory = &self.settings.directory;
         renewal_time(stored.as_ref(), self.certificate, directory)?;
         let name = ["Secret", self.certificate.owner.namespace(), &self.certificate.secret];
         Ok(self.storage.write(stored, name, |secret| fill(secret, &chain, &key_pem, directory)).await?)
@@ -119,8 +120,8 @@ impl OrderRun<'_> {
             }
         }
         let hosts = Vec::from_iter(self.certificate.hosts.iter().cloned().map(Identifier::Dns));
-        let (order, key_pem) =
-            (account.new_order(&NewOrder::new(&hosts)).await?, KeyPair::generate()?.serialize_pem());
+        let order = account.new_order(&NewOrder::new(&hosts)).await?;
+        let key_pem = KeyPair::generate()?.serialize_pem();
         self.ledger.entry(self.key).order =
             Some(PlacedOrder { url: order.url().to_owned(), key_pem: key_pem.clone() });
         self.storage.save_ledger(self.ledger).await?;

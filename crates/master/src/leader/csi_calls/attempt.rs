@@ -47,7 +47,8 @@ pub(super) async fn attempt(
         Ok(()) => AttemptOutcome::Done,
         Err(TaskError::Stale) => AttemptOutcome::Stale,
         Err(TaskError::Failed(failure)) => {
-            let (driver, volume) = (&task.driver, &task.volume_name);
+            let driver = &task.driver;
+            let volume = &task.volume_name;
             tracing::warn!(driver, volume, error = failure.message, "a CSI call failed; will retry");
             // If the report fails too, the next attempt makes another.
             let _ = write(term, task.conclude(view, Err(failure), term.context.clock.now())).await;
@@ -62,7 +63,8 @@ async fn perform(
     key: &ObjectKey,
     task: &CsiTask,
 ) -> Result<(), TaskError> {
-    let (api, clock) = (&term.context.api, &term.context.clock);
+    let api = &term.context.api;
+    let clock = &term.context.clock;
     let nodes = task.nodes(view)?;
     let driver = DriverConnection::open_any(api, &task.driver, &nodes).await?;
     // The term fences writes, but no call. So a call must still be due on a state with every acknowledged write.

@@ -39,8 +39,12 @@ pub(super) struct CallQueue {
 
 impl CallQueue {
     pub(super) fn new() -> Self {
-        let (backoffs, calling, busy_volumes) = Default::default();
-        Self { keys: WorkQueue::new(()), backoffs, calling, busy_volumes }
+        Self {
+            keys: WorkQueue::new(()),
+            backoffs: Default::default(),
+            calling: Default::default(),
+            busy_volumes: Default::default(),
+        }
     }
 
     pub(super) fn add(&mut self, key: ObjectKey) {
@@ -109,7 +113,8 @@ mod tests {
 
     #[test]
     fn a_volume_has_one_call_at_a_time() {
-        let (mut queue, now) = (CallQueue::new(), Instant::now());
+        let mut queue = CallQueue::new();
+        let now = Instant::now();
         assert!(may_call(&mut queue, "a", "v1", now) && may_call(&mut queue, "b", "v2", now));
         assert!(!may_call(&mut queue, "c", "v1", now));
         assert_eq!(queue.pop(now), None);
@@ -120,7 +125,9 @@ mod tests {
 
     #[test]
     fn a_change_does_not_shorten_the_back_off() {
-        let (mut queue, mut now, mut delays) = (CallQueue::new(), Instant::now(), Vec::new());
+        let mut queue = CallQueue::new();
+        let mut now = Instant::now();
+        let mut delays = Vec::new();
         for _ in 0..7 {
             assert!(may_call(&mut queue, "a", "v", now));
             queue.finish(key("a"), AttemptOutcome::Failed, now);

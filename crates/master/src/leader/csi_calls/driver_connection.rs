@@ -53,7 +53,8 @@ impl DriverConnection {
     async fn open(api: &ApiServer, driver: &str, node: &str) -> Result<Self, CallFailure> {
         let channel =
             api.outbound().node_channel(node).await.map_err(|error| CallFailure::uncertain(error.message))?;
-        let (relay, capabilities) = (CsiRelayClient::new(channel), DriverCapabilities::default());
+        let relay = CsiRelayClient::new(channel);
+        let capabilities = DriverCapabilities::default();
         let mut connection = Self { node: node.to_owned(), capabilities, driver: driver.to_owned(), relay };
         let plugin = connection.relay("Identity/GetPluginCapabilities", Bytes::new()).await?;
         let on_node = connection.relay("Node/NodeGetCapabilities", Bytes::new()).await?;
@@ -84,7 +85,8 @@ impl DriverConnection {
     }
 
     async fn relay(&self, method: &str, message: Bytes) -> Result<Bytes, CallFailure> {
-        let (node, mut relay) = (&self.node, self.relay.clone());
+        let node = &self.node;
+        let mut relay = self.relay.clone();
         let request =
             RelayRequest { driver: self.driver.clone(), method: format!("/csi.v1.{method}"), message };
         let answer = relay.relay(request).await.map_err(|status| {

@@ -46,7 +46,8 @@ struct ReferenceIndex<T>(Mutex<BTreeSet<(T, String)>>);
 
 impl<T: Clone + Ord> ReferenceIndex<T> {
     fn apply_change(&self, target: T, change: &ObjectChange) {
-        let (mut references, entry) = (self.lock(), (target, change.object.name().to_owned()));
+        let mut references = self.lock();
+        let entry = (target, change.object.name().to_owned());
         if change.deleted {
             references.remove(&entry)
         } else {

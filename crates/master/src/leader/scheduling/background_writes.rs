@@ -67,7 +67,8 @@ impl BackgroundWrites {
         writes: impl Future<Output = Vec<WriteReport>> + Send + 'static,
     ) {
         let failed = |decision: SchedulingDecision| {
-            let (namespace, name) = (&decision.pod.namespace, &decision.pod.name);
+            let namespace = &decision.pod.namespace;
+            let name = &decision.pod.name;
             tracing::error!(namespace, name, "the writes for a pod panicked; will retry");
             WriteReport { decision, is_written: false }
         };
@@ -111,7 +112,8 @@ impl BackgroundWrites {
 
 /// The objects other than its pod that a decision writes.
 pub(super) fn changed_objects(decision: &SchedulingDecision) -> impl Iterator<Item = Key> {
-    let (updates, victims) = (decision.outcome.updates().iter(), decision.outcome.victims().iter());
+    let updates = decision.outcome.updates().iter();
+    let victims = decision.outcome.victims().iter();
     let updated =
         updates.map(|update| Key::new(update.resource, update.object.namespace(), update.object.name()));
     updated.chain(victims.map(|victim| Key::new("pods", &victim.namespace, &victim.name)))

@@ -108,7 +108,8 @@ impl DecisionWriter {
         for update in updates {
             if let Err(error) = Box::pin(self.update(update)).await {
                 if is_refusal(&error) {
-                    let (kind, name) = (update.object.kind(), update.object.name());
+                    let kind = update.object.kind();
+                    let name = update.object.name();
                     self.record_failure(pod, format!("failed to update {kind} {name}: {error}")).await;
                 }
                 return false;

@@ -32,7 +32,8 @@ impl EventQueue {
 }
 
 async fn record_all(term: LeaderTerm, mut receiver: mpsc::Receiver<EventRecord>) {
-    let (term, context) = (&term, &request_context(&term));
+    let term = &term;
+    let context = &request_context(term);
     let record = |event: EventRecord| async move { term.events.record(context, &event).await };
     let queued = futures::stream::poll_fn(move |task| receiver.poll_recv(task));
     queued.for_each_concurrent(MAX_CONCURRENT_EVENTS, record).await;

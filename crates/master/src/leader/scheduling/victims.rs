@@ -36,7 +36,8 @@ impl DecisionWriter {
     }
 
     async fn delete_victim(&self, victim: &PodReference, message: &str) -> Result<(), ApiError> {
-        let (api, key) = (&self.term.context.api, Key::new("pods", &victim.namespace, &victim.name));
+        let api = &self.term.context.api;
+        let key = Key::new("pods", &victim.namespace, &victim.name);
         let pod = read(&api.state(), &key);
         let Some(pod) = pod.filter(|pod| pod.uid() == victim.uid && !pod.is_terminating()) else {
             return Ok(());

@@ -53,7 +53,8 @@ async fn controller_panic_affects_only_its_object_and_is_reported() {
     create_all("default").await;
     cluster.settle().await;
     for namespace in ["kube-public", "default"] {
-        let (maps, events) = (cluster.list("configmaps", namespace), cluster.list("events", namespace));
+        let maps = cluster.list("configmaps", namespace);
+        let events = cluster.list("events", namespace);
         let seen: Vec<_> = maps.iter().map(|map| (map.name(), map.text(&["data", "seen"]))).collect();
         assert_eq!(seen, [("no-key", ""), ("no-plan", ""), ("ok", "yes")]);
         let reported: Vec<_> =

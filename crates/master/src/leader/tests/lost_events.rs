@@ -9,7 +9,8 @@ use crate::leader::state_changes::changes_since;
 
 #[tokio::test(start_paused = true)]
 async fn a_lagging_loop_gets_only_the_objects_that_differ() {
-    let (cluster, context) = (TestCluster::start().await, RequestContext::system("test", 1));
+    let cluster = TestCluster::start().await;
+    let context = RequestContext::system("test", 1);
     let map = |name: &str| Object::from_typed(&config_map("default", name));
     let target = |name: &str| Target::from_object(&map(name)).expect("a known kind");
     for name in ["changed", "gone", "kept", "replaced", "very-last"] {

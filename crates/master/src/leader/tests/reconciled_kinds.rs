@@ -108,8 +108,8 @@ async fn a_cron_job_records_when_its_schedule_changes() {
         "metadata": {"namespace": "default", "name": "tick"},
         "spec": {"schedule": "0 * * * *", "jobTemplate": {"spec": {"template": {"spec": pod}}}}}));
     cluster.create(cron_job.clone()).await;
-    let (context, target) =
-        (RequestContext::system("test", 1), Target::from_object(&cron_job).expect("a known kind"));
+    let context = RequestContext::system("test", 1);
+    let target = Target::from_object(&cron_job).expect("a known kind");
     for (schedule, is_recorded) in [("0 * * * *", false), ("1 * * * *", true), ("1 * * * *", true)] {
         cron_job.set(&["spec", "schedule"], schedule);
         let stored = cluster.api.update(&context, &target, cron_job.clone()).await.expect("updated");

@@ -15,7 +15,8 @@ async fn provision(cluster: &TestCluster, claim: &Object) {
     cluster.create_json(volume).await;
     cluster.settle().await;
     let mut claim = cluster.list("persistentvolumeclaims", "default").remove(0);
-    let (context, target) = (RequestContext::system("test", 1), Target::from_object(&claim).expect("a kind"));
+    let context = RequestContext::system("test", 1);
+    let target = Target::from_object(&claim).expect("a kind");
     claim.set(&["spec", "volumeName"], "v");
     let mut claim = cluster.api.update(&context, &target, claim).await.expect("updated");
     claim.set(&["status", "phase"], "Bound");

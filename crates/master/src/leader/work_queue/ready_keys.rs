@@ -71,7 +71,8 @@ impl<K: NamespacedKey> ReadyKeys<K> {
         let (name, mut line) = self.lines.remove_entry(namespace).unwrap_or_else(|| {
             (namespace.to_owned(), NamespaceLine { keys: VecDeque::new(), running: 0, turn: Turn::default() })
         });
-        let (waiting, queued_name) = (line.keys.len(), self.turns.remove(&line.turn));
+        let waiting = line.keys.len();
+        let queued_name = self.turns.remove(&line.turn);
         let result = change(&mut line);
         // A namespace keeps its place while it only gets more keys.
         if waiting == 0 || line.keys.len() < waiting {

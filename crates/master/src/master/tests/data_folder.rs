@@ -41,7 +41,8 @@ fn master_without_its_identity_changes_nothing() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let config = with_keys(founder(&dir));
     let cluster_id = IsolatedMaster::start(&config).shared.cluster_id.clone();
-    let (meta, aside) = (config.data_dir.join("meta.json"), dir.path().join("aside"));
+    let meta = config.data_dir.join("meta.json");
+    let aside = dir.path().join("aside");
     fs::rename(&meta, &aside).expect("moved");
     let before = contents(&config.data_dir);
     let kubeconfig = fs::read(dir.path().join("admin.kubeconfig")).expect("exists");
@@ -104,7 +105,8 @@ fn certificates_of_the_ports_are_written_anew() {
         let second = IsolatedMaster::start(&config);
         second.runtime.block_on(retry_join_step(|| second.shared.node.barrier())).expect("a quorum");
         for port in ["serving", "peer"] {
-            let (key, certificate) = (read(format!("{port}.key")), read(format!("{port}.crt")));
+            let key = read(format!("{port}.key"));
+            let certificate = read(format!("{port}.crt"));
             ServingCertificate::new(&key, &certificate, &read("ca.crt".into())).expect("valid key pair");
         }
     }
@@ -132,7 +134,8 @@ fn damaged_files_are_refused_with_their_cure() {
     let own = Identity::load(&config.data_dir, "m1").expect("valid").expect("exists");
     let [other_id, other_cluster] = [(own.raft_id ^ 1, own.cluster_id.as_str()), (own.raft_id, "other")]
         .map(|(raft_id, cluster_id)| serde_json::to_vec(&Identity::new(raft_id, cluster_id)).expect("JSON"));
-    let (from_master, own_file) = ("from another master", "this master's own file");
+    let from_master = "from another master";
+    let own_file = "this master's own file";
     let cases: [(&str, Option<&[u8]>, &str); 5] = [
         ("pki/sealing.key", None, from_master),
         ("pki/sealing.key", Some(b""), from_master),

@@ -80,7 +80,8 @@ pub(super) fn with_keys(config: MasterConfig) -> MasterConfig {
 fn first_encrypting_master_raises_the_level_for_all_who_join() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let first = IsolatedMaster::start(&numbered_config(&dir, 1));
-    let (token, token_file) = (first.create_token(), dir.path().join("token"));
+    let token = first.create_token();
+    let token_file = dir.path().join("token");
     fs::write(&token_file, &token).expect("written");
     let joining = |number| MasterConfig {
         bootstrap: false,
@@ -104,7 +105,8 @@ fn backup_of_an_encrypted_master_restores_with_or_without_keys() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let founder = IsolatedMaster::start(&with_keys(numbered_config(&dir, 11)));
     assert_eq!(founder.formats(), (2, false));
-    let (state, sealing_key) = (founder.shared.node.state(), founder.shared.sealing_key.clone());
+    let state = founder.shared.node.state();
+    let sealing_key = founder.shared.sealing_key.clone();
     drop(founder);
     for (config, is_plain) in
         [(numbered_config(&dir, 12), true), (with_keys(numbered_config(&dir, 13)), false)]

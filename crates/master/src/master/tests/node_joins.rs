@@ -85,7 +85,8 @@ async fn token(master: &TestMaster, uses: u32) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn token_does_not_permit_another_hosts_name() {
     let master = TestMaster::start().await;
-    let (token, [host, other]) = (token(&master, 0).await, [JoiningHost::new(), JoiningHost::new()]);
+    let token = token(&master, 0).await;
+    let [host, other] = [JoiningHost::new(), JoiningHost::new()];
     let first = host.join(&master, &token, "n1", "").await.expect("name is free");
     let registered = register(&master, &first).await;
     assert_eq!(bound_to(&registered), Some(&*host.key()));
@@ -131,8 +132,8 @@ async fn lock_outlives_the_node_and_admits_only_a_new_key_with_a_new_token() {
         let request = request_with_certificate(Some(certificate.to_vec()), ());
         xebec_apiserver::grpc::authenticate(&master.shared.api, &request).map(drop)
     };
-    let (old_token, [host, successor, absent]) =
-        (token(&master, 0).await, [(); 3].map(|()| JoiningHost::new()));
+    let old_token = token(&master, 0).await;
+    let [host, successor, absent] = [(); 3].map(|()| JoiningHost::new());
     let old = host.join(&master, &old_token, "n1", "").await.expect("joined");
     let unregistered = absent.join(&master, &old_token, "n2", "").await.expect("joined");
     register(&master, &old).await;
@@ -187,7 +188,8 @@ async fn lock_outlives_the_node_and_admits_only_a_new_key_with_a_new_token() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_of_an_earlier_version_keeps_its_name() {
     let master = TestMaster::start().await;
-    let (token, [host, other]) = (token(&master, 0).await, [JoiningHost::new(), JoiningHost::new()]);
+    let token = token(&master, 0).await;
+    let [host, other] = [JoiningHost::new(), JoiningHost::new()];
     let certificate = host.join(&master, &token, "n1", "").await.expect("joined");
     register(&master, &certificate).await;
     let admin = RequestContext::internal("test");
@@ -225,7 +227,8 @@ async fn tokens_are_counted_listed_and_deleted() {
     let service = ClusterService(master.shared.clone());
     let [single_use, unlimited] = [token(&master, 1).await, token(&master, 0).await];
     let id = |token: &str| token.split('.').nth(1).unwrap_or_default().to_owned();
-    let (host, other) = (JoiningHost::new(), JoiningHost::new());
+    let host = JoiningHost::new();
+    let other = JoiningHost::new();
     other.join(&master, &single_use, "N 2", "").await.expect_err("invalid name, which consumes no use");
     for _ in 0..2 {
         host.join(&master, &single_use, "n1", "").await.expect("first host joins and may retry");

@@ -31,7 +31,8 @@ async fn busy_requests_delay_neither_writes_nor_heartbeats() {
     let session =
         agent.session(messages.map(|message| v1::SessionUp { message: Some(message) })).await.expect("opens");
 
-    let ((started, has_started), (release, is_released)) = (oneshot::channel(), mpsc::channel::<()>());
+    let (started, has_started) = oneshot::channel();
+    let (release, is_released) = mpsc::channel::<()>();
     requests.spawn(async move { (started.send(Instant::now()), is_released.recv()) });
     let busy_since = has_started.await.expect("the only thread is taken");
     let operations = vec![Operation::Put(Key::new("xebec/test", "", "a"), "{}".into())];

@@ -29,14 +29,16 @@ fn signing_request(key: &KeyPair, group: &str, usage: &str) -> Object {
 }
 
 async fn create(api: &ApiServer, request: Object) -> Target {
-    let (admin, target) = (RequestContext::internal("test"), Target::from_object(&request).expect("a kind"));
+    let admin = RequestContext::internal("test");
+    let target = Target::from_object(&request).expect("a kind");
     Target::from_object(&Box::pin(api.create(&admin, &target, request)).await.expect("created"))
         .expect("a kind")
 }
 
 /// Approves a request and waits for the signer.
 async fn approve(api: &ApiServer, target: &Target) -> Object {
-    let (admin, mut revisions) = (RequestContext::internal("test"), api.store().revisions());
+    let admin = RequestContext::internal("test");
+    let mut revisions = api.store().revisions();
     let approval = Patch::Merge(json!({"status": {"conditions": [{"type": "Approved", "status": "True"}]}}));
     let approved = Box::pin(api.patch(&admin, &target.clone().subresource("approval"), &approval))
         .await
@@ -59,7 +61,8 @@ async fn connects(
     is_client_port: bool,
     version: &'static SupportedProtocolVersion,
 ) -> bool {
-    let (ca_der, mut roots) = (certificate_der(ca.certificate()).expect("a CA"), RootCertStore::empty());
+    let ca_der = certificate_der(ca.certificate()).expect("a CA");
+    let mut roots = RootCertStore::empty();
     let port = if is_client_port { MasterPort::Client } else { MasterPort::Peer };
     let port = listen::tests::config_for(port, server.clone(), ca);
     roots.add(ca_der.into()).expect("a CA");
@@ -68,8 +71,8 @@ async fn connects(
         .expect("supported")
         .with_root_certificates(roots)
         .with_client_cert_resolver(client.clone());
-    let ((near, far), name) =
-        (tokio::io::duplex(1 << 16), ServerName::try_from("127.0.0.1").expect("an address"));
+    let (near, far) = tokio::io::duplex(1 << 16);
+    let name = ServerName::try_from("127.0.0.1").expect("an address");
     let connecting = TlsConnector::from(Arc::new(config)).connect(name, near);
     Box::pin(futures::future::try_join(connecting, TlsAcceptor::from(Arc::new(port)).accept(far)))
         .await
@@ -80,7 +83,9 @@ async fn connects(
 async fn signed_certificate_is_a_client_and_never_a_master() {
     let master = TestMaster::start().await;
     let keys = master.shared.keys();
-    let (api, ca, key) = (&master.shared.api, keys.authority(), KeyPair::generate().expect("a key"));
+    let api = &master.shared.api;
+    let ca = keys.authority();
+    let key = KeyPair::generate().expect("a key");
     let wanted = create(api, signing_request(&key, "ops", "client auth")).await;
     let failed = approve(api, &create(api, signing_request(&key, "ops", "server auth")).await).await;
     assert!(xebec_model::condition::find(&failed, "Failed").is_some(), "{failed:?}");
@@ -119,7 +124,8 @@ async fn signed_certificate_is_a_client_and_never_a_master() {
 
 #[test]
 fn serving_certificate_is_valid_for_one_address_that_is_not_reserved() {
-    let (now, key) = (SystemClock.now(), KeyPair::generate().expect("a key"));
+    let now = SystemClock.now();
+    let key = KeyPair::generate().expect("a key");
     let ca = CertificateAuthority::create("c-1", now).expect("a CA");
     let reserved =
         ReservedAddresses::new(&["192.0.2.1:6443".to_owned()], &["10.43.0.0/16".parse().expect("a network")]);

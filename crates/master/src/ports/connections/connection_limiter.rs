@@ -85,7 +85,8 @@ impl ConnectionLimiter {
             let oldest = table.evictable.keys().next().copied();
             table.evict(oldest?);
         }
-        let (number, eviction) = (table.next, CancellationToken::new());
+        let number = table.next;
+        let eviction = CancellationToken::new();
         table.next += 1;
         table.held += 1;
         let permits = table.sources.entry(source).or_default();

@@ -36,7 +36,8 @@ pub(super) async fn open_stream(master: &MasterContext) -> Result<BackupStream, 
         tokio::task::yield_now().await;
         Ok(BackupResponse { part: Some(Part::Data(chunk)) })
     });
-    let (node, time) = (master.node.clone(), master.now().as_second().to_string());
+    let node = master.node.clone();
+    let time = master.now().as_second().to_string();
     let record = stream::once(async move {
         let transaction = Transaction {
             operations: vec![Operation::Put(last_backup_key(), time.into())],

@@ -27,10 +27,12 @@ fn slice(address: &str) -> Value {
 #[test]
 fn changes_of_services_and_endpoints_take_effect() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let remote_pod = net.serve("pod3", "10.42.1.2:8080");
     let store = Arc::new(Store::default());
     put(&store, &slice("10.42.0.2"));
-    let (cancel, master_store) = (CancellationToken::new(), Arc::clone(&store));
+    let cancel = CancellationToken::new();
+    let master_store = Arc::clone(&store);
     let stop = cancel.clone();
     let proxy = net.start_on_node(move || async move {
         let mut master = FakeMaster::with_store(master_store).await;

@@ -71,8 +71,8 @@ fn tcp_ends_in_the_same_ways() {
         let listener = net.in_namespace("pod1", || TcpListener::bind("10.42.0.2:8080").expect("bound"));
         let cases = endings.iter().flat_map(|ending| [(ending, true), (ending, false)]);
         let observed = cases.map(|(ending, by_client)| {
-            let (mut client, (mut server, peer)) =
-                (net.connect("pod2", service).expect("connected"), listener.accept().expect("accepted"));
+            let mut client = net.connect("pod2", service).expect("connected");
+            let (mut server, peer) = listener.accept().expect("accepted");
             server.set_read_timeout(TIMEOUT).expect("a timeout");
             client.write_all(b"x").and_then(|()| server.read_exact(&mut [0])).expect("relayed");
             format!(
@@ -93,7 +93,8 @@ fn datagrams_of_any_size_and_refusals_arrive() {
             socket.set_read_timeout(TIMEOUT).map(|()| socket).expect("a timeout")
         });
         client.connect(service).expect("connected");
-        let (mut buffer, mut observed) = (vec![0; 1 << 16], Vec::new());
+        let mut buffer = vec![0; 1 << 16];
+        let mut observed = Vec::new();
         for size in [0, 1, 1473, 65_507] {
             client.send(&buffer[..size]).expect("sent");
             let (length, peer) = server.recv_from(&mut buffer).expect("received");

@@ -15,7 +15,8 @@ const EXTERNAL: &str = "192.0.2.7:80";
 
 /// `web` with an endpoint on another node for clients inside, and these for clients outside.
 fn web_with_local_policy(outside: &[(&str, bool)]) -> ServicePort {
-    let (inside, outside) = (web(&ENDPOINTS[1..]), web(outside));
+    let inside = web(&ENDPOINTS[1..]);
+    let outside = web(outside);
     ServicePort {
         external_addresses: vec![address(EXTERNAL)],
         outside_endpoints: outside.endpoints,
@@ -38,7 +39,8 @@ fn is_dropped(net: &TestNetwork, to: &str) -> bool {
 #[test]
 fn a_local_external_policy_applies_to_outside_connections_only() {
     let Some(net) = network_with_external_address() else { return };
-    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let remote_pod = net.serve("pod3", "10.42.1.2:8080");
     let engine = net.engine();
     let assert_inside_clients_served = || {
         for (from, to) in [
@@ -87,7 +89,8 @@ fn a_local_external_policy_applies_to_outside_connections_only() {
 #[test]
 fn a_local_external_policy_applies_to_datagrams() {
     let Some(net) = network_with_external_address() else { return };
-    let (local_pod, remote_pod) = (net.echo("pod1", "10.42.0.2:8080"), net.echo("pod3", "10.42.1.2:8080"));
+    let local_pod = net.echo("pod1", "10.42.0.2:8080");
+    let remote_pod = net.echo("pod3", "10.42.1.2:8080");
     let engine = net.engine();
     let request = |from: &str, to: &str, timeout| {
         let client = net.in_namespace(from, || UdpSocket::bind("0.0.0.0:0").expect("bound"));

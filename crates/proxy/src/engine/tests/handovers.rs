@@ -11,7 +11,8 @@ use crate::handover;
 
 /// The first successor dies, and the second takes over.
 pub(super) async fn replace(engine: Engine, ports: &[ServicePort], node: &ProxyNode) -> Engine {
-    let (nft::TableSettings { services, pods, .. }, states) = (engine.settings, [engine.pause()]);
+    let nft::TableSettings { services, pods, .. } = engine.settings;
+    let states = [engine.pause()];
     let (abandoned, _) = UnixStream::pair().expect("sockets");
     handover::send(abandoned, &states).expect_err("nobody answers");
     let predecessor =
@@ -45,11 +46,11 @@ fn a_successor_tries_again_after_a_broken_handover() {
 #[test]
 fn no_byte_is_lost_or_repeated_while_the_receiver_lags() {
     let Some(net) = TestNetwork::new() else { return };
-    let (listener, engine) =
-        (net.in_namespace("pod1", || TcpListener::bind("10.42.0.2:8080").expect("bound")), net.engine());
+    let listener = net.in_namespace("pod1", || TcpListener::bind("10.42.0.2:8080").expect("bound"));
+    let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[..1])]);
-    let (client, (server, _)) =
-        (net.connect("pod2", "10.43.0.5:80").expect("connected"), listener.accept().expect("accepted"));
+    let client = net.connect("pod2", "10.43.0.5:80").expect("connected");
+    let (server, _) = listener.accept().expect("accepted");
     let sent: Vec<u8> = (0..8_u32 << 20).flat_map(u32::to_be_bytes).collect();
     // The second direction runs after the first has ended.
     for (mut sender, mut receiver) in [(&client, &server), (&server, &client)] {
@@ -72,8 +73,8 @@ fn no_byte_is_lost_or_repeated_while_the_receiver_lags() {
 #[test]
 fn no_client_is_refused_and_each_keeps_its_endpoint() {
     let Some(net) = TestNetwork::new() else { return };
-    let (_servers, engine) =
-        ([net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080")], net.engine());
+    let _servers = [net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080")];
+    let engine = net.engine();
     let sticky = ServicePort { affinity: Some(Duration::from_secs(600)), ..web(&ENDPOINTS) };
     engine.apply(&[sticky, ServicePort { protocol: Protocol::Udp, ..web(&ENDPOINTS[..1]) }]);
     let [server, client] = ["pod1", "pod2"]
@@ -81,7 +82,8 @@ fn no_client_is_refused_and_each_keeps_its_endpoint() {
     server.set_read_timeout(Some(Duration::from_secs(10))).expect("a timeout");
     let udp_source =
         || client.send_to(b"x", "10.43.0.5:80").and_then(|_| server.recv_from(&mut [0])).expect("relayed");
-    let (first_source, net) = (udp_source(), &net);
+    let first_source = udp_source();
+    let net = &net;
     std::thread::scope(|scope| {
         let clients = [("pod2", "10.43.0.5:80"), ("outside", "10.99.0.1:30080")].map(|(from, to)| {
             scope.spawn(move || {

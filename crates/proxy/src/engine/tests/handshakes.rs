@@ -25,7 +25,8 @@ fn a_client_is_refused_until_the_endpoint_listens_and_then_gets_one_connection()
     }
     let server = net.in_namespace("pod1", || TcpListener::bind("10.42.0.2:8080").expect("bound"));
     for (from, to) in CLIENTS {
-        let (mut client, mut greeting) = (net.connect(from, to).expect("connected"), String::new());
+        let mut client = net.connect(from, to).expect("connected");
+        let mut greeting = String::new();
         server.accept().expect("the proxy").0.write_all(b"hello").expect("sent");
         client.read_to_string(&mut greeting).expect("greeted");
         assert_eq!(greeting, "hello");
@@ -36,7 +37,8 @@ fn a_client_is_refused_until_the_endpoint_listens_and_then_gets_one_connection()
 #[test]
 fn a_burst_of_clients_is_served() {
     let Some(net) = TestNetwork::new() else { return };
-    let (_server, engine) = (net.serve("pod1", "10.42.0.2:8080"), net.engine());
+    let _server = net.serve("pod1", "10.42.0.2:8080");
+    let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[..1])]);
     std::thread::scope(|scope| {
         for (from, to) in CLIENTS.repeat(8) {
@@ -54,7 +56,8 @@ fn without_the_log_group_clients_are_accepted_first() {
     let Some(net) = TestNetwork::new() else { return };
     let _other_reader = net
         .in_namespace("node", || PacketLog::bind(nft::log_group(IpFamily::V4)).expect("the group is free"));
-    let (_server, engine) = (net.serve("pod1", "10.42.0.2:8080"), net.engine());
+    let _server = net.serve("pod1", "10.42.0.2:8080");
+    let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[..1])]);
     assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
     engine.stop();

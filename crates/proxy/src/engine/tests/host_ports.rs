@@ -24,7 +24,8 @@ fn web_on_port_22() -> ServicePort {
 fn tcp_ports_of_the_host_take_precedence() {
     let Some(net) = TestNetwork::new() else { return };
     let local_pod = net.serve("pod1", "10.42.0.2:8080");
-    let (ssh, daemon) = (net.serve("node", "0.0.0.0:22"), net.serve("node", "10.99.0.1:30080"));
+    let ssh = net.serve("node", "0.0.0.0:22");
+    let daemon = net.serve("node", "10.99.0.1:30080");
     let engine = net.engine();
     engine.apply(&[web_on_port_22()]);
     for from in ["outside", "pod2", "pod3", "node"] {
@@ -67,7 +68,8 @@ fn open_connections_do_not_keep_the_host_from_binding_their_port() {
 #[test]
 fn udp_ports_of_the_host_take_precedence() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, daemon) = (net.echo("pod1", "10.42.0.2:8080"), net.echo("node", "0.0.0.0:22"));
+    let local_pod = net.echo("pod1", "10.42.0.2:8080");
+    let daemon = net.echo("node", "0.0.0.0:22");
     let engine = net.engine();
     engine.apply(&[ServicePort { protocol: Protocol::Udp, ..web_on_port_22() }]);
     let request = |to: &str| {

@@ -10,7 +10,8 @@ const REMOTE_ENDPOINT: Endpoint = Endpoint {
 #[test]
 fn a_terminating_pod_finishes_its_connections_even_after_a_selector_has_moved() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
+    let local_pod = net.serve("pod1", "10.42.0.2:8080");
+    let remote_pod = net.serve("pod3", "10.42.1.2:8080");
     let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[1..])]);
     let [mut drained, unlisted] =
@@ -58,8 +59,9 @@ fn a_pending_connect_moves_on_when_its_endpoint_is_removed() {
 #[test]
 fn after_a_selector_has_moved_only_the_connections_to_a_dead_pod_end() {
     let Some(net) = TestNetwork::new() else { return };
-    let (blue, dead, engine) =
-        (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"), net.engine());
+    let blue = net.serve("pod1", "10.42.0.2:8080");
+    let dead = net.serve("pod3", "10.42.1.2:8080");
+    let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[..1])]);
     let to_blue = net.connect_to_server("pod2", "10.43.0.5:80", &blue);
     engine.apply(&[web(&ENDPOINTS[1..])]);

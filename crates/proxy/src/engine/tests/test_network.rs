@@ -131,7 +131,8 @@ impl TestNetwork {
         let stop = Arc::new(AtomicBool::new(false));
         let listener = self.in_namespace(host, || TcpListener::bind(address).expect("bound"));
         let bound = listener.local_addr().expect("bound");
-        let (stopping, name) = (Arc::clone(&stop), self.name(host));
+        let stopping = Arc::clone(&stop);
+        let name = self.name(host);
         let (spoke, speakers) = mpsc::channel();
         let thread = std::thread::spawn(move || {
             while let Ok((mut client, peer)) = listener.accept() {
@@ -356,7 +357,8 @@ pub(super) struct TcpTestServer {
 impl Drop for TcpTestServer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        let (name, bound) = (self.name.clone(), self.bound);
+        let name = self.name.clone();
+        let bound = self.bound;
         // A last connection unblocks `accept`.
         let waking = std::thread::spawn(move || {
             enter(&name);

@@ -52,7 +52,8 @@ fn request(net: &TestNetwork, from: &str, to: &str) -> String {
 #[test]
 fn replies_come_from_the_requested_address() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.echo("pod1", "10.42.0.2:5353"), net.echo("pod3", "10.42.1.2:5353"));
+    let local_pod = net.echo("pod1", "10.42.0.2:5353");
+    let remote_pod = net.echo("pod3", "10.42.1.2:5353");
     let engine = net.engine();
     engine.apply(&[dns(&ENDPOINTS[..1])]);
     for (from, to, expected) in [
@@ -102,7 +103,8 @@ fn a_burst_arrives_complete_and_in_order() {
 #[test]
 fn a_flow_keeps_its_endpoint_until_that_is_removed() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.echo("pod1", "10.42.0.2:5353"), net.echo("pod3", "10.42.1.2:5353"));
+    let local_pod = net.echo("pod1", "10.42.0.2:5353");
+    let remote_pod = net.echo("pod3", "10.42.1.2:5353");
     let engine = net.engine();
     engine.apply(&[dns(&ENDPOINTS)]);
     let client = client(&net, "pod2", "10.43.0.10:53");
@@ -155,7 +157,8 @@ fn a_flow_leaves_a_refusing_endpoint() {
 #[test]
 fn a_thousand_flows_spread_over_the_endpoints() {
     let Some(net) = TestNetwork::new() else { return };
-    let (local_pod, remote_pod) = (net.echo("pod1", "10.42.0.2:5353"), net.echo("pod3", "10.42.1.2:5353"));
+    let local_pod = net.echo("pod1", "10.42.0.2:5353");
+    let remote_pod = net.echo("pod3", "10.42.1.2:5353");
     let engine = net.engine();
     engine.apply(&[dns(&ENDPOINTS)]);
     let answers: Vec<String> = (0..1000).map(|_| request(&net, "pod2", "10.43.0.10:53")).collect();

@@ -98,7 +98,8 @@ proptest! {
     /// Lookup by key and lookup by number always agree, and the bound holds.
     #[test]
     fn lookups_by_key_and_number_agree(steps in prop::collection::vec(step(), 0..100)) {
-        let (mut flows, mut now) = (table(5), 0);
+        let mut flows = table(5);
+        let mut now = 0;
         for (step, elapsed_ms) in steps {
             now += elapsed_ms;
             match step {

@@ -94,7 +94,8 @@ fn full_disk_leaves_the_old_format() {
 
 /// A log in sled with entries 0 to 59, after a change to its records.
 fn edited_log(change: impl FnOnce(&sled::Tree)) -> (TempDir, Result<SledLog, DatabaseError>) {
-    let (dir, cipher) = (tempfile::tempdir().expect("temporary folder"), RecordCipher::default());
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let cipher = RecordCipher::default();
     let positions =
         LogPositions { vote: Some(vote(1)), last: Some(log_id(1, 59)), ..LogPositions::default() };
     sled_log::write(dir.path(), &cipher, positions, |indexes| Ok(indexes.map(entry).collect()))

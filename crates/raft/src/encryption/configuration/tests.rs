@@ -5,14 +5,16 @@ use crate::encryption::tests::{IDENTITY, aesgcm, configuration};
 
 #[test]
 fn first_encrypting_provider_of_any_entry_writes() {
-    let (one, two) = (aesgcm("one", 1), aesgcm("two", 2));
+    let one = aesgcm("one", 1);
+    let two = aesgcm("two", 2);
     let writer = |entries: &[&[&str]]| {
         let providers = KeyProviders::parse(&configuration(entries)).expect("valid");
         providers.writer.map(|writer| writer.name().to_string())
     };
     assert_eq!(writer(&[&[IDENTITY, &one]]), None);
     assert_eq!(writer(&[&[IDENTITY], &[&two, &one], &[&two]]).as_deref(), Some("aesgcm key \"two\""));
-    let (short, medium) = (STANDARD.encode([1; 16]), STANDARD.encode([1; 24]));
+    let short = STANDARD.encode([1; 16]);
+    let medium = STANDARD.encode([1; 24]);
     let both = format!("aesgcm: {{keys: [{{name: b, secret: {short}}}, {{name: a, secret: {medium}}}]}}");
     assert_eq!(writer(&[&[&both]]).as_deref(), Some("aesgcm key \"b\""));
 }

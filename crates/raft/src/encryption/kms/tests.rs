@@ -93,7 +93,9 @@ fn provider(socket: &str, timeout: &str) -> String {
 
 #[tokio::test]
 async fn folder_follows_the_key_of_a_plugin_on_an_abstract_socket() {
-    let (mut folder, socket, local) = (TestFolder::new(), request_uid(), aesgcm("one", 1));
+    let mut folder = TestFolder::new();
+    let socket = request_uid();
+    let local = aesgcm("one", 1);
     let change_plugin = serve(UnixListener::bind(format!("\0{socket}")).expect("bound"));
     let kms = provider(&format!("/@{socket}"), "1m30s");
     folder.run(&[&local]).await;

@@ -136,8 +136,8 @@ fn purged_segments_are_reused_and_their_old_batches_ignored() {
 fn truncated_entries_stay_gone() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let mut wal = open(dir.path()).expect("opens");
-    let (first, second) =
-        ([0, 1, 2, 3].map(|index| entry(1, index, 700)), [1, 2].map(|index| entry(2, index, 9)));
+    let first = [0, 1, 2, 3].map(|index| entry(1, index, 700));
+    let second = [1, 2].map(|index| entry(2, index, 9));
     // One batch has appends, a truncation, more appends, and another truncation.
     wal.write(LogPositions { last: Some(log_id(2, 1)), ..wal.positions() }, first.iter().chain(&second))
         .expect("written");

@@ -45,8 +45,8 @@ async fn concurrent_proposals_share_their_syncs_and_get_their_own_replies() {
     let single = start_single(dir.path(), 1).await;
     single.node.propose(&create("taken", 1)).await.expect("accepted");
     let syncs = || single.node.handle.log.status.syncs.load(std::sync::atomic::Ordering::Relaxed);
-    let (before, transactions) =
-        (syncs(), ["a", "taken", "b", "a", "c", "d", "e", "f"].map(|name| create(name, 1)));
+    let before = syncs();
+    let transactions = ["a", "taken", "b", "a", "c", "d", "e", "f"].map(|name| create(name, 1));
     let replies = futures::future::try_join_all(transactions.iter().map(|it| single.node.propose(it)))
         .await
         .expect("answered");
@@ -82,7 +82,8 @@ async fn hanging_disk_of_a_follower_does_not_hold_the_log() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let members = start_three(&dir).await;
     let leader = wait_for_leader(&members).await;
-    let (leader, follower) = (&members[leader], &members[(leader + 1) % 3]);
+    let follower = &members[(leader + 1) % 3];
+    let leader = &members[leader];
     let hanging = HangingDisk::new(follower.node.handle.log.status.clone());
     for _ in 0..60 {
         leader.node.propose(&overwrite("busy", 1 << 20)).await.expect("two are a quorum");

@@ -107,7 +107,8 @@ async fn exhausted_disk_delays_writes_until_there_is_room() {
     }
     let disk = SmallDisk::mount(320);
     let member = start_single(disk.path(), 1).await;
-    let (handle, mut written) = (&member.node.handle, 0);
+    let handle = &member.node.handle;
+    let mut written = 0;
     eventually("the log has its spares", || {
         crate::disk::space::used_bytes(&disk.path().join("m1/log")) >= 40 << 20
     })
@@ -158,7 +159,8 @@ async fn missing_file_of_records_is_rebuilt_or_awaited() {
     let dir = root.path();
     populate(dir).await;
     run_again(dir, 1).await;
-    let (log, aside) = (dir.join("m1/log/0000000000000000.wal"), dir.join("aside"));
+    let log = dir.join("m1/log/0000000000000000.wal");
+    let aside = dir.join("aside");
     fs::rename(&log, &aside).expect("moved");
     assert!(start_error(dir).await.expect("refused").contains("has an identity but no log"));
     assert!(!log.exists());
@@ -180,7 +182,8 @@ async fn inaccessible_folder_is_not_reported_as_damaged() {
     let read_only = start_error(dir).await.expect("refused");
     disk.remount("rw");
     // Reading the memory at address 0 is an I/O error.
-    let (log, aside) = (dir.join("m1/log/0000000000000000.wal"), dir.join("aside"));
+    let log = dir.join("m1/log/0000000000000000.wal");
+    let aside = dir.join("aside");
     fs::rename(&log, &aside).expect("moved");
     std::os::unix::fs::symlink("/proc/self/mem", &log).expect("linked");
     let failing = start_error(dir).await.expect("refused");

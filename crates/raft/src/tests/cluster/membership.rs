@@ -66,7 +66,8 @@ async fn any_member_can_transfer_leadership() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let members = start_three(&dir).await;
     let leader = wait_for_leader(&members).await;
-    let (requester, successor) = ((leader + 1) % 3, (leader + 2) % 3);
+    let requester = (leader + 1) % 3;
+    let successor = (leader + 2) % 3;
     // The successor refuses unless it has the whole log.
     members[successor].node.barrier().await.expect("read barrier passes");
     members[requester].node.transfer(Some(members[successor].id)).await.expect("transfer starts");
@@ -127,7 +128,8 @@ async fn next_leader_completes_a_joint_change() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let members = start_three(&dir).await;
     let leader = wait_for_leader(&members).await;
-    let (remaining, leaving) = ((leader + 1) % 3, (leader + 2) % 3);
+    let remaining = (leader + 1) % 3;
+    let leaving = (leader + 2) % 3;
     let configs = || {
         let metrics = members[leader].node.handle.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -24,8 +24,8 @@ async fn messages_with_missing_fields_are_refused() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
     let valid_envelope = envelope(&single, &dir);
-    let (mut raft, mut peer) =
-        (RaftClient::new(channel(&single).await), PeerClient::new(channel(&single).await));
+    let mut raft = RaftClient::new(channel(&single).await);
+    let mut peer = PeerClient::new(channel(&single).await);
     let statuses = [
         raft.vote(v1::VoteRequest::default()).await.expect_err("refused"),
         raft.vote(v1::VoteRequest { envelope: valid_envelope.clone(), ..Default::default() })

@@ -80,7 +80,8 @@ async fn follower_that_was_set_back_elects_nobody() {
     let [leader, follower, third] = start_replicated(&dir).await;
     let follower = take_copy(&dir, follower).await;
     write_through(&follower, "later").await;
-    let (follower, leader) = (follower.stop().await, leader.stop().await);
+    let follower = follower.stop().await;
+    let leader = leader.stop().await;
     set_back(&dir, follower.id);
     // Its network comes up after its first round of reports.
     let isolation = Isolation::new(cluster_id(dir.path()), follower.id);
@@ -101,13 +102,16 @@ async fn follower_that_was_set_back_elects_nobody() {
 async fn leader_with_entries_that_a_majority_lost_rebuilds() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let [leader, follower, third] = start_replicated(&dir).await;
-    let (follower, third) = (take_copy(&dir, follower).await, third.stop().await);
+    let follower = take_copy(&dir, follower).await;
+    let third = third.stop().await;
     for name in ["lost-1", "lost-2", "lost-3"] {
         write_through(&follower, name).await;
     }
-    let (leader, follower) = (leader.stop().await, follower.stop().await);
+    let leader = leader.stop().await;
+    let follower = follower.stop().await;
     set_back(&dir, follower.id);
-    let (follower, third) = (follower.restart(&dir).await, third.restart(&dir).await);
+    let follower = follower.restart(&dir).await;
+    let third = third.restart(&dir).await;
     wait_for_leader(&[&follower, &third]).await;
     write_through(&third, "new").await;
     let returned = leader.restart(&dir).await;
@@ -126,7 +130,8 @@ async fn member_with_other_objects_is_found_under_load() {
     write_through(&follower, "busy").await;
     let stopped = follower.stop().await;
     {
-        let (folder, cipher) = (dir.path().join(format!("m{}", stopped.id)), RecordCipher::default());
+        let folder = dir.path().join(format!("m{}", stopped.id));
+        let cipher = RecordCipher::default();
         let mut stores = crate::node::stores::OpenStores::open(&folder, "m", &cipher, true).expect("opens");
         stores.applied.state.apply(&create("invented", 10), 1).expect("applies");
         stores.store.replace(stores.applied);

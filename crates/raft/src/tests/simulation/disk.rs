@@ -32,7 +32,8 @@ fn path_of(fd: RawFd) -> PathBuf {
 
 /// Called before each write.
 pub(super) fn record_write(fd: RawFd, offset: u64, length: usize) {
-    let (file, mut replaced) = (path_of(fd), vec![0; length]);
+    let file = path_of(fd);
+    let mut replaced = vec![0; length];
     File::open(&file).and_then(|file| file.read_at(&mut replaced, offset)).expect("readable");
     UNSYNCED.with_borrow_mut(|writes| writes.push(UnsyncedWrite { file, offset, replaced }));
 }
@@ -88,7 +89,8 @@ pub(super) fn copy_folder(from: &Path, to: &Path) {
     fs::create_dir(to).expect("created");
     for entry in fs::read_dir(from).expect("a folder") {
         let entry = entry.expect("readable");
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        let from = entry.path();
+        let to = to.join(entry.file_name());
         if from.is_dir() {
             copy_folder(&from, &to);
         } else if from.extension().is_none_or(|extension| extension != "spare") {

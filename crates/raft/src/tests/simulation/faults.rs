@@ -112,7 +112,8 @@ async fn inject(cluster: &mut SimulatedCluster, fault: Fault, victim: u64) {
         Fault::InventObject => {
             cluster.kill(victim).await;
             state_disk::change(&cluster.folder(victim).join("state"), |mut state| {
-                let (revision, key) = (state.revision(), Key::new("secrets", "default", "invented"));
+                let revision = state.revision();
+                let key = Key::new("secrets", "default", "invented");
                 let operations = vec![Operation::Put(key, "{}".into())];
                 state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("applies");
                 state.reverted([].iter(), revision)
@@ -156,7 +157,8 @@ async fn replace_member(cluster: &mut SimulatedCluster, victim: u64) {
 
 /// Restores a snapshot of the member's machine, in half of the cases while the leader is down.
 async fn set_back(cluster: &mut SimulatedCluster, victim: u64) {
-    let (folder, copy) = (cluster.folder(victim), cluster.folder(victim).with_extension("copy"));
+    let folder = cluster.folder(victim);
+    let copy = cluster.folder(victim).with_extension("copy");
     disk::copy_folder(&folder, &copy);
     // The others must have heard of something that the copy lacks.
     let position = |cluster: &SimulatedCluster| cluster.node(victim).statistics().report.position;

@@ -70,7 +70,8 @@ pub(super) fn all_running() -> Vec<RunningMember> {
 impl Host {
     /// Takes a worker's steps, each after the time that a disk would need. Returns what joining its thread would do.
     pub(crate) fn adopt<W: DiskWorker>(self: Arc<Self>, worker: W) -> impl FnOnce() + Send + Sync {
-        let (host, milliseconds) = (self.clone(), if W::NAME == BatchWriter::NAME { 1..12 } else { 1..800 });
+        let host = self.clone();
+        let milliseconds = if W::NAME == BatchWriter::NAME { 1..12 } else { 1..800 };
         let worker = Arc::new(Mutex::new(Some(worker)));
         let unless_crashed = Arc::downgrade(&worker);
         let goes_on = |slot: &Mutex<Option<W>>| {

@@ -88,8 +88,10 @@ async fn call(from: Arc<Host>, to: u64, request: Request<Body>) -> Result<Respon
         random::pause(1..20).await;
         return Err(to_status(ConnectError(io::Error::from(io::ErrorKind::ConnectionRefused).into())));
     };
-    let (outbound, inbound) = (Link { from: from.clone(), to: to.clone() }, Link { from: to, to: from });
-    let (request, (raft, peer)) = (request.map(|body| outbound.carry_body(body)), node.services());
+    let outbound = Link { from: from.clone(), to: to.clone() };
+    let inbound = Link { from: to, to: from };
+    let request = request.map(|body| outbound.carry_body(body));
+    let (raft, peer) = node.services();
     let Ok(response) = if request.uri().path().starts_with("/xebec.raft.v1.Raft/") {
         raft.oneshot(request).await
     } else {

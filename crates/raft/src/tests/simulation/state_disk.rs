@@ -15,7 +15,8 @@ thread_local! {
 }
 
 pub(crate) fn open(path: &Path, durable_position: SharedDurablePosition) -> (StateStore, LoadedState) {
-    let (loaded, path) = (load(path), path.to_owned());
+    let loaded = load(path);
+    let path = path.to_owned();
     let write = move |pending: PendingState| {
         let Some(applied) = pending.next else { return Ok(None) };
         let last = applied.last;

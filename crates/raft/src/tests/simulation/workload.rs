@@ -49,7 +49,8 @@ struct SharedHistory(Arc<Mutex<History>>);
 
 impl Workload {
     pub(super) fn start() -> Self {
-        let (history, stop) = (SharedHistory::default(), CancellationToken::new());
+        let history = SharedHistory::default();
+        let stop = CancellationToken::new();
         let clients = (0..CLIENTS).map(|_| run_client(history.clone(), stop.clone())).collect();
         Self { history, stop, clients }
     }
@@ -68,9 +69,11 @@ impl Workload {
             hashes.insert(node.state().hash());
         }
         assert_eq!(hashes.len(), 1, "the members end with different objects");
-        let (history, mut hasher) = (self.history.lock(), DefaultHasher::new());
+        let history = self.history.lock();
+        let mut hasher = DefaultHasher::new();
         history.hash(&mut hasher);
-        let (writes, reads) = (history.acknowledged.len(), history.reads.len());
+        let writes = history.acknowledged.len();
+        let reads = history.reads.len();
         cluster.trace(format_args!("{writes} writes, {reads} reads, history {:x}", hasher.finish()));
     }
 }
@@ -103,7 +106,8 @@ impl SharedHistory {
         if node.barrier().await.is_err() {
             return;
         }
-        let (state, mut history) = (node.state(), self.lock());
+        let state = node.state();
+        let mut history = self.lock();
         let revision = state.revision();
         assert!(revision >= newest, "a read shows revision {revision}, after a client has seen {newest}");
         let objects =
@@ -121,7 +125,8 @@ impl SharedHistory {
             operations: vec![Operation::Put(key, value.clone())],
             ..Transaction::default()
         };
-        let (outcome, mut history) = (node.propose(&transaction).await, self.lock());
+        let outcome = node.propose(&transaction).await;
+        let mut history = self.lock();
         match outcome {
             Ok(TransactionReply::Applied { revisions }) => {
                 let revision = revisions[0];
@@ -153,10 +158,12 @@ impl History {
 
     fn check(&self, state: &State) {
         assert!(state.revision() >= self.newest, "revision {} is lost", self.newest);
-        let (mut objects, mut values) = (Objects::new(), BTreeSet::new());
+        let mut objects = Objects::new();
+        let mut values = BTreeSet::new();
         let mut reads = self.reads.iter().skip_while(|(revision, _)| *revision == 0).peekable();
         for event in state.events(RESOURCE, 0).expect("all events fit into the ring") {
-            let (revision, value) = (event.revision, &event.value);
+            let revision = event.revision;
+            let value = &event.value;
             assert!(values.insert(value), "the write at {revision} took effect twice");
             assert!(!self.rejected.contains(value), "the write at {revision} was reported as not written");
             assert!(self.acknowledged.get(&revision).is_none_or(|it| it == value), "{revision} was replaced");

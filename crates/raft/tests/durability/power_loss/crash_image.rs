@@ -25,7 +25,8 @@ impl SeededRandom {
 /// Resets `live` and `durable` to the surviving data: the synced bytes, and with `reordering` about
 /// half of the unsynced pages.
 pub(crate) fn lose_power(dir: &Path, mut reordering: Option<&mut SeededRandom>) {
-    let (live, durable) = (dir.join("live"), dir.join("durable"));
+    let live = dir.join("live");
+    let durable = dir.join("durable");
     if let Some(random) = &mut reordering {
         for path in files(&live) {
             let name = path.strip_prefix(&live).expect("path is inside the folder");

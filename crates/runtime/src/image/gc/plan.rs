@@ -16,7 +16,8 @@ pub(super) struct ImageUsage {
 
 /// The distance to the low threshold, if the usage is over the high one.
 pub(super) fn bytes_to_free(capacity_bytes: u64, available_bytes: u64) -> Option<u64> {
-    let (used_bytes, one_percent) = (capacity_bytes.saturating_sub(available_bytes), capacity_bytes / 100);
+    let used_bytes = capacity_bytes.saturating_sub(available_bytes);
+    let one_percent = capacity_bytes / 100;
     (used_bytes > one_percent * HIGH_THRESHOLD_PERCENT)
         .then(|| used_bytes - one_percent * LOW_THRESHOLD_PERCENT)
 }
@@ -34,7 +35,8 @@ pub(super) fn plan_removals<'a>(
     }
     let mut candidates: Vec<&ImageUsage> = images.iter().filter(|image| image.is_removable).collect();
     candidates.sort_by_key(|image| image.info.last_used);
-    let (mut removals, mut freed_bytes) = (Vec::new(), 0);
+    let mut removals = Vec::new();
+    let mut freed_bytes = 0;
     for image in candidates {
         if freed_bytes >= target_bytes {
             break;

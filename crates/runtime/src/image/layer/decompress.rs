@@ -148,14 +148,16 @@ mod tests {
 
     #[test]
     fn large_windows_wait_for_each_other_and_small_ones_do_not() {
-        let (budget, running, canceled) =
-            (Semaphore::new(WINDOW_BUDGET_BYTES), CancellationToken::new(), CancellationToken::new());
+        let budget = Semaphore::new(WINDOW_BUDGET_BYTES);
+        let running = CancellationToken::new();
+        let canceled = CancellationToken::new();
         canceled.cancel();
         let read_all = |frames: &[u8], cancel: &CancellationToken| {
             let mut reader = ZstdReader::new(frames, &budget, cancel.clone());
             io::copy(&mut reader, &mut io::sink()).map_err(|error| error.to_string())
         };
-        let (small, large) = (frame(23), frame(27));
+        let small = frame(23);
+        let large = frame(27);
         let late_large = [small.as_slice(), &large].concat();
         let mut holder = ZstdReader::new(large.as_slice(), &budget, running.clone());
         holder.read_exact(&mut [0]).expect("the budget is free");

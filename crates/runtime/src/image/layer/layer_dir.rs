@@ -73,7 +73,9 @@ impl LayerDir {
     }
 
     fn replace_first_link(&self, path: &Path) -> io::Result<Option<PathBuf>> {
-        let (mut folder, mut walked, mut names) = (self.root.try_clone()?, PathBuf::new(), path.iter());
+        let mut folder = self.root.try_clone()?;
+        let mut walked = PathBuf::new();
+        let mut names = path.iter();
         while let Some(name) = names.next() {
             match open_folder(&folder, Path::new(name)) {
                 Ok(next) => folder = next,

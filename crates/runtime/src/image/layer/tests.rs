@@ -29,7 +29,8 @@ fn unpack_entries(entries: &[(EntryType, &str, &str)]) -> io::Result<TempDir> {
         tar.append(&header, io::empty()).expect("appends");
     }
     let scratch = TempDir::new().expect("tempdir");
-    let (dir, neighbor) = (scratch.path().join("layer"), scratch.path().join("neighbor"));
+    let dir = scratch.path().join("layer");
+    let neighbor = scratch.path().join("neighbor");
     fs::create_dir(&dir).expect("mkdir");
     fs::write(&neighbor, "intact").expect("write");
     let unpacked = unpack(tar.into_inner().expect("finishes").as_slice(), &dir);
@@ -151,7 +152,8 @@ fn headers_paths_and_errors_are_bounded() {
 #[test]
 fn implied_folders_count_as_files() {
     let extract = |path| {
-        let (dir, bytes) = (TempDir::new().expect("tempdir"), archive(&[own_entry(b'0', path)]));
+        let dir = TempDir::new().expect("tempdir");
+        let bytes = archive(&[own_entry(b'0', path)]);
         extract::extract(bytes.as_slice(), dir.path(), 3).map_err(|error| error.to_string())
     };
     assert_eq!(extract("a/b/file"), Ok(()));
@@ -160,7 +162,8 @@ fn implied_folders_count_as_files() {
 
 #[test]
 fn cancellation_ends_an_endless_layer() {
-    let (dir, cancel) = (TempDir::new().expect("tempdir"), CancellationToken::new());
+    let dir = TempDir::new().expect("tempdir");
+    let cancel = CancellationToken::new();
     cancel.cancel();
     let error = unpack_until(io::repeat(0), dir.path(), &cancel).expect_err("is canceled");
     assert_eq!(error.to_string(), "the pull was canceled");

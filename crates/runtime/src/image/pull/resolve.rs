@@ -66,7 +66,8 @@ fn platform_name(platform: &Platform) -> String {
 
 /// Some tools leave the platform empty, which is accepted.
 fn check_platform(config: &ImageConfiguration) -> Result<(), PullError> {
-    let (os, architecture) = (config.os(), config.architecture());
+    let os = config.os();
+    let architecture = config.architecture();
     let assumed = if architecture.to_string().is_empty() { &Arch::default() } else { architecture };
     if decode::is_native(os, assumed) {
         return Ok(());
@@ -85,7 +86,8 @@ fn distinct_layers(manifest: &ImageManifest, config: &ImageConfiguration) -> io:
     if diff_ids.len() != manifest.layers().len() {
         return Err(io::Error::other("the config and the manifest list different numbers of layers"));
     }
-    let (mut layers, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut layers = Vec::new();
+    let mut seen = BTreeSet::new();
     for (layer, diff_id) in manifest.layers().iter().zip(diff_ids) {
         if seen.insert(diff_id.clone()) {
             layers.push(RemoteLayer {

@@ -51,7 +51,8 @@ impl TestNode {
 
     /// Requires root.
     fn with_disk(size: &str) -> TestNode {
-        let (dir, options) = (TempDir::new().expect("tempdir"), format!("size={size},huge=never"));
+        let dir = TempDir::new().expect("tempdir");
+        let options = format!("size={size},huge=never");
         nix::mount::mount(Some("tmpfs"), dir.path(), Some("tmpfs"), MsFlags::empty(), Some(&*options))
             .expect("mount");
         TestNode::in_dir(dir, "")

@@ -42,7 +42,8 @@ impl LayerUnpacker {
     ) -> Result<(mpsc::Sender<Bytes>, impl Future<Output = Result<(), PullError>>), RuntimeError> {
         let (input, chunks) = mpsc::channel(QUEUED_CHUNKS);
         let (report, outcome) = oneshot::channel();
-        let (staging, running) = (self.staging.clone(), self.threads.token());
+        let staging = self.staging.clone();
+        let running = self.threads.token();
         let cancel = CancellationToken::new();
         let cancel_on_drop = cancel.clone().drop_guard();
         let spawned = thread::Builder::new().name("unpack-layer".into()).spawn(move || {

@@ -74,7 +74,8 @@ impl RequestFailure {
     }
 
     pub(super) fn from_transport(url: &Url, error: reqwest::Error) -> RequestFailure {
-        let (server, error) = (server_address(url), error.without_url());
+        let server = server_address(url);
+        let error = error.without_url();
         let cause = root_cause(&error);
         if is_plain_http(&error) {
             let advice = format!("for plain HTTP, add \"http://{server}\" to the endpoints of its mirrors");

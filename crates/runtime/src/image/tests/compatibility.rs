@@ -136,7 +136,8 @@ fn documents_are_validated_and_bounded() {
 #[test]
 fn stored_image_stays_usable_although_it_would_be_refused_now() {
     let dir = TempDir::new().expect("tempdir");
-    let (store, diff_id) = (ImageStore::open(dir.path()).expect("opens"), Digest::from_bytes(b""));
+    let store = ImageStore::open(dir.path()).expect("opens");
+    let diff_id = Digest::from_bytes(b"");
     fs::create_dir(store.layer_path(&diff_id)).expect("mkdir");
     let process = json!({"user": 1000, "Env": vec!["A=b"; 20_000]});
     let config = json!({"config": process, "rootfs": {"diff_ids": vec![&diff_id; 600]}}).to_string();
@@ -174,7 +175,8 @@ fn docker_manifest_list_resolves_to_this_platform() {
 fn config_and_manifest_have_the_bytes_of_earlier_releases() {
     let process =
         r#"{"User":"u","Env":["A=b"],"Entrypoint":["e"],"Cmd":["c"],"WorkingDir":"/","StopSignal":"3"}"#;
-    let (digest, arch) = (Digest::from_bytes(b""), Arch::default());
+    let digest = Digest::from_bytes(b"");
+    let arch = Arch::default();
     for process in [process, "{}"] {
         let config = encode::config(serde_json::from_str(process).expect("valid JSON"), &digest);
         let rootfs = format!(r#"{{"type":"layers","diff_ids":["{digest}"]}}"#);

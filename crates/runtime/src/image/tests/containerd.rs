@@ -62,7 +62,8 @@ fn generated_images_have_the_tree_that_containerd_gives_them() {
     let node = MemoryStore::new();
     let containerd = ContainerdDaemon::start(node.dir.path());
     let run: u64 = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
-    let (mut refusals, mut differences) = (Vec::new(), Vec::new());
+    let mut refusals = Vec::new();
+    let mut differences = Vec::new();
     for seed in (0..IMAGES).map(|index| run.wrapping_mul(IMAGES).wrapping_add(index)) {
         let name = format!("test.example/seed:{seed}");
         let archive = node.write_archive(&name, &generate_image(seed));
@@ -76,7 +77,8 @@ fn generated_images_have_the_tree_that_containerd_gives_them() {
         let root = node.dir.path().join(seed.to_string());
         fs::create_dir(&root).expect("mkdir");
         expect_success(containerd.images(&["mount", "--rw", &name]).arg(&root));
-        let (mut expected, found) = (describe_tree(&root), describe_tree(&node.mount(&name)));
+        let mut expected = describe_tree(&root);
+        let found = describe_tree(&node.mount(&name));
         // A correct listing is no fault.
         expected.retain(|path, file| file != LISTED_WHITEOUT || found.contains_key(path));
         let mut paths = expected.keys().chain(found.keys());

@@ -77,7 +77,8 @@ fn deepest_folder_inherits() {
     if !root_or_skip("mounts") {
         return;
     }
-    let (node, path) = (MemoryStore::new(), "d/".repeat(MAX_DEPTH - 1));
+    let node = MemoryStore::new();
+    let path = "d/".repeat(MAX_DEPTH - 1);
     import(&node, "deep", &[folder(&path, 0o700, 7), file(&format!("{path}file"))]);
     assert_eq!(mode_and_owner(&node, "deep", &path), (0o700, 7));
 }

@@ -26,7 +26,8 @@ pub(super) struct GeneratedLayer {
 
 pub(super) fn generate_image(seed: u64) -> Vec<GeneratedLayer> {
     let mut random = StdRng::seed_from_u64(seed);
-    let (count, folders_have_xattrs) = (random.random_range(1..=4), random.random());
+    let count = random.random_range(1..=4);
+    let folders_have_xattrs = random.random();
     let mut generator = LayerGenerator { random, folders_have_xattrs, entries: Vec::new() };
     (0..count).map(|level| generator.layer(level == 0)).collect()
 }
@@ -89,7 +90,8 @@ impl LayerGenerator {
     }
 
     fn add_entries(&mut self, is_lowest: bool) {
-        let (folder, name) = (self.folder(), self.file_name());
+        let folder = self.folder();
+        let name = self.file_name();
         let start = self.pick(&["", "", "./", "/", "x/../", "../"]).as_bytes();
         let path = |name: &[u8]| [start, &folder, name].concat();
         let is_b_unused = !self.entries.iter().any(|entry| entry.path.windows(2).any(|part| part == b"b/"));
@@ -180,7 +182,8 @@ impl LayerGenerator {
         let mut add = |key: &str, value: &str| {
             entry.records.extend(pax_record(&format!("GNU.sparse.{key}"), value.as_bytes()))
         };
-        let (version, size) = (self.pick(&["0.0", "0.1", "1.0"]), (count * 700).to_string());
+        let version = self.pick(&["0.0", "0.1", "1.0"]);
+        let size = (count * 700).to_string();
         if version == "1.0" {
             [("major", "1"), ("minor", "0"), ("realsize", &size)]
                 .into_iter()

@@ -97,7 +97,8 @@ fn describe_file(path: &Path, now: i64) -> String {
     if file.is_file() {
         text += &format!(" {}", Digest::from_bytes(&fs::read(path).expect("reads")));
     }
-    let (mut names, mut value) = ([0_u8; 1024], [0_u8; 1024]);
+    let mut names = [0_u8; 1024];
+    let mut value = [0_u8; 1024];
     let length = rustix::fs::llistxattr(path, &mut names[..]).expect("lists");
     let names = str::from_utf8(&names[..length]).expect("the names are ASCII").split_terminator('\0');
     let mut names: Vec<&str> = names.filter(|name| !name.starts_with("trusted.xebec.")).collect();

@@ -45,7 +45,9 @@ impl RawEntry {
     pub(in crate::image) fn encode(&self, dialect: TarDialect) -> Vec<u8> {
         let extension =
             |type_flag, content| RawEntry { content, ..RawEntry::new(type_flag, "ext") }.encode(dialect);
-        let (mut bytes, mut records, mut header) = (Vec::new(), Vec::new(), [0_u8; 512]);
+        let mut bytes = Vec::new();
+        let mut records = Vec::new();
+        let mut header = [0_u8; 512];
         let mut put = |offset: usize, field: &[u8]| header[offset..][..field.len()].copy_from_slice(field);
         let (prefix, name) = self.split_path(dialect);
         put(345, prefix);
@@ -68,7 +70,8 @@ impl RawEntry {
             (329, 8, "", self.device[0]),
             (337, 8, "", self.device[1]),
         ] {
-            let (digits, fits) = (width - 1, (0..1_i64 << (3 * (width - 1))).contains(&number));
+            let digits = width - 1;
+            let fits = (0..1_i64 << (3 * (width - 1))).contains(&number);
             if dialect == TarDialect::Gnu && (!fits || number % 2 == 1) {
                 let mut field = i128::from(number).to_be_bytes()[16 - width..].to_vec();
                 field[0] |= 0x80;

@@ -102,7 +102,8 @@ pub(super) fn sync(
         }
         tracing::warn!(table = table.name, "another program changed the nftables table; restoring it");
     }
-    let (mut transaction, rules) = (NftTransaction::new(table), rules(&settings));
+    let mut transaction = NftTransaction::new(table);
+    let rules = rules(&settings);
     let rule_count = rules.len();
     transaction.replace_table(&[PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING]);
     transaction.add_set(FROM_NODES, settings.family);

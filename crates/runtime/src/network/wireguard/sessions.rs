@@ -52,15 +52,14 @@ impl PeerSessions {
     pub(super) fn new(key: WireGuardKey) -> Self {
         let public_key = PublicKey::from(key.public_key());
         let rate_limiter = Arc::new(RateLimiter::new(&public_key, HANDSHAKES_PER_SECOND));
-        let (numbers, peers, routes) = Default::default();
         Self {
             key,
             public_key,
             rate_limiter,
-            numbers,
+            numbers: Default::default(),
             last_number: 0,
-            peers,
-            routes,
+            peers: Default::default(),
+            routes: Default::default(),
             buffer: vec![0; BUFFER_BYTES],
         }
     }
@@ -137,7 +136,8 @@ impl PeerSessions {
                 }
             }
         }
-        (peer.endpoint, peer.early_handshakes) = (Some(from), 0);
+        peer.endpoint = Some(from);
+        peer.early_handshakes = 0;
         while let TunnResult::WriteToNetwork(queued) = peer.tunnel.decapsulate(None, &[], &mut self.buffer) {
             sink.send_to_peer(queued, from);
         }
@@ -196,10 +196,8 @@ mod tests {
 
     #[test]
     fn a_peer_sends_only_from_its_own_ranges_and_is_answered_where_it_called_from() {
-        let (address, key) = (
-            |node: u8| SocketAddr::from(([192, 0, 2, node], node.into())),
-            |node: u8| WireGuardKey([node + 1; 32]),
-        );
+        let address = |node: u8| SocketAddr::from(([192, 0, 2, node], node.into()));
+        let key = |node: u8| WireGuardKey([node + 1; 32]);
         let mut nodes = [(0, 1), (1, 0)].map(|(own, other)| {
             let peer = WireGuardPeer {
                 endpoint: (own == 0).then(|| address(other)),
@@ -209,9 +207,9 @@ mod tests {
             node.set_peers(&[(key(other).public_key(), peer)].into());
             node
         });
-        let (wire, packet) = (Wire::default(), |from: u8, to: u8| {
-            vec![0x45, 0, 0, 20, 0, 0, 0, 0, 64, 6, 0, 0, 10, 0, from, 2, 10, 0, to, 2]
-        });
+        let wire = Wire::default();
+        let packet =
+            |from: u8, to: u8| vec![0x45, 0, 0, 20, 0, 0, 0, 0, 64, 6, 0, 0, 10, 0, from, 2, 10, 0, to, 2];
         for (sender, from, to) in [(1, 1, 0), (0, 7, 1), (0, 0, 1), (0, 0, 7)] {
             nodes[sender].encrypt(&packet(from, to), &wire);
         }

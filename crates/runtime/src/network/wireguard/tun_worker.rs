@@ -29,8 +29,8 @@ pub(super) struct TunWorker(Option<(watch::Sender<Option<WireGuardNetwork>>, Joi
 
 impl TunWorker {
     pub(super) fn start() -> io::Result<Self> {
-        let (ends, (sender, networks)) =
-            (TunnelEnds { tun: open_tun()?, udp: open_port()? }, watch::channel(None));
+        let ends = TunnelEnds { tun: open_tun()?, udp: open_port()? };
+        let (sender, networks) = watch::channel(None);
         let thread = std::thread::Builder::new().name("wireguard".into()).spawn(move || {
             if let Err(error) = ends.serve(networks) {
                 tracing::warn!(%error, "the WireGuard device has failed");
@@ -77,8 +77,9 @@ impl PacketSink for TunnelEnds {
 
 impl TunnelEnds {
     fn serve(&self, mut networks: watch::Receiver<Option<WireGuardNetwork>>) -> io::Result<()> {
-        let (mut sessions, mut buffer, mut next_tick) =
-            (None::<PeerSessions>, vec![0; BUFFER_BYTES], Instant::now());
+        let mut sessions = None::<PeerSessions>;
+        let mut buffer = vec![0; BUFFER_BYTES];
+        let mut next_tick = Instant::now();
         while let Ok(has_changed) = networks.has_changed() {
             if has_changed && let Some(network) = networks.borrow_and_update().clone() {
                 sessions.take_if(|sessions| sessions.key != network.key);

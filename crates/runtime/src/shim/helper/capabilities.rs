@@ -87,7 +87,8 @@ pub(super) fn grant(
     mut available: u64,
     devices_restricted: bool,
 ) -> GrantedCapabilities {
-    let (added, dropped) = (&security.add_capabilities, &security.drop_capabilities);
+    let added = &security.add_capabilities;
+    let dropped = &security.drop_capabilities;
     let has_all = |names: &[String]| names.iter().any(|name| name.eq_ignore_ascii_case("ALL"));
     let mut wanted = match (has_all(added), has_all(dropped)) {
         (_, true) => 0,

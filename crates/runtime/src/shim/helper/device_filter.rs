@@ -209,8 +209,10 @@ mod tests {
         let mut position = 0;
         loop {
             let BpfInstruction { operation, registers: pair, offset, value } = program[position];
-            let (target, source) = (usize::from(pair & 15), usize::from(pair >> 4));
-            let (current, value) = (registers[target], value as u64);
+            let target = usize::from(pair & 15);
+            let source = usize::from(pair >> 4);
+            let current = registers[target];
+            let value = value as u64;
             position += 1;
             let jumps = match operation {
                 JUMP_IF_EQUAL => current == value,

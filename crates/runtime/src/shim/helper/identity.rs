@@ -160,7 +160,8 @@ impl PreparedIdentity {
 
     /// The kernel reports success for an id that means "unchanged". It keeps groups sorted, as ours are.
     fn has_ids(&self, groups: &[Gid]) -> nix::Result<bool> {
-        let (user, group) = (unistd::getresuid()?, unistd::getresgid()?);
+        let user = unistd::getresuid()?;
+        let group = unistd::getresgid()?;
         Ok([user.real, user.effective, user.saved] == [Uid::from_raw(self.identity.uid); 3]
             && [group.real, group.effective, group.saved] == [Gid::from_raw(self.identity.gid); 3]
             && unistd::getgroups()? == groups)

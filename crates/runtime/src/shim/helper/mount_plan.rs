@@ -65,7 +65,8 @@ impl MountPlanner<'_> {
 
     /// The mounts by their resolved targets. Of two with one target, the pod's own wins, and then the later one.
     fn find_targets(&self, mut staged: Vec<Mount>) -> Result<BTreeMap<PathBuf, Mount>, ShimFailure> {
-        let (mut tree, mut by_target) = (MountTree::new(self.root), BTreeMap::new());
+        let mut tree = MountTree::new(self.root);
+        let mut by_target = BTreeMap::new();
         staged.sort_by_key(|mount| mount.target.components().count());
         for mount in staged {
             let mount = with_resolved_target(&tree, mount)?;
@@ -80,7 +81,8 @@ impl MountPlanner<'_> {
             });
         }
         let security = &self.request.spec.security;
-        let (label, has_devices) = (security.file_label(), security.privileged);
+        let label = security.file_label();
+        let has_devices = security.privileged;
         let declared = DeclaredVolumes { root: self.root, work: self.work, label, has_devices };
         let volumes = declared.create(&tree, &self.request.process.volumes)?;
         by_target.extend(volumes.into_iter().map(|mount| (mount.target.clone(), mount)));
@@ -89,7 +91,8 @@ impl MountPlanner<'_> {
 
     /// What the containers of a pod share. As under the kubelet, /etc/hosts stays writable in a read-only root.
     fn shared_files(&self) -> [Mount; 4] {
-        let (run, read_only) = (&self.config.run_dir, self.request.spec.security.read_only_root);
+        let run = &self.config.run_dir;
+        let read_only = self.request.spec.security.read_only_root;
         let memory = if self.config.spec.host_ipc { "/dev/shm".into() } else { run.join("shm") };
         [
             Mount::bind(memory, "/dev/shm", false),

@@ -80,7 +80,8 @@ impl MountTree {
 
     /// The absolute path without links and `..`. It need not exist.
     pub(super) fn resolve(&self, path: &Path) -> Result<PathBuf, PathError> {
-        let (mut resolved, mut rest) = (PathBuf::from("/"), path.to_owned());
+        let mut resolved = PathBuf::from("/");
+        let mut rest = path.to_owned();
         for _ in 0..=MAX_PATH_NAMES {
             let mut parts = rest.components();
             let Some(part) = parts.next() else { return Ok(resolved) };

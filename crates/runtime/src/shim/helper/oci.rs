@@ -60,7 +60,8 @@ pub(super) struct ConfigurationInputs<'a> {
 /// The command of the pod, or else that of the image. A pod's command also replaces the image's
 /// arguments. The entrypoint `[""]` is how an image removes that of its base.
 pub(super) fn command(request: &StartRequest) -> Vec<String> {
-    let (spec, image) = (&request.spec, &request.process);
+    let spec = &request.spec;
+    let image = &request.process;
     let image_entrypoint = image.entrypoint.clone().filter(|words| *words != [""]).unwrap_or_default();
     let image_cmd = image.cmd.clone().unwrap_or_default();
     let (head, tail) = match (spec.command.is_empty(), spec.args.is_empty()) {

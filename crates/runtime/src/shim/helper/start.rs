@@ -141,7 +141,9 @@ fn configure(
     merged: &Path,
     warnings: &mut Vec<String>,
 ) -> Result<PreparedIdentity, ShimFailure> {
-    let (config, request, security) = (job.config, job.request, &job.request.spec.security);
+    let config = job.config;
+    let request = job.request;
+    let security = &job.request.spec.security;
     let hierarchies = CgroupHierarchies::detect();
     let root = RootedDir::open(merged).map_err(io_failure("opening the image"))?;
     let user = user::resolve(&root, &request.process.user, security)
@@ -248,7 +250,8 @@ fn supported_limits(
         missing
     };
     if is_unsupported("cpu", requested.cpu_request_millis.is_some() || requested.cpu_limit_millis.is_some()) {
-        (settable.cpu_request_millis, settable.cpu_limit_millis) = (None, None);
+        settable.cpu_request_millis = None;
+        settable.cpu_limit_millis = None;
     } else {
         // A container without a request gets the minimum, as with the kubelet.
         settable.cpu_request_millis.get_or_insert(0);

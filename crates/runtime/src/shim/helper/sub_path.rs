@@ -55,7 +55,8 @@ pub(super) fn open(volume: &Path, path: &Path) -> Result<OwnedFd, SubPathError> 
     // `O_PATH`, since opening a named pipe would block.
     let flags = libc::O_PATH | libc::O_DIRECTORY;
     let root: OwnedFd = File::options().read(true).custom_flags(flags).open(volume)?.into();
-    let (mut prefix, mut found) = (PathBuf::new(), root.try_clone()?);
+    let mut prefix = PathBuf::new();
+    let mut found = root.try_clone()?;
     for part in path.components() {
         let name = match part {
             Component::Normal(name) => name,
@@ -106,7 +107,8 @@ mod tests {
     fn sub_path_stays_inside_its_volume() {
         let dir = tempfile::tempdir().expect("tempdir succeeds");
         let dir = fs::canonicalize(dir.path()).expect("canonicalize succeeds");
-        let (volume, host) = (dir.join("v"), dir.join("host"));
+        let volume = dir.join("v");
+        let host = dir.join("host");
         for folder in [&volume, &host, &volume.join("..now"), &volume.join("real")] {
             fs::create_dir(folder).expect("create_dir succeeds");
         }

@@ -31,7 +31,8 @@ fn mount_empty_root(pods: &Path) -> io::Result<()> {
     private_dir(pods)?;
     // After a crash, the runtime removes this folder as an incomplete sandbox.
     let dir = tempfile::tempdir_in(pods)?;
-    let (layer, root) = (dir.path().join("layer"), OverlayRoot::new(dir.path()));
+    let layer = dir.path().join("layer");
+    let root = OverlayRoot::new(dir.path());
     private_dir(&layer)?;
     root.mount(&[layer], false)?;
     root.unmount();

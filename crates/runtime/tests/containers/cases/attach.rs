@@ -43,7 +43,9 @@ pub(super) async fn attach_to_a_terminal() {
     let node = TestNode::new().await;
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     let mut spec = node.container("a-0", "exec sh");
-    (spec.tty, spec.stdin, spec.stdin_once) = (true, true, true);
+    spec.tty = true;
+    spec.stdin = true;
+    spec.stdin_once = true;
     node.runtime.start_container("u1", spec).await.expect("starts");
     let mut handle = node.runtime.attach("u1", "a-0", true).await.expect("attaches");
     let size = TerminalSize { columns: 120, rows: 40 };
@@ -63,7 +65,8 @@ pub(super) async fn stdin_once_closes_after_the_first_client() {
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     for (id, once) in [("a-0", true), ("b-0", false)] {
         let mut spec = node.container(id, "cat; echo over");
-        (spec.stdin, spec.stdin_once) = (true, once);
+        spec.stdin = true;
+        spec.stdin_once = once;
         node.runtime.start_container("u1", spec).await.expect("starts");
         let mut handle = node.runtime.attach("u1", id, true).await.expect("attaches");
         send(&handle, "text\n").await;
@@ -87,7 +90,8 @@ pub(super) async fn older_shim_reports_unsupported_requests() {
     let error = node.runtime.attach("u1", "a-0", false).await.expect_err("too old").to_string();
     assert!(error.contains("older version") && error.contains("logs -f"), "{error}");
     let mut with_sub_path = node.container("b-0", "exec sleep 1000");
-    let (volume, written) = (node.dir.clone(), "logs".to_owned());
+    let volume = node.dir.clone();
+    let written = "logs".to_owned();
     let source = MountSource::Below { volume, path: "logs".into(), written };
     with_sub_path.mounts.push(Mount::from_source(source, "/v", false));
     let error = node.runtime.start_container("u1", with_sub_path).await.expect_err("too old").to_string();

@@ -195,7 +195,8 @@ pub(super) async fn mounts_and_limits() {
 pub(super) async fn sub_path_mounts() {
     let node = TestNode::new().await;
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
-    let (volume, host) = (node.dir.join("volume"), node.dir.join("host"));
+    let volume = node.dir.join("volume");
+    let host = node.dir.join("host");
     for folder in [&volume, &host] {
         fs::create_dir(folder).expect("mkdir");
     }
@@ -204,7 +205,8 @@ pub(super) async fn sub_path_mounts() {
     symlink("file", volume.join("link")).expect("symlink");
     symlink(&host, volume.join("trap")).expect("symlink");
     let below = |path: &str, target: &str| {
-        let (volume, written) = (volume.clone(), "$(PART)".to_owned());
+        let volume = volume.clone();
+        let written = "$(PART)".to_owned();
         let source = MountSource::Below { volume, path: path.into(), written };
         Mount::from_source(source, target, false)
     };
@@ -263,7 +265,8 @@ pub(super) async fn host_network_and_privileged() {
 pub(super) async fn host_processes() {
     let node = TestNode::new().await;
     let mut sandbox = node.sandbox("u1");
-    (sandbox.host_pid, sandbox.host_ipc) = (true, true);
+    sandbox.host_pid = true;
+    sandbox.host_ipc = true;
     node.runtime.run_sandbox(sandbox).await.expect("runs");
     // Without a PID namespace, child processes would outlive the container.
     let script = "sleep 1000 & echo $!; sleep 0.1; exit 3";

@@ -40,7 +40,8 @@ pub(super) async fn block_device_is_usable_as_requested() {
     let device =
         |read_only| BlockDevice { host_path: disk.clone(), container_path: "/data/disk".into(), read_only };
     let script = "(exec 3< /data/disk) 2>&1; (exec 3<> /data/disk) 2>&1; test -b /data/disk";
-    let (permitted, denied) = ("No such device or address", "Operation not permitted");
+    let permitted = "No such device or address";
+    let denied = "Operation not permitted";
     for (id, read_only, expected) in
         [("a-0", false, [permitted, permitted]), ("b-0", true, [permitted, denied])]
     {
@@ -59,7 +60,8 @@ pub(super) async fn block_device_is_usable_as_requested() {
 pub(super) async fn volume_at_dev_is_left_unchanged() {
     let node = TestNode::new().await;
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
-    let (dev, message) = (node.dir.join("dev"), node.dir.join("message"));
+    let dev = node.dir.join("dev");
+    let message = node.dir.join("message");
     fs::create_dir(&dev).expect("creates");
     for (path, text) in [(dev.join("ptmx"), "kept\n"), (dev.join("log"), ""), (message.clone(), "above\n")] {
         fs::write(path, text).expect("writes");

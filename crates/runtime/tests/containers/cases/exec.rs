@@ -66,7 +66,8 @@ pub(super) async fn exec_streams() {
     let chunk = bytes::Bytes::from(vec![b'x'; 300_000]);
     handle.input.send(ExecInput::Stdin(chunk)).await.expect("input is accepted");
     handle.input.send(ExecInput::CloseStdin).await.expect("input is accepted");
-    let (mut bytes, mut code) = (0, None);
+    let mut bytes = 0;
+    let mut code = None;
     while let Some(event) = handle.output.recv().await {
         match event {
             ExecEvent::Stdout(chunk) => bytes += chunk.len(),
@@ -150,8 +151,10 @@ pub(super) async fn exec_streams_are_full_duplex() {
     let options = ExecOptions { stdin: true, ..ExecOptions::default() };
     let handle = node.runtime.exec("u1", "a-0", vec!["cat".into()], options).await.expect("runs");
     // More than every buffer on the way, so that each side waits for the other.
-    let (chunk, count) = (bytes::Bytes::from(vec![b'x'; 64 << 10]), 128);
-    let (input, mut output) = (handle.input, handle.output);
+    let chunk = bytes::Bytes::from(vec![b'x'; 64 << 10]);
+    let count = 128;
+    let input = handle.input;
+    let mut output = handle.output;
     let feeding = tokio::spawn(async move {
         for _ in 0..count {
             input.send(ExecInput::Stdin(chunk.clone())).await.expect("input is accepted");

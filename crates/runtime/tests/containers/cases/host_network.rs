@@ -26,7 +26,8 @@ fn shell(script: &str) -> String {
 }
 
 async fn set_network(node: &TestNode, manage_firewall: bool) {
-    let (own, peer) = ([10, 88, 1, 1].into(), [10, 88, 1, 2].into());
+    let own = [10, 88, 1, 1].into();
+    let peer = [10, 88, 1, 2].into();
     let network = NodeNetwork {
         wireguard: None,
         pod_cidrs: vec!["10.77.1.0/24".into()],

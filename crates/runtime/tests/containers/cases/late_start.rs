@@ -47,7 +47,8 @@ pub(super) async fn a_late_start_keeps_its_files() {
             let node = TestNode::open(&dir).await;
             let freezer = Freezer::new(&dir, "podu1/a-0");
             freezer.set(true);
-            let (agent, spec) = (node.runtime.clone(), node.container("a-0", "exec sleep 1000"));
+            let agent = node.runtime.clone();
+            let spec = node.container("a-0", "exec sleep 1000");
             let start = tokio::spawn(async move { agent.start_container("u1", spec).await });
             eventually(async || freezer.has_processes().then_some(())).await;
             tokio::time::pause();

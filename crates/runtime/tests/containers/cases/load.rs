@@ -36,7 +36,10 @@ pub(super) async fn many_pods_at_once() {
 /// Prints latencies without asserting on them.
 pub(super) async fn print_latencies() {
     let node = TestNode::new().await;
-    let (mut sandboxes, mut containers, mut execs, mut removals) = (vec![], vec![], vec![], vec![]);
+    let mut sandboxes = vec![];
+    let mut containers = vec![];
+    let mut execs = vec![];
+    let mut removals = vec![];
     for round in 0..10 {
         let uid = format!("u{round}");
         let started = Instant::now();

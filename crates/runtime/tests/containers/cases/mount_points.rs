@@ -55,7 +55,9 @@ pub(super) async fn dangling_links_are_resolved_inside_the_root() {
     ];
     for (id, mounts) in [("a-0", vec![token_mount]), ("b-0", nested)] {
         let change = |spec: &mut ContainerSpec| {
-            (spec.image, spec.mounts, spec.working_dir) = ("links".into(), mounts, Some("/work".into()));
+            spec.image = "links".into();
+            spec.mounts = mounts;
+            spec.working_dir = Some("/work".into());
         };
         node.start_sleeper("u1", id, change).await.expect("starts");
         let script =
@@ -106,7 +108,9 @@ pub(super) async fn unusable_paths_are_explained() {
         ("dev-link", Vec::new(), "/"),
     ] {
         let change = |spec: &mut ContainerSpec| {
-            (spec.image, spec.mounts, spec.working_dir) = (image.into(), mounts, Some(working_dir.into()));
+            spec.image = image.into();
+            spec.mounts = mounts;
+            spec.working_dir = Some(working_dir.into());
         };
         errors +=
             &format!("{}\n", node.start_sleeper("u1", "a-0", change).await.expect_err("does not start"));

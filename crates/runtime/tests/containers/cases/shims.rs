@@ -57,7 +57,8 @@ pub(super) async fn sigterm_gives_containers_their_grace() {
 }
 
 pub(super) async fn purge_removes_only_the_pods_of_its_folder() {
-    let (node, neighbor) = (TestNode::new().await, TestNode::new().await);
+    let node = TestNode::new().await;
+    let neighbor = TestNode::new().await;
     for (node, uid, host_network) in
         [(&node, "whole", false), (&node, "damaged", false), (&neighbor, "kept", true)]
     {

@@ -20,7 +20,8 @@ async fn host_user(node: &TestNode, uid: &str, id: &str) -> u32 {
 
 pub(super) async fn pod_has_its_own_ids() {
     let node = TestNode::new().await;
-    let (volume, secrets) = (node.dir.join("volume"), node.dir.join("secrets"));
+    let volume = node.dir.join("volume");
+    let secrets = node.dir.join("secrets");
     fs::create_dir(&volume).expect("creates");
     let sysctls = vec![("net.ipv4.ping_group_range".to_owned(), "7 9".to_owned())];
     let spec = SandboxSpec { sysctls, memory_dirs: vec![secrets.clone()], ..own_users(&node, "u1") };

@@ -17,7 +17,9 @@ fn patches_match_the_kubernetes_library() {
     for line in CASES.lines() {
         let mut case = map(serde_json::from_str(line).expect("one JSON document per line"));
         let mut take = |key: &str| case.remove(key).unwrap_or_default();
-        let (name, patch, expected) = (take("kind"), map(take("patch")), take("result"));
+        let name = take("kind");
+        let patch = map(take("patch"));
+        let expected = take("result");
         let (api_version, kind) = name.as_str().and_then(|name| name.rsplit_once('/')).expect("a kind");
         let object_type = schema_table::for_kind(api_version, kind).expect("a schema");
         let patched = apply(object_type, map(take("object")), &patch).map(Value::Object);
@@ -32,7 +34,8 @@ fn patches_match_the_kubernetes_library() {
 fn normalize(value: Value) -> Value {
     match value {
         Value::Object(map) => {
-            let (port, is_port) = (map.get("port").cloned(), map.contains_key("port"));
+            let port = map.get("port").cloned();
+            let is_port = map.contains_key("port");
             let is_default = |field: &str, value: &Value| {
                 is_port
                     && (field == "protocol" && value == "TCP"

@@ -27,7 +27,8 @@ pub(super) fn from_tree<T: DeserializeOwned>(
     scalars: PlainScalars,
 ) -> Result<T, YamlError> {
     let empty = || Node::Scalar(Scalar { text: String::new(), is_plain: true, tag: None, line: 0 });
-    let (node, path) = (&root.unwrap_or_else(empty), FieldPath::ROOT);
+    let node = &root.unwrap_or_else(empty);
+    let path = FieldPath::ROOT;
     T::deserialize(NodeReader { node, path, line: 0, scalars }).map_err(|error| error.inner)
 }
 
@@ -96,7 +97,8 @@ impl<'a> NodeReader<'a> {
         own: &[MappingEntry],
         visitor: V,
     ) -> Result<V::Value, ReadError> {
-        let (mut entries, mut keys) = (Vec::new(), HashSet::new());
+        let mut entries = Vec::new();
+        let mut keys = HashSet::new();
         if let Some(again) = own.iter().find(|entry| !entry.is_merge && !keys.insert(&entry.key)) {
             let error = YamlError::new(again.line, "the map has this key twice");
             return Err(ReadError { inner: error, is_located: true });

@@ -186,7 +186,8 @@ impl TreeComposer<'_> {
 
     fn sequence(&mut self, line: usize, level: usize) -> Result<NodeWithDepth, YamlError> {
         check_level(level, line)?;
-        let (mut items, mut deepest) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut deepest = 0;
         loop {
             let event = self.next()?;
             if event.data == EventData::SequenceEnd {
@@ -200,7 +201,8 @@ impl TreeComposer<'_> {
 
     fn mapping(&mut self, line: usize, level: usize) -> Result<NodeWithDepth, YamlError> {
         check_level(level, line)?;
-        let (mut entries, mut deepest) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut deepest = 0;
         loop {
             let event = self.next()?;
             if event.data == EventData::MappingEnd {

@@ -49,7 +49,8 @@ async fn a_failure_quotes_no_output() {
         ("echo secret >&2; exit 3", "it has ended with exit status: 3: the node's log has its message"),
         ("echo secret", "its answer is no CredentialProviderResponse of the configured apiVersion"),
     ] {
-        let (dir, warnings) = (tempfile::tempdir().expect("a folder"), std::cell::RefCell::new(Vec::new()));
+        let dir = tempfile::tempdir().expect("a folder");
+        let warnings = std::cell::RefCell::new(Vec::new());
         let providers = CredentialProviders::new(Some(configure(dir.path(), script, json!({}))));
         let found =
             providers.lookup(&"a.test/x".parse().expect("a name"), |it| warnings.borrow_mut().push(it)).await;

@@ -59,16 +59,15 @@ impl CsiVolumes {
         records: Arc<VolumeRecords>,
         tokens: Arc<TokenCache>,
     ) -> Self {
-        let (locks, drivers, reported_in_use) = Default::default();
         Self {
             node_name: node_name.to_owned(),
             client,
             kubelet_dir,
             records,
             tokens,
-            locks,
-            drivers,
-            reported_in_use,
+            locks: Default::default(),
+            drivers: Default::default(),
+            reported_in_use: Default::default(),
         }
     }
 
@@ -91,7 +90,8 @@ impl CsiVolumes {
         &self,
         request: &'a VolumeRequest,
     ) -> Result<CsiPublication<'a>, VolumeError> {
-        let (name, is_inline) = (request.csi_driver().unwrap_or_default(), request.claim.is_none());
+        let name = request.csi_driver().unwrap_or_default();
+        let is_inline = request.claim.is_none();
         let driver = self.drivers.connect(name).await?;
         let settings = self.client.find(csi_driver::KIND, "", name).await?.unwrap_or_default();
         check_lifecycle(name, &settings, is_inline)?;

@@ -26,7 +26,9 @@ impl ExternalVolumes {
         &self,
         request: &VolumeRequest,
     ) -> Result<(VolumeRecord, bool), VolumeError> {
-        let (uid, name, volume) = (request.pod.uid(), request.name.as_str(), &request.volume);
+        let uid = request.pod.uid();
+        let name = request.name.as_str();
+        let volume = &request.volume;
         let is_local = spec::LOCAL.is_set(volume);
         let source = self.find_source(request)?;
         let (path, backend) = match &source {
@@ -37,7 +39,8 @@ impl ExternalVolumes {
                 (self.kubelet_dir.pod_volume(uid, kind, name), backend)
             }
         };
-        let (is_block, read_only) = (request.is_block(), request.read_only);
+        let is_block = request.is_block();
+        let read_only = request.read_only;
         let record = VolumeRecord {
             volume_uid: volume.uid().to_owned(),
             path,

@@ -67,7 +67,8 @@ impl LocalPathRoot {
 
     /// A node that is installed anew under its old name has lost the marks together with the folders.
     fn is_from_earlier_install(&self, volume: &Object) -> io::Result<bool> {
-        let (created, started) = (object::metadata::CREATION_TIMESTAMP.find(volume), self.first_start()?);
+        let created = object::metadata::CREATION_TIMESTAMP.find(volume);
+        let started = self.first_start()?;
         Ok(created.is_some_and(|created| started.duration_since(created) > MAX_CLOCK_SKEW))
     }
 

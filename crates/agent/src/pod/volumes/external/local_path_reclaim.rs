@@ -62,7 +62,9 @@ impl ExternalVolumes {
         if self.records.list()?.iter().any(|record| uses_folder(record, &folder)) {
             return Ok(());
         }
-        let (name, uid, root) = (volume.name().to_owned(), volume.uid().to_owned(), self.local_path.clone());
+        let name = volume.name().to_owned();
+        let uid = volume.uid().to_owned();
+        let root = self.local_path.clone();
         let is_terminating = volume.is_terminating();
         let removed = tokio::task::spawn_blocking(move || root.remove(&volume)).await;
         removed.map_err(io::Error::other)??;

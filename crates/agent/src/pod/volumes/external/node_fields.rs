@@ -21,7 +21,8 @@ impl ExternalVolumes {
     /// Never returns.
     pub(crate) async fn report_to_node(self: Arc<Self>, own_node: Arc<Cache>) {
         let mut node_changes = own_node.changes();
-        let (mut drivers, mut records) = (self.csi.drivers.subscribe(), self.records.subscribe());
+        let mut drivers = self.csi.drivers.subscribe();
+        let mut records = self.records.subscribe();
         let report = async {
             let mut written = None;
             loop {

@@ -68,7 +68,8 @@ mod tests {
 
     #[test]
     fn only_a_csi_volume_with_one_known_level_is_mounted_with_its_label() {
-        let (none, level) = (|| json!({}), |level: &str| json!({"seLinuxOptions": {"level": level}}));
+        let none = || json!({});
+        let level = |level: &str| json!({"seLinuxOptions": {"level": level}});
         let mounted = VolumeLabel::MountOption("system_u:object_r:container_file_t:s0:c1,c2".into());
         let recursive = json!({"seLinuxOptions": {"level": "s0:c1,c2"}, "seLinuxChangePolicy": "Recursive"});
         let privileged = json!({"privileged": true, "seLinuxOptions": {"level": "s0"}});

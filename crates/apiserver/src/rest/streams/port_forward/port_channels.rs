@@ -33,7 +33,8 @@ pub(super) async fn run(
     incoming: SocketReader,
     outgoing: mpsc::Sender<Bytes>,
 ) {
-    let (mut inputs, mut connections) = (Vec::new(), Vec::new());
+    let mut inputs = Vec::new();
+    let mut connections = Vec::new();
     for (port, data_channel) in ports.into_iter().zip((0..).step_by(2)) {
         for channel in [data_channel, data_channel + 1] {
             if outgoing.send(channels::message(channel, &port.to_le_bytes())).await.is_err() {

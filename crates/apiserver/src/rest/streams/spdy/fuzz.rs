@@ -25,7 +25,8 @@ pub fn check_spdy(input: &[u8]) {
 
 /// Returns the frames before the first error.
 fn decode_frames(input: &[u8], piece_bytes: usize) -> Vec<Frame> {
-    let (mut buffer, mut frames) = (BytesMut::new(), Vec::new());
+    let mut buffer = BytesMut::new();
+    let mut frames = Vec::new();
     for piece in input.chunks(piece_bytes) {
         buffer.extend_from_slice(piece);
         while let Some(decoded) = decode(&mut buffer).transpose() {

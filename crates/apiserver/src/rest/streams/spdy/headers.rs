@@ -83,7 +83,8 @@ impl Inflater {
             }
             let dictionary = dictionary();
             self.inflate(&stored(&dictionary))?;
-            (self.begun, block) = (true, rest);
+            self.begun = true;
+            block = rest;
         }
         parse(&self.inflate(block)?)
     }
@@ -91,7 +92,8 @@ impl Inflater {
     fn inflate(&mut self, mut block: &[u8]) -> Result<Vec<u8>, HeaderError> {
         let mut out = Vec::with_capacity(4096);
         loop {
-            let (before, length) = (self.inflate.total_in(), out.len());
+            let before = self.inflate.total_in();
+            let length = out.len();
             let status = self.inflate.decompress_vec(block, &mut out, FlushDecompress::Sync);
             let read = (self.inflate.total_in() - before) as usize;
             block = &block[read..];
@@ -156,7 +158,8 @@ mod tests {
     #[test]
     fn dictionary_has_the_expected_checksum() {
         let dictionary = dictionary();
-        let (mut a, mut b) = (1_u32, 0_u32);
+        let mut a = 1_u32;
+        let mut b = 0_u32;
         for byte in &dictionary {
             a = (a + u32::from(*byte)) % 65_521;
             b = (b + a) % 65_521;
@@ -179,7 +182,8 @@ mod tests {
     #[test]
     fn responses_are_a_zlib_stream() {
         let stream = [empty(true), empty(false)].concat();
-        let (mut inflate, mut out) = (Decompress::new(true), Vec::with_capacity(100));
+        let mut inflate = Decompress::new(true);
+        let mut out = Vec::with_capacity(100);
         inflate.decompress_vec(&stream, &mut out, FlushDecompress::Sync).expect("a zlib stream");
         assert_eq!(out, [0; 8]);
         // Without the flush, kubectl loses the connection.

@@ -45,7 +45,8 @@ async fn terminating_namespace(rest: &RestFixture) -> Object {
 async fn sweeps_report_what_stays_and_what_fails() {
     let deleted = DeletedPaths::default();
     let (rest, server) = registered_with(routes(deleted.clone())).await;
-    let (api, namespace) = (&rest.api.0, terminating_namespace(&rest).await);
+    let api = &rest.api.0;
+    let namespace = terminating_namespace(&rest).await;
     assert_eq!(api.aggregator().request_sweep(&namespace), None);
     api.aggregator().sweep_unfinished().await;
     assert!(
@@ -86,7 +87,8 @@ async fn sweeps_end_once_a_namespace_is_empty_and_spare_other_namespaces() {
     let (rest, server) = registered().await;
     expose(&rest.api, server.port()).await;
     assert_eq!(reason(&rest, NAME).await, "Passed");
-    let (api, mut namespace) = (&rest.api.0, terminating_namespace(&rest).await);
+    let api = &rest.api.0;
+    let mut namespace = terminating_namespace(&rest).await;
     api.aggregator().request_sweep(&namespace);
     assert!(api.aggregator().sweep_unfinished().await);
     assert!(api.aggregator().request_sweep(&namespace).expect("swept").is_empty());

@@ -28,8 +28,8 @@ async fn serve_boats() -> RestFixture {
     let names = json!({"plural": "boats", "singular": "boat", "kind": "Boat", "listKind": "BoatList"});
     let definition = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "spec": {"group": "a.io", "scope": "Cluster", "names": names, "versions": versions}});
-    let (rest, path) =
-        (RestFixture::new().await, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/boats.a.io");
+    let rest = RestFixture::new().await;
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/boats.a.io";
     apply(&rest, path, "kubectl", definition).await;
     let status = json!({"acceptedNames": names, "conditions": [{"type": "Established", "status": "True"}]});
     merge(&rest, &format!("{path}/status"), "controller", json!({"status": status})).await;
@@ -68,7 +68,8 @@ async fn list_and_map_types_decide_the_merge_in_every_version() {
 #[tokio::test]
 async fn undeclared_fields_are_refused_unless_they_are_preserved() {
     let mut body = boat("v1", json!({"cargo": {"preserved": 1, "metadata": {"inner": 1}}}));
-    (body["root"], body["metadata"]) = (json!(1), json!({"outer": 1}));
+    body["root"] = json!(1);
+    body["metadata"] = json!({"outer": 1});
     expect![[r#"
         400 BadRequest: failed to create typed patch object (/a; a.io/v1, Kind=Boat): errors:
           .metadata.outer: field not declared in schema

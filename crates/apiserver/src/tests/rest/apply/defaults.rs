@@ -44,7 +44,8 @@ async fn the_update_strategy_of_every_workload_can_change() {
 
 #[tokio::test]
 async fn a_default_of_an_update_gives_way_but_an_applied_value_does_not() {
-    let (rest, recreate) = (RestFixture::new().await, deployment(json!({"type": "Recreate"})));
+    let rest = RestFixture::new().await;
+    let recreate = deployment(json!({"type": "Recreate"}));
     accepted(&rest.send("POST", DEPLOYMENT.trim_end_matches("/a"), &deployment(Value::Null)).await);
     assert!(refusal(&rest, DEPLOYMENT, "helm", &recreate).await.starts_with("409 "));
     let forced = apply(&rest, DEPLOYMENT, "helm&force=true", &recreate).await;

@@ -14,7 +14,8 @@ use crate::tests::{object, target};
 async fn hand_over(rest: &RestFixture, path: &str, manager: &str) {
     let metadata = rest.get(path).await.json()["metadata"].take();
     let mut entry = metadata["managedFields"][0].clone();
-    (entry["manager"], entry["operation"]) = (manager.into(), "Apply".into());
+    entry["manager"] = manager.into();
+    entry["operation"] = "Apply".into();
     let patch = json!([{"op": "replace", "path": "/metadata/managedFields", "value": [entry]},
         {"op": "replace", "path": "/metadata/resourceVersion", "value": metadata["resourceVersion"]}]);
     accepted(

@@ -38,7 +38,8 @@ fn the_class_and_the_claim_shape_the_call_and_the_volume() {
     let task = next_task(&mut cluster).expect("a call is due");
     let (request, secrets) =
         begin(&mut cluster, &task, DriverCapabilities { has_topology: false, ..FULL }).expect("a call");
-    let (mode, mount_flags) = (AccessMode::SingleNodeMultiWriter, vec!["noatime".into()]);
+    let mode = AccessMode::SingleNodeMultiWriter;
+    let mount_flags = vec!["noatime".into()];
     let expected = NewVolume {
         name: name.clone(),
         required_bytes: 2 * GIB,

@@ -36,7 +36,8 @@ impl Bucket {
         let variable = |name: &str| Some(variable(name)?.trim().to_owned()).filter(|value| !value.is_empty());
         let required =
             |name: &str| variable(name).with_context(|| format!("S3 needs credentials: set {name}"));
-        let (key, secret) = (required("AWS_ACCESS_KEY_ID")?, required("AWS_SECRET_ACCESS_KEY")?);
+        let key = required("AWS_ACCESS_KEY_ID")?;
+        let secret = required("AWS_SECRET_ACCESS_KEY")?;
         let credentials = match variable("AWS_SESSION_TOKEN") {
             Some(token) => Credentials::new_with_token(key, secret, token),
             None => Credentials::new(key, secret),
@@ -78,7 +79,8 @@ impl Bucket {
     /// Copies an object, or at least its first `enough_bytes`, to `file`.
     pub(super) async fn download(&self, key: &str, file: &mut impl Write, enough_bytes: u64) -> Result<()> {
         let url = self.address.get_object(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
-        let (mut response, mut copied_bytes) = (self.send(Method::GET, url, Bytes::new()).await?, 0);
+        let mut response = self.send(Method::GET, url, Bytes::new()).await?;
+        let mut copied_bytes = 0;
         while copied_bytes < enough_bytes
             && let Some(chunk) = response.chunk().await.map_err(|error| http::without_wrappers(&error))?
         {

@@ -20,7 +20,8 @@ pub(crate) struct VerifiedBackup {
 
 pub(crate) async fn run(source: &Path, passphrase: &PassphraseArgs, out: &mut Output) -> Result<()> {
     let VerifiedBackup { name, taken_at, content } = read(source, passphrase, out).await?;
-    let (objects, revision) = (content.state.object_count(), content.state.revision());
+    let objects = content.state.object_count();
+    let revision = content.state.revision();
     Ok(out.line(format!("{name} is intact: {objects} objects at revision {revision}, of {taken_at:.0}"))?)
 }
 

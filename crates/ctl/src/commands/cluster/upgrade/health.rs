@@ -66,7 +66,8 @@ impl<'a> HealthCheck<'a> {
     }
 
     async fn wait_until_steady(&self, last_problem: &mut anyhow::Error) -> Result<()> {
-        let (mut last_state, mut since) = (None, Instant::now());
+        let mut last_state = None;
+        let mut since = Instant::now();
         loop {
             match self.observe().await {
                 Ok(HostState::InstallationFailed(log)) => bail!("the installation has failed: {log}"),
@@ -84,7 +85,8 @@ impl<'a> HealthCheck<'a> {
     async fn observe(&self) -> Result<HostState> {
         // This also moves the client away from a master that restarts.
         let masters = check_masters(self.session).await;
-        let (mut process_ids, mut system_pod_uids) = (Vec::new(), Vec::new());
+        let mut process_ids = Vec::new();
+        let mut system_pod_uids = Vec::new();
         for member in &self.host.members {
             let release = member.describe(self.session).await?;
             if let Some(log) = release.failure {

@@ -79,7 +79,8 @@ fn choose_package<'a>(host: &DescribeHostResponse, packages: &'a [PackageFile]) 
         .find(fits)
         .with_context(|| format!("it needs the {ending} for {}: name that too", host.architecture))?;
 
-    let (from, to) = (Version::parse(&host.version)?, &package.contents.version);
+    let from = Version::parse(&host.version)?;
+    let to = &package.contents.version;
     ensure!(
         from.cmp_precedence(to).is_le(),
         "it runs {from}, which is newer than {to}: see `xebec downgrade`"
@@ -129,7 +130,8 @@ mod tests {
         ];
         let members = members.map(|(member, host, binary)| {
             let (version, architecture, binary_sha256) = parts(binary);
-            let (format, boot_id) = (PackageFormat::Deb.into(), host.into());
+            let format = PackageFormat::Deb.into();
+            let boot_id = host.into();
             (
                 member,
                 DescribeHostResponse {

@@ -39,8 +39,8 @@ fn validate_affinity(
     old: &FieldRef<'_, NodeSelector>,
     errors: &mut Vec<FieldError>,
 ) {
-    let (after, before) =
-        (new.items(node_selector::NODE_SELECTOR_TERMS), old.items(node_selector::NODE_SELECTOR_TERMS));
+    let after = new.items(node_selector::NODE_SELECTOR_TERMS);
+    let before = old.items(node_selector::NODE_SELECTOR_TERMS);
     if !before.is_empty() && after.len() != before.len() {
         let why = "no additions/deletions to non-empty NodeSelectorTerms list are allowed";
         return errors.push(new.at(node_selector::NODE_SELECTOR_TERMS).invalid(why));

@@ -18,7 +18,8 @@ fn job(suspend: bool, status: Value, fields: Value) -> Value {
 
 /// The violations of an update of a Job's template.
 fn changed(old: &Value, fields: Value) -> String {
-    let (old, mut new) = (admitted(old), object(&job(true, json!({}), fields)));
+    let old = admitted(old);
+    let mut new = object(&job(true, json!({}), fields));
     let strategy = &row(&new).strategy;
     strategy.default_fields(&mut new);
     format_errors(&strategy.validate_update(&new, &old))

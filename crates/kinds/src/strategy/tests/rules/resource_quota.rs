@@ -23,7 +23,8 @@ fn resource_quotas() {
         spec.scopes: Invalid value: ["Terminating"]: field is immutable
     "#]]
     .assert_eq(&update_errors(&with_scopes(json!(["Terminating"])), &with_scopes(json!(["BestEffort"]))));
-    let (one, other) = (json!(["Terminating", "NotBestEffort"]), json!(["NotBestEffort", "Terminating"]));
+    let one = json!(["Terminating", "NotBestEffort"]);
+    let other = json!(["NotBestEffort", "Terminating"]);
     assert_eq!(update_errors(&with_scopes(one), &with_scopes(other)), "");
     assert_eq!(update_errors(&with_scopes(json!([])), &quota(json!({"hard": {"pods": "2"}}))), "");
     for scope in ["VolumeAttributesClass", "CrossNamespacePodAffinity"] {

@@ -72,7 +72,8 @@ fn external_addresses_have_a_traffic_policy() {
     "#]]
     .assert_eq(&create_errors(&service(json!([]), "Local")));
     // Removing the addresses also removes the policy that was defaulted with them.
-    let (old, mut new) = (admitted(&reached), object(&service(json!([]), "Local")));
+    let old = admitted(&reached);
+    let mut new = object(&service(json!([]), "Local"));
     let strategy = &row(&new).strategy;
     strategy.prepare_update(&mut new, &old);
     strategy.default_fields(&mut new);

@@ -47,11 +47,9 @@ fn claims() {
 
 #[test]
 fn a_claim_gets_a_class_only_once() {
-    let (unset, empty, fast) = (
-        claim(json!({})),
-        claim(json!({"storageClassName": ""})),
-        claim(json!({"storageClassName": "fast"})),
-    );
+    let unset = claim(json!({}));
+    let empty = claim(json!({"storageClassName": ""}));
+    let fast = claim(json!({"storageClassName": "fast"}));
     assert_eq!(update_errors(&fast, &unset), "");
     assert_ne!(update_errors(&fast, &empty), "");
     assert_ne!(update_errors(&unset, &fast), "");
@@ -122,10 +120,8 @@ fn storage_classes() {
         reclaimPolicy: Unsupported value: "Keep": supported values: "Delete", "Retain"
     "#]]
     .assert_eq(&create_errors(&class(json!({"reclaimPolicy": "Keep"}))));
-    let (old, new) = (
-        json!({"provisioner": "a"}),
-        json!({"provisioner": "b", "volumeBindingMode": "WaitForFirstConsumer"}),
-    );
+    let old = json!({"provisioner": "a"});
+    let new = json!({"provisioner": "b", "volumeBindingMode": "WaitForFirstConsumer"});
     expect![[r#"
         provisioner: Forbidden: updates to provisioner are forbidden.
         volumeBindingMode: Invalid value: "WaitForFirstConsumer": field is immutable

@@ -64,7 +64,8 @@ fn interrupted_checkpoint_does_not_count() {
 #[test]
 fn lost_or_changed_chunk_is_damage() {
     let errors = [None, Some(b"X\x01four and more")].map(|replacement| {
-        let (dir, cipher) = (tempfile::tempdir().expect("temporary folder"), RecordCipher::default());
+        let dir = tempfile::tempdir().expect("temporary folder");
+        let cipher = RecordCipher::default();
         write(dir.path(), &cipher, Operation::Put(key("a"), incompressible(100_000)));
         let mut store = ChunkStore::open(dir.path(), cipher.clone()).expect("opens");
         store.tree().fetch_and_update(b"p\0\0\0\0\0\0\0\x02", |_| replacement).expect("changed");

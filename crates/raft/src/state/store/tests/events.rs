@@ -61,7 +61,8 @@ async fn restart_restores_the_events() {
         drop(store);
         let (next, reloaded) = open(dir.path());
         assert_same(&reloaded.state, &applied.state);
-        (store, applied) = (next, reloaded);
+        store = next;
+        applied = reloaded;
     }
     assert_eq!(applied.state.events_after("pods", 0).expect("events are retained").len(), 80);
 }
@@ -91,7 +92,8 @@ async fn snapshot_replaces_the_events() {
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "old", "1".into());
     store.observer().wait_written().await.expect("written");
-    let (other_dir, mut other) = (tempfile::tempdir().expect("temporary folder"), AppliedState::default());
+    let other_dir = tempfile::tempdir().expect("temporary folder");
+    let mut other = AppliedState::default();
     let (other_store, _) = open(other_dir.path());
     for name in ["new", "newer"] {
         put_object(&other_store, &mut other, name, "2".into());
@@ -124,7 +126,8 @@ async fn stale_events_of_an_older_version_are_ignored() {
 
 #[tokio::test]
 async fn damaged_events_cost_the_history_only_once() {
-    let (dir, cipher) = (tempfile::tempdir().expect("temporary folder"), RecordCipher::default());
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let cipher = RecordCipher::default();
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "a", "1".into());
     drop(store);

@@ -81,7 +81,8 @@ impl<R: BufRead> TarReader<R> {
 
     /// Format 1.0: the content starts with the count of fragments and their numbers, one on each line.
     fn read_map_from_content(&mut self) -> io::Result<Vec<i64>> {
-        let (mut numbers, mut unparsed) = (Vec::new(), Vec::new());
+        let mut numbers = Vec::new();
+        let mut unparsed = Vec::new();
         for _ in 0..MAX_MAP_BLOCKS {
             self.copy_content(BLOCK_BYTES as u64, &mut unparsed)?;
             while let Some(end) = unparsed.iter().position(|byte| *byte == b'\n') {

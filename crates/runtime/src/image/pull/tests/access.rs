@@ -70,7 +70,8 @@ async fn self_signed_registry_accepts_a_client_certificate() {
     let options = RegistryOptions { tls: true, password: false };
     let registry =
         Registry::start_with_overrides((Ipv4Addr::LOCALHOST, 0).into(), options, &overrides).expect("starts");
-    let (certificates, layout) = (TempDir::new().expect("tempdir"), OciLayout::new());
+    let certificates = TempDir::new().expect("tempdir");
+    let layout = OciLayout::new();
     let [cert_file, key_file] =
         [("leaf.crt", "client.cert"), ("leaf.key", "client.key")].map(|(from, to)| {
             fs::copy(registry.dir().join(from), certificates.path().join(to)).expect("copies");
@@ -143,7 +144,8 @@ async fn credentials_do_not_follow_redirects() {
         _ => Reply::Forward,
     })
     .await;
-    let (node, credentials) = (TestNode::new(), [password(PASSWORD)]);
+    let node = TestNode::new();
+    let credentials = [password(PASSWORD)];
     node.puller.pull(&front.name("app"), &credentials).await.expect("pulls");
     let error = node.puller.pull(&front.name("denied"), &credentials).await.expect_err("is denied");
     assert!(!error.message.contains("secret"), "{error}");
@@ -184,7 +186,9 @@ async fn host_behind_a_redirect_gets_its_own_anonymous_token() {
 
 #[tokio::test]
 async fn mirrors_are_tried_in_order_and_then_the_registry() {
-    let (registry, cache, layers) = (start_registry(), start_registry(), [TestLayer::new("file", 1)]);
+    let registry = start_registry();
+    let cache = start_registry();
+    let layers = [TestLayer::new("file", 1)];
     push(&cache, "hub/cached", &layers);
     let uncached = push(&registry, "uncached", &layers);
     let broken = Front::start(&cache, |_| Reply::CutAfter(0)).await;

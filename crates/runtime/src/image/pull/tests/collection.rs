@@ -12,8 +12,10 @@ fn first_names(images: Result<Vec<ImageInfo>, RuntimeError>) -> Vec<String> {
 
 #[tokio::test]
 async fn imported_image_is_neither_replaced_nor_pruned() {
-    let (registry, node) = (start_registry(), TestNode::new());
-    let (dir, archive) = (node.dir.path().join("root"), node.dir.path().join("app.tar"));
+    let registry = start_registry();
+    let node = TestNode::new();
+    let dir = node.dir.path().join("root");
+    let archive = node.dir.path().join("app.tar");
     fs::create_dir(&dir).expect("mkdir");
     pack(&PackOptions { dir, name: "app".into(), process: ProcessConfig::default() }, &archive)
         .expect("packs");
@@ -31,7 +33,8 @@ async fn collection_removes_the_longest_unused_images() {
     if !root_or_skip("a small file system") {
         return;
     }
-    let (registry, node) = (start_registry(), TestNode::with_disk("10m"));
+    let registry = start_registry();
+    let node = TestNode::with_disk("10m");
     let names = ["running", "wanted", "oldest", "older", "recent"]
         .map(|name| push(&registry, &format!("{name}:1"), &[TestLayer::new(name, 500 << 10)]));
     let [running, wanted, oldest, older, recent] = names.each_ref().map(String::as_str);

@@ -9,7 +9,8 @@ use crate::image::digest::HashingStream;
 
 #[tokio::test]
 async fn layers_are_plain_gzip_or_zstd_and_may_repeat() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     let layer = |name| TestLayer::new(name, 100);
     let layers = [layer("plain"), layer("gzip").gzip(), layer("plain"), layer("zstd").zstd()];
     let name = push(&registry, "team/app:v1", &layers);
@@ -26,9 +27,11 @@ async fn layers_are_plain_gzip_or_zstd_and_may_repeat() {
 
 #[tokio::test]
 async fn index_resolves_to_this_platform_and_is_found_by_its_digest() {
-    let (registry, layout) = (start_registry(), OciLayout::new());
+    let registry = start_registry();
+    let layout = OciLayout::new();
     let image = |architecture, file| layout.add_image(architecture, &[TestLayer::new(file, 1).gzip()]);
-    let (foreign, native) = (image(Arch::s390x, "foreign"), image(Arch::default(), "native"));
+    let foreign = image(Arch::s390x, "foreign");
+    let native = image(Arch::default(), "native");
     let mut newer_cpu = image(Arch::default(), "newer");
     newer_cpu["platform"]["variant"] = "v4".into();
     let index = layout.add_index(&[&foreign, &newer_cpu, &native]);
@@ -53,7 +56,8 @@ async fn index_resolves_to_this_platform_and_is_found_by_its_digest() {
 
 #[tokio::test]
 async fn unchanged_tag_costs_a_head_request_and_moved_tag_is_followed() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     let front = Front::start(&registry, |_| Reply::Forward).await;
     let name = front.name("app");
     push(&registry, "app", &[TestLayer::new("old", 1)]);
@@ -68,7 +72,8 @@ async fn unchanged_tag_costs_a_head_request_and_moved_tag_is_followed() {
 
 #[tokio::test]
 async fn layer_of_one_gibibyte() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     let encoder = HashingStream::new(zstd::Encoder::new(Vec::new(), 1).expect("the level is valid"));
     let (encoder, diff_id, _) = write_tar(encoder, &["large"], 1 << 30).finish();
     let layer = TestLayer { blob: encoder.finish().expect("compresses"), diff_id, format: "tar+zstd" };
@@ -83,7 +88,8 @@ async fn layer_of_100_000_files() {
         return;
     }
     // On a disk that is mounted with `discard`, deleting these files can take minutes.
-    let (registry, node) = (start_registry(), TestNode::with_disk("1g"));
+    let registry = start_registry();
+    let node = TestNode::with_disk("1g");
     let files: Vec<String> = (0..100_000).map(|number| number.to_string()).collect();
     let name = push(&registry, "app", &[TestLayer::from_tar(write_tar(Vec::new(), &files, 10))]);
     node.pull(&name).await;
@@ -92,7 +98,8 @@ async fn layer_of_100_000_files() {
 
 #[tokio::test]
 async fn image_of_127_layers() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     let files: Vec<String> = (0..127).map(|number| number.to_string()).collect();
     let layers: Vec<_> = files.iter().map(|file| TestLayer::new(file, 10)).collect();
     let name = push(&registry, "app", &layers);
@@ -102,7 +109,8 @@ async fn image_of_127_layers() {
 
 #[tokio::test]
 async fn broken_layers_never_enter_the_store() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     let layer = TestLayer::new("file", 5000);
     let wrong_diff_id = TestLayer { diff_id: Digest::from_bytes(b"other"), ..layer.clone() };
     for broken in [wrong_diff_id, TestLayer::from_tar(vec![b'x'; 5000])] {
@@ -121,7 +129,8 @@ async fn broken_layers_never_enter_the_store() {
 
 #[tokio::test]
 async fn documents_are_verified_and_bounded() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     push(&registry, "app", &[TestLayer::new("file", 1)]);
     let front = Front::start(&registry, |request| match request {
         _ if request.contains("/huge ") => Reply::Body(" ".repeat(9 << 20)),

@@ -11,7 +11,8 @@ async fn front_with_faults(
     text: &str,
     faults: impl IntoIterator<Item = Reply, IntoIter: Send + 'static>,
 ) -> Front {
-    let (text, mut faults) = (text.to_owned(), faults.into_iter());
+    let text = text.to_owned();
+    let mut faults = faults.into_iter();
     Front::start(registry, move |request| {
         request.contains(&text).then(|| faults.next()).flatten().unwrap_or(Reply::Forward)
     })
@@ -30,7 +31,8 @@ fn wait_until(description: &str, condition: impl Fn() -> bool) {
 
 #[tokio::test]
 async fn overload_is_retried_a_few_times() {
-    let (registry, layers) = (start_registry(), [TestLayer::new("file", 1)]);
+    let registry = start_registry();
+    let layers = [TestLayer::new("file", 1)];
     push(&registry, "app", &layers);
     for resource in ["/manifests/", &layers[0].digest()] {
         let front = front_with_faults(&registry, resource, [busy(429), busy(503), Reply::CutAfter(0)]).await;
@@ -47,7 +49,8 @@ async fn overload_is_retried_a_few_times() {
 
 #[tokio::test]
 async fn download_resumes_with_and_without_ranges() {
-    let (registry, layers) = (start_registry(), [TestLayer::new("file", 1_000_000)]);
+    let registry = start_registry();
+    let layers = [TestLayer::new("file", 1_000_000)];
     push(&registry, "app", &layers);
     let digest = layers[0].digest();
     let front = front_with_faults(&registry, &digest, std::iter::repeat(100_000).map(Reply::CutAfter)).await;
@@ -61,7 +64,9 @@ async fn download_resumes_with_and_without_ranges() {
 
 #[tokio::test]
 async fn stalled_download_resumes() {
-    let (registry, layers, mut node) = (start_registry(), [TestLayer::new("file", 100_000)], TestNode::new());
+    let registry = start_registry();
+    let layers = [TestLayer::new("file", 100_000)];
+    let mut node = TestNode::new();
     push(&registry, "app", &layers);
     // Timeouts are retried once the server has answered. After the manifest and the config, the
     // layer stalls in its body, and then before its headers.
@@ -74,7 +79,9 @@ async fn stalled_download_resumes() {
 
 #[tokio::test]
 async fn concurrent_pulls_download_a_shared_layer_once() {
-    let (registry, node, base) = (start_registry(), TestNode::new(), TestLayer::new("base", 1_000_000));
+    let registry = start_registry();
+    let node = TestNode::new();
+    let base = TestLayer::new("base", 1_000_000);
     let front = Front::start(&registry, |_| Reply::Forward).await;
     let names = ["a", "b", "a"].map(|name| {
         push(&registry, name, &[base.clone(), TestLayer::new(name, 1)]);
@@ -86,7 +93,8 @@ async fn concurrent_pulls_download_a_shared_layer_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_pull_blocks_nothing_and_keeps_its_finished_layers_when_canceled() {
-    let (registry, node) = (start_registry(), TestNode::new());
+    let registry = start_registry();
+    let node = TestNode::new();
     let layers = [TestLayer::new("stalled", 1_000_000), TestLayer::new("finished", 1)];
     push(&registry, "app", &layers);
     push(&registry, "other", &[TestLayer::new("other", 1)]);
@@ -95,7 +103,8 @@ async fn stalled_pull_blocks_nothing_and_keeps_its_finished_layers_when_canceled
     puller.retry.stall_timeout = 10 * TIMEOUT;
     let puller = Arc::new(puller);
     let pull = tokio::spawn({
-        let (puller, name) = (puller.clone(), front.name("app"));
+        let puller = puller.clone();
+        let name = front.name("app");
         async move { puller.pull(&name, &[]).await }
     });
     wait_until("the stall", || node.count("layers") == 1 && front.count(&layers[0].digest()) == 1);
@@ -117,7 +126,8 @@ async fn full_disk_leaves_nothing_behind() {
     if !root_or_skip("a small file system") {
         return;
     }
-    let (registry, node) = (start_registry(), TestNode::with_disk("4m"));
+    let registry = start_registry();
+    let node = TestNode::with_disk("4m");
     let layers = ["a", "b", "c", "d", "e", "f"].map(|name| TestLayer::new(name, 900_000));
     let message = node.assert_fails(&push(&registry, "app", &layers), PullErrorKind::Disk).await;
     assert!(message.contains("No space left on device"), "{message}");

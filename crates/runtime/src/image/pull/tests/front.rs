@@ -48,13 +48,16 @@ impl Front {
         script: impl FnMut(&str) -> Reply + Send + 'static,
     ) -> Front {
         let listener = TcpListener::bind(address).await.expect("binds");
-        let (address, upstream) = (listener.local_addr().expect("is bound"), registry.address());
+        let address = listener.local_addr().expect("is bound");
+        let upstream = registry.address();
         let (log, requests) = watch::channel(Vec::new());
         let script = Arc::new(Mutex::new(script));
         let server = tokio::spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
-                let (log, script, mut client) = (log.clone(), script.clone(), BufReader::new(client));
+                let log = log.clone();
+                let script = script.clone();
+                let mut client = BufReader::new(client);
                 connections.spawn(async move {
                     let request = read_request(&mut client).await?;
                     let reply = script.lock().expect("lock is not poisoned")(&request);

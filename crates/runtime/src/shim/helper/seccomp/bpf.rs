@@ -38,7 +38,8 @@ pub(super) fn compile(architectures: &[(u32, BTreeMap<u32, CallVerdict>)]) -> Ve
 
 /// One comparison for each run of numbers with the same verdict.
 fn compile_architecture(verdicts: &BTreeMap<u32, CallVerdict>) -> Vec<sock_filter> {
-    let (mut section, mut next) = (vec![read(CALL_NUMBER)], 0);
+    let mut section = vec![read(CALL_NUMBER)];
+    let mut next = 0;
     let mut decide_up_to = |last, verdict| {
         let block = compile_verdict(verdict);
         section.push(jump(BPF_JGT, last, block.len()));
@@ -59,7 +60,8 @@ fn compile_architecture(verdicts: &BTreeMap<u32, CallVerdict>) -> Vec<sock_filte
 
 /// Every path through the result returns.
 fn compile_verdict(verdict: CallVerdict) -> Vec<sock_filter> {
-    let (allow, deny) = (statement(BPF_RET, libc::SECCOMP_RET_ALLOW), fail(libc::EPERM));
+    let allow = statement(BPF_RET, libc::SECCOMP_RET_ALLOW);
+    let deny = fail(libc::EPERM);
     let choose = |test, values: &[u32], on_match, otherwise| {
         let tests = values.iter().enumerate().map(|(index, value)| jump(test, *value, values.len() - index));
         [read(FIRST_ARGUMENT)].into_iter().chain(tests).chain([otherwise, on_match]).collect()

@@ -53,7 +53,10 @@ fn capabilities_add_calls() {
 #[test]
 fn calls_of_32_bit_programs_have_their_own_numbers() {
     let verdicts = verdicts(&X86_ABIS[1], &[]);
-    let (mount, socketcall, connect, shmat) = (21, 102, 362, 397);
+    let mount = 21;
+    let socketcall = 102;
+    let connect = 362;
+    let shmat = 397;
     assert_eq!(verdicts[&mount], CallVerdict::Fail(EPERM));
     assert_eq!([socketcall, connect, shmat].map(|number| verdicts[&number]), [CallVerdict::Allow; 3]);
 }

@@ -31,7 +31,8 @@ impl CsiVolumes {
         if !volume.is_attached {
             return Ok(TextMap::new());
         }
-        let (deadline, unique_name) = (Instant::now() + MAX_WAIT, volume.unique_name());
+        let deadline = Instant::now() + MAX_WAIT;
+        let unique_name = volume.unique_name();
         let mut in_use = self.reported_in_use.subscribe();
         if timeout_at(deadline, in_use.wait_for(|names| names.contains(&unique_name))).await.is_err() {
             return Err(VolumeError::NotReportedInUse);

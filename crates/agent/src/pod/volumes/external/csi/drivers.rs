@@ -69,7 +69,8 @@ impl CsiDrivers {
         if let Some(key) = topology.keys().find(|key| !is_set_by_agents(key.as_str())) {
             return Err(format!("the topology key {key:?} is a label that a node may not set on itself"));
         }
-        let (socket, max_volumes) = (plugin.socket.clone(), info.max_volumes_per_node);
+        let socket = plugin.socket.clone();
+        let max_volumes = info.max_volumes_per_node;
         let driver = RegisteredDriver { socket, node_id: info.node_id, max_volumes, topology };
         self.0.send_modify(|drivers| drop(drivers.insert(plugin.name.clone(), driver)));
         Ok(())

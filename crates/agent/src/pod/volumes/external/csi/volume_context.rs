@@ -48,7 +48,8 @@ impl CsiVolumes {
         request: &VolumeRequest,
         field: Field<Object, SecretReference>,
     ) -> Result<TextMap, VolumeError> {
-        let (reference, field) = (field.get(&request.volume), field.name());
+        let reference = field.get(&request.volume);
+        let field = field.name();
         let name = secret_reference::NAME.get(reference);
         if name.is_empty() {
             return Ok(TextMap::new());
