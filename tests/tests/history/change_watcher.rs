@@ -78,6 +78,6 @@ fn read_change(event: Event) -> Option<(String, Option<u64>)> {
         Event::Bookmark => return None,
     };
     let name = object.name().to_owned();
-    let version = ObjectVersion::read(&object.into_value());
-    Some((name, version.filter(|_| exists).map(|version| version.value)))
+    let version = if exists { ObjectVersion::read(&object.into_value()) } else { None };
+    Some((name, version.map(|version| version.value)))
 }

@@ -67,8 +67,10 @@ impl HistoryClient {
             (_, Some(None)) => (OperationKind::Create, self.random.random_range(0..DISTINCT_VALUES)),
             (_, None) => (OperationKind::Get, 0),
         };
-        let at_revision =
-            seen.flatten().filter(|_| action == OperationKind::Put).map_or(0, |seen| seen.revision);
+        let at_revision = match seen.flatten() {
+            Some(seen) if action == OperationKind::Put => seen.revision,
+            _ => 0,
+        };
         OperationCall { name: name.clone(), action, value, at_revision }
     }
 
