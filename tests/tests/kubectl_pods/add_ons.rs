@@ -152,7 +152,8 @@ pub(crate) fn check_names_what_a_host_lacks(demo: &Demo) {
 /// The host test installs packages. No host of the demo allows that.
 pub(crate) fn upgrades_are_off_unless_a_host_allows_them(demo: &Demo) {
     let pack = "install -D /dev/null $0/usr/local/bin/xebec; tar -czf package $0";
-    expect_success(Command::new("sh").args(["-ec", pack, "xebec-0.3.0-linux-amd64"]).current_dir(demo.dir()));
+    let folder = concat!("xebec-", env!("CARGO_PKG_VERSION"), "-linux-amd64");
+    expect_success(Command::new("sh").args(["-ec", pack, folder]).current_dir(demo.dir()));
     let package = demo.dir().join("package");
     let refusal =
         Xctl::new(&demo.kubeconfig()).expect_failure(&["cluster", "upgrade", &package.to_string_lossy()]);
