@@ -33,11 +33,16 @@ make_host() {
     fi
 }
 
+# Filters paths of /proc/PID/environ. The machine sees the hosts in each sandbox too, but they are not its demo's.
+skip_sandboxes() {
+    if [ -n "${XEBEC_SANDBOX:-}" ]; then cat; else xargs --no-run-if-empty grep -Lzs ^XEBEC_SANDBOX=; fi
+}
+
 # processes_of HOST: prints the pids of all processes with its XEBEC_DEMO_HOST in their
 # environment, and of their descendants.
 processes_of() {
     local roots
-    roots=$(grep -lzx "XEBEC_DEMO_HOST=$1" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3)
+    roots=$(grep -lzx "XEBEC_DEMO_HOST=$1" /proc/[0-9]*/environ 2>/dev/null | skip_sandboxes | cut -d/ -f3)
     [ -n "$roots" ] || return 0
     ps -e -o pid=,ppid= | awk -v roots="$roots" '
         BEGIN { n = split(roots, r, /[ \n]+/); for (i = 1; i <= n; i++) wanted[r[i]] = 1 }

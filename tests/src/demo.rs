@@ -1,22 +1,22 @@
-//! The demo cluster, booted by `scripts/up.sh` and removed by `scripts/down.sh`.
+//! The demo cluster, booted by `scripts/up.sh` and removed by `scripts/down.sh`. Its hosts have fixed names, so
+//! there is room for one in each [`sandbox`], and for one on the machine itself.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
+use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::kubectl::Kubectl;
 use crate::leaks::MachineFootprint;
-use crate::machine_lock::MachineLock;
 use crate::objects::{is_ready, items};
-use crate::programs;
 use crate::skips::root_or_skip;
 use crate::suite::SharedCluster;
 use crate::waiting::eventually;
 use crate::xctl::{Xctl, XctlWatch};
+use crate::{programs, sandbox};
 
 /// The addresses of the nodes `n1` and `n2`.
 pub const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
@@ -27,7 +27,6 @@ pub struct Demo {
     topology: Topology,
     access: DemoAccess,
     footprint_before: MachineFootprint,
-    _machine_lock: MachineLock,
 }
 
 /// How to reach the demo, from the last lines that `up.sh` prints.
@@ -71,11 +70,12 @@ impl Demo {
         if !root_or_skip("network namespaces, mounts and cgroups") {
             return None;
         }
-        let machine_lock = MachineLock::exclusive();
-        let dir = PathBuf::from("/var/lib/xebec-e2e");
+        let dir = match env::var_os("XEBEC_DEMO_DIR") {
+            Some(dir) if sandbox::is_inside() => PathBuf::from(dir),
+            _ => PathBuf::from("/var/lib/xebec-e2e"),
+        };
         let footprint_before = MachineFootprint::capture();
-        let mut demo =
-            Self { dir, topology, access: Default::default(), footprint_before, _machine_lock: machine_lock };
+        let mut demo = Self { dir, topology, access: Default::default(), footprint_before };
         demo.run_script("down.sh", &[]).expect("down.sh succeeds without a cluster");
         demo.access = demo.run_up_script();
         Some(demo)
@@ -116,7 +116,7 @@ impl Demo {
         self.run_script("down.sh", &[host]).expect("down.sh stops the host");
     }
 
-    /// Removes the cluster and checks the machine for leaks.
+    /// Removes the cluster and checks its sandbox or machine for leaks.
     ///
     /// # Panics
     /// With the leaked resources, if there are any.

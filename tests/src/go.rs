@@ -2,9 +2,9 @@
 
 use std::env;
 use std::path::PathBuf;
-use std::process::Command;
 
 use crate::child_process::expect_success;
+use crate::sandbox::downloading_command;
 
 const BUILD_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kubernetes-programs.sh");
 
@@ -14,7 +14,7 @@ const BUILD_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kube
 /// If it cannot be built.
 #[must_use]
 pub fn kubernetes_program(name: &str) -> PathBuf {
-    PathBuf::from(expect_success(Command::new(BUILD_SCRIPT).arg(name)).trim_end()).join(name)
+    PathBuf::from(expect_success(downloading_command(BUILD_SCRIPT).arg(name)).trim_end()).join(name)
 }
 
 /// Installs `PACKAGE@VERSION` in [`bin_dir`] if its program is missing, and returns the program's path.
@@ -24,7 +24,7 @@ pub fn kubernetes_program(name: &str) -> PathBuf {
 pub fn install(package: &str) -> PathBuf {
     let program = bin_dir().join(package.rsplit(['/', '@']).nth(1).expect("the package has a version"));
     if !program.exists() {
-        expect_success(Command::new("go").args(["install", package]).env("GOBIN", bin_dir()));
+        expect_success(downloading_command("go").args(["install", package]).env("GOBIN", bin_dir()));
     }
     program
 }

@@ -1,4 +1,5 @@
-//! Detects resources that a cluster leaves behind, by comparing the machine before and after.
+//! Detects resources that a cluster leaves behind, by comparing the machine before and after. In a sandbox, it
+//! sees only what belongs to that sandbox.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,8 +1,8 @@
 //! The harness of the end-to-end tests. It starts real processes, drives them as a user does, and checks
 //! that they leave nothing behind.
 //!
-//! [`demo`] is the full cluster that `scripts/up.sh` boots. It uses fixed names, so only one can run on a
-//! machine. [`masters`] is a control plane without nodes. [`suite`] runs several tests on one cluster.
+//! [`demo`] is the full cluster that `scripts/up.sh` boots. [`masters`] is a control plane without nodes.
+//! [`suite`] runs several tests on one cluster, in a [`sandbox`] of its own.
 
 pub mod allocations;
 pub mod browser;
@@ -17,7 +17,6 @@ pub mod grpcurl;
 pub mod host_network;
 pub mod kubectl;
 pub mod leaks;
-pub mod machine_lock;
 pub mod masters;
 pub mod objects;
 pub mod orphans;
@@ -28,6 +27,7 @@ pub mod program_image;
 pub mod programs;
 pub mod registry;
 pub mod s3_server;
+pub mod sandbox;
 pub mod skips;
 pub mod small_disk;
 pub mod standalone_master;

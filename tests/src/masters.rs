@@ -17,7 +17,6 @@ use tempfile::TempDir;
 
 use crate::host_network::HostNetwork;
 use crate::kubectl::Kubectl;
-use crate::machine_lock::MachineLock;
 use crate::permissions::write_private;
 use crate::programs;
 use crate::small_disk::SmallDisk;
@@ -34,7 +33,6 @@ pub struct Masters {
     masters: Vec<MasterProcess>,
     hosts: Option<HostNetwork>,
     dir: TempDir,
-    _machine_lock: MachineLock,
 }
 
 /// One master, with its process if it is running.
@@ -53,7 +51,7 @@ impl Masters {
     /// With its log, if it does not come up.
     #[must_use]
     pub fn one() -> Self {
-        Self::boot(MachineLock::shared(), 1, None, "")
+        Self::boot(1, None, "")
     }
 
     /// Three masters on loopback.
@@ -71,7 +69,7 @@ impl Masters {
     /// With their logs, if they do not come up.
     #[must_use]
     pub fn three_with_settings(settings: &str) -> Self {
-        Self::boot(MachineLock::shared(), 3, None, settings)
+        Self::boot(3, None, settings)
     }
 
     /// Three masters on three hosts. Without root, skips the test and returns `None`.
@@ -80,8 +78,7 @@ impl Masters {
     /// With their logs, if they do not come up.
     #[must_use]
     pub fn on_hosts() -> Option<Self> {
-        let machine_lock = MachineLock::shared();
-        Some(Self::boot(machine_lock, 3, Some(HostNetwork::new(3)?), ""))
+        Some(Self::boot(3, Some(HostNetwork::new(3)?), ""))
     }
 
     /// Masters that run `program`, each on a host and a disk of its own. Without root, skips the test and
@@ -91,7 +88,7 @@ impl Masters {
     /// With their logs, if they do not come up.
     #[must_use]
     pub fn on_hosts_with_disks(count: u8, program: &Path) -> Option<Self> {
-        let mut cluster = Self::plan(MachineLock::shared(), count, Some(HostNetwork::new(count)?));
+        let mut cluster = Self::plan(count, Some(HostNetwork::new(count)?));
         for master in &mut cluster.masters {
             master.program = program.to_owned();
             master.disk = Some(SmallDisk::mount(DISK_MIB));
@@ -99,11 +96,11 @@ impl Masters {
         Some(cluster.add_all(""))
     }
 
-    fn boot(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>, settings: &str) -> Self {
-        Self::plan(machine_lock, count, hosts).add_all(settings)
+    fn boot(count: u8, hosts: Option<HostNetwork>, settings: &str) -> Self {
+        Self::plan(count, hosts).add_all(settings)
     }
 
-    fn plan(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>) -> Self {
+    fn plan(count: u8, hosts: Option<HostNetwork>) -> Self {
         let dir = tempfile::tempdir().expect("the directory is created");
         let loopback = unique_loopback_addresses();
         let master = |number| MasterProcess {
@@ -114,7 +111,7 @@ impl Masters {
             disk: None,
         };
         let masters = (1..=count).map(master).collect();
-        Self { masters, hosts, dir, _machine_lock: machine_lock }
+        Self { masters, hosts, dir }
     }
 
     fn add_all(mut self, settings: &str) -> Self {

@@ -7,7 +7,6 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-use crate::machine_lock::MachineLock;
 use crate::xctl::Xctl;
 
 /// The master's directory and process. Dropping it kills the process.
@@ -15,7 +14,6 @@ pub struct StandaloneMaster {
     binary: PathBuf,
     dir: TempDir,
     child: Option<Child>,
-    _machine_lock: MachineLock,
 }
 
 impl StandaloneMaster {
@@ -34,8 +32,7 @@ impl StandaloneMaster {
             path("admin.kubeconfig"),
         );
         fs::write(path("master.toml"), config).expect("the file is written");
-        let _machine_lock = MachineLock::shared();
-        Self { binary: binary.to_owned(), dir, child: None, _machine_lock }
+        Self { binary: binary.to_owned(), dir, child: None }
     }
 
     /// Starts the master, under `strace` with these arguments unless they are empty.

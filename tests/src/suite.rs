@@ -1,6 +1,7 @@
 //! Runs the tests of one binary on a shared cluster. The binary sets `harness = false` in `Cargo.toml`
 //! and calls [`run`] from `main`; it takes the usual test options and at most one name filter.
 //!
+//! - As root, the binary runs in a [`sandbox`], so it disturbs no other cluster.
 //! - Tests run one at a time, in the order in which they are listed.
 //! - The first selected test boots the cluster. A failed test discards it, and the next boots a new one.
 //! - The cluster is torn down after the last selected test.
@@ -13,6 +14,8 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use libtest_mimic::{Arguments, Completion, Conclusion, Trial};
+
+use crate::sandbox;
 
 /// A cluster that tests can share. Dropping it must stop all its processes.
 pub trait SharedCluster: Send + Sized + 'static {
@@ -36,7 +39,11 @@ macro_rules! test_cases {
 
 /// Runs the tests that the command line selects. If `boot` returns `None`, they are reported as ignored.
 pub fn run<C: SharedCluster>(boot: fn() -> Option<C>, tests: &[TestCase<C>]) -> ExitCode {
-    run_with_arguments(Arguments::from_args(), boot, tests).exit_code()
+    let arguments = Arguments::from_args();
+    if !arguments.list {
+        sandbox::enter();
+    }
+    run_with_arguments(arguments, boot, tests).exit_code()
 }
 
 fn run_with_arguments<C: SharedCluster>(

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde_json::{Map, Value};
 use xebec_schema::{protobuf, schema_table};
@@ -63,7 +62,7 @@ fn protobuf_and_json_are_the_same_object() {
 
 /// Downloads the module and returns its directory of fixtures, one per kind and encoding.
 fn fixture_dir() -> PathBuf {
-    let mut go = Command::new("go");
+    let mut go = xebec_tests::sandbox::downloading_command("go");
     go.args(["mod", "download", "-json", MODULE]).current_dir(std::env::temp_dir());
     let output = go.output().expect("go (packages: golang-go)");
     let download: Value = serde_json::from_slice(&output.stdout).expect("the JSON is valid");

@@ -7,6 +7,7 @@ use std::process::Command;
 use expect_test::expect;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
+use xebec_tests::sandbox::downloading_command;
 
 use crate::{FIXTURES, words};
 
@@ -47,7 +48,9 @@ fn install_client() -> PathBuf {
     let wanted = expect_success(&mut python("--version")) + REQUIREMENTS;
     if !fs::read_to_string(&receipt).is_ok_and(|installed| installed == wanted) {
         let install = "-m pip install --upgrade --no-deps --no-compile -r python/requirements.txt --target";
-        expect_success(python(install).arg(&folder));
+        expect_success(
+            downloading_command("python3").current_dir(FIXTURES).args(words(install)).arg(&folder),
+        );
         fs::write(receipt, wanted).expect("the file is written");
     }
     folder

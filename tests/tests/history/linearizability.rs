@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use xebec_tests::sandbox::downloading_command;
 
 use crate::change_watcher::Changes;
 use crate::operation::Operation;
@@ -23,7 +24,12 @@ impl LinearizabilityChecker {
     pub(crate) fn new() -> Self {
         let dir = tempfile::tempdir().expect("the directory is accessible");
         let program = dir.path().join("judge");
-        let go = Command::new("go").args(["build", "-o"]).arg(&program).arg(".").current_dir(SOURCE).status();
+        let go = downloading_command("go")
+            .args(["build", "-o"])
+            .arg(&program)
+            .arg(".")
+            .current_dir(SOURCE)
+            .status();
         assert!(go.expect("go starts").success(), "go build in {SOURCE}");
         Self { program, dir }
     }

@@ -14,7 +14,6 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
 use xebec_tests::child_process::run_command_line;
-use xebec_tests::machine_lock::MachineLock;
 use xebec_tests::objects::is_ready;
 use xebec_tests::skips::root_or_skip;
 use xebec_tests::suite::SharedCluster;
@@ -82,7 +81,6 @@ struct IsolatedHost {
     kubeconfig: PathBuf,
     address: &'static str,
     is_connected: bool,
-    _machine_lock: MachineLock,
 }
 
 impl IsolatedHost {
@@ -90,7 +88,6 @@ impl IsolatedHost {
         if !root_or_skip("a network namespace") {
             return None;
         }
-        let _machine_lock = MachineLock::exclusive();
         let dir = tempfile::Builder::new()
             .prefix("xbaddr")
             .tempdir_in("/var/tmp")
@@ -99,7 +96,7 @@ impl IsolatedHost {
         ip("link set lo up");
         let child = start_cluster(dir.path());
         let kubeconfig = dir.path().join("data/admin.kubeconfig");
-        Some(Self { dir, child, kubeconfig, address: "10.97.0.5", is_connected: false, _machine_lock })
+        Some(Self { dir, child, kubeconfig, address: "10.97.0.5", is_connected: false })
     }
 
     /// Gives the host a link, the address 10.97.0.5 and a default route, unless it has them.
