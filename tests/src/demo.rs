@@ -8,7 +8,9 @@ use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use xebec_model::pod;
 
+use crate::api_reader::{ApiReader, CLUSTER_WIDE};
 use crate::kubectl::Kubectl;
 use crate::leaks::MachineFootprint;
 use crate::objects::{is_ready, items};
@@ -26,6 +28,7 @@ pub struct Demo {
     dir: PathBuf,
     topology: Topology,
     access: DemoAccess,
+    api: ApiReader,
     footprint_before: MachineFootprint,
 }
 
@@ -45,6 +48,15 @@ pub struct DemoAccess {
 enum Topology {
     ThreeMasters,
     Single,
+}
+
+impl Topology {
+    fn kubeconfig(self, dir: &Path) -> PathBuf {
+        match self {
+            Self::ThreeMasters => dir.join("admin.kubeconfig"),
+            Self::Single => dir.join("single/data/admin.kubeconfig"),
+        }
+    }
 }
 
 impl Demo {
@@ -75,7 +87,8 @@ impl Demo {
             _ => PathBuf::from("/var/lib/xebec-e2e"),
         };
         let footprint_before = MachineFootprint::capture();
-        let mut demo = Self { dir, topology, access: Default::default(), footprint_before };
+        let api = ApiReader::new(&topology.kubeconfig(&dir));
+        let mut demo = Self { dir, topology, access: Default::default(), api, footprint_before };
         demo.run_script("down.sh", &[]).expect("down.sh succeeds without a cluster");
         demo.access = demo.run_up_script();
         Some(demo)
@@ -227,10 +240,13 @@ impl Demo {
     /// The admin kubeconfig.
     #[must_use]
     pub fn kubeconfig(&self) -> PathBuf {
-        match self.topology {
-            Topology::ThreeMasters => self.dir.join("admin.kubeconfig"),
-            Topology::Single => self.dir.join("single/data/admin.kubeconfig"),
-        }
+        self.topology.kubeconfig(&self.dir)
+    }
+
+    /// The client for waits.
+    #[must_use]
+    pub fn api(&self) -> &ApiReader {
+        &self.api
     }
 
     /// Returns `kubectl` with the admin kubeconfig.
@@ -245,7 +261,7 @@ impl Demo {
     /// If a pod is not ready within a minute.
     pub fn wait_for_all_pods(&self) {
         eventually("all pods to be ready", Duration::from_secs(60), || {
-            for pod in items(&self.xctl_json(&["get", "pods", "-A"])?) {
+            for pod in items(&self.api().list(pod::KIND, CLUSTER_WIDE)?) {
                 ensure!(is_ready(pod), "{} is not ready: {:#}", pod["metadata"]["name"], pod["status"]);
             }
             Ok(())
@@ -306,7 +322,7 @@ impl Demo {
     /// # Errors
     /// If no master answers or there is no leader.
     pub fn leader(&self) -> Result<String> {
-        Xctl::new(&self.kubeconfig()).leader()
+        self.api.leader()
     }
 
     /// Runs shell commands from the documentation against this cluster and the binary under test. Returns

@@ -5,6 +5,7 @@
 //! [`suite`] runs several tests on one cluster, in a [`sandbox`] of its own.
 
 pub mod allocations;
+pub mod api_reader;
 pub mod browser;
 pub mod child_process;
 pub mod csi_driver;

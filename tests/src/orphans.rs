@@ -6,19 +6,21 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::Value;
+use xebec_model::pod;
 
+use crate::api_reader::CLUSTER_WIDE;
 use crate::demo::Demo;
+use crate::objects::items;
 
 /// Checks that the resources on a node match exactly the pods that are bound to it.
 ///
 /// # Errors
 /// With the first mismatch.
 pub fn check_no_orphans(demo: &Demo, host: &str) -> Result<()> {
-    let pods =
-        demo.xctl_json(&["get", "pods", "-A", "--field-selector", &format!("spec.nodeName={host}")])?;
-    let pods: Vec<&Value> = pods["items"].as_array().context("the result is not a list")?.iter().collect();
+    let all_pods = demo.api().list(pod::KIND, CLUSTER_WIDE)?;
+    let pods: Vec<&Value> = items(&all_pods).filter(|pod| pod["spec"]["nodeName"] == host).collect();
     let uids: BTreeSet<String> = pods.iter().map(|pod| string_at(pod, "/metadata/uid")).collect();
     let routed = pods.iter().filter(|pod| pod["spec"]["hostNetwork"] != true);
     let addresses: BTreeSet<String> = routed.map(|pod| string_at(pod, "/status/podIP")).collect();

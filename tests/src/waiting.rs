@@ -3,6 +3,12 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// A pause is this many times as long as the probe before it. So a probe that starts a program leaves most of the CPU
+/// to the cluster that it waits for.
+const PAUSE_FACTOR: u32 = 4;
+const MIN_PAUSE: Duration = Duration::from_millis(50);
+const MAX_PAUSE: Duration = Duration::from_millis(300);
+
 /// Calls `probe` until it succeeds and returns its value.
 ///
 /// # Panics
@@ -14,12 +20,15 @@ pub fn eventually<T>(
 ) -> T {
     let start = Instant::now();
     loop {
+        let probe_start = Instant::now();
         match probe() {
             Ok(value) => return value,
             Err(error) if start.elapsed() > timeout => {
                 panic!("gave up after {timeout:?} waiting for {description}: {error:#}")
             }
-            Err(_) => thread::park_timeout(Duration::from_millis(50)),
+            Err(_) => {
+                thread::park_timeout((PAUSE_FACTOR * probe_start.elapsed()).clamp(MIN_PAUSE, MAX_PAUSE))
+            }
         }
     }
 }

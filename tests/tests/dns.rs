@@ -11,6 +11,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
+use xebec_model::{deployment, endpoint_slice, pod};
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
@@ -130,7 +132,8 @@ fn own_names_follow_their_annotation(demo: &Demo) {
 }
 
 fn every_record_type_resolves(demo: &Demo) {
-    let ip = demo.xctl_json(&["get", "pod", "box"]).expect("the get succeeds")["status"]["podIP"].clone();
+    let ip =
+        demo.api().get(pod::KIND, "default", "box").expect("the get succeeds")["status"]["podIP"].clone();
     let ip = ip.as_str().expect("an address is assigned");
     let mut parts: Vec<&str> = ip.split('.').collect();
     let dashed = format!("{}.default.pod.cluster.local", parts.join("-"));
@@ -205,7 +208,7 @@ fn external_names_are_forwarded_upstream(demo: &Demo) {
     demo.apply(&pod.to_string());
     let local_query = ["A", "kubernetes.default.svc.other.test"];
     let address = eventually("the other server", TIMEOUT, || {
-        let pod = demo.xctl_json(&["get", "pod", "other", "-n", "kube-system"])?;
+        let pod = demo.api().get(pod::KIND, "kube-system", "other")?;
         let address = pod["status"]["podIP"].as_str().context("no address yet")?.to_owned();
         ensure!(dig_server(&address, "n1", &local_query)? == "10.43.0.1", "unexpected answer");
         Ok(address)
@@ -279,7 +282,7 @@ fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
 
 fn names_resolve_while_all_masters_are_down(demo: &Demo) {
     let container_statuses = |demo: &Demo| {
-        let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("the get succeeds");
+        let pods = demo.api().list(pod::KIND, CLUSTER_WIDE).expect("the get succeeds");
         let all = items(&pods);
         all.map(|pod| pod["status"]["containerStatuses"].to_string()).collect::<Vec<_>>()
     };
@@ -324,7 +327,7 @@ fn containers_restart_while_all_masters_are_down(demo: &Demo) {
     );
     demo.run_up_script();
     eventually("the restarts to be reported", TIMEOUT, || {
-        let status = &demo.xctl_json(&["get", "pod", "keeper"])?["status"]["containerStatuses"][0];
+        let status = &demo.api().get(pod::KIND, "default", "keeper")?["status"]["containerStatuses"][0];
         ensure!(status["restartCount"] == 2 && status["ready"] == true, "{status:#}");
         Ok(())
     });
@@ -358,10 +361,10 @@ fn crash_and_wait_for_restarts() {
 }
 
 fn check_two_servers_ready(demo: &Demo) -> Result<()> {
-    let deployment = demo.xctl_json(&["get", "deployment", "kube-dns", "-n", "kube-system"])?;
+    let deployment = demo.api().get(deployment::KIND, "kube-system", "kube-dns")?;
     ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
     let selector = "kubernetes.io/service-name=kube-dns";
-    let slices = demo.xctl_json(&["get", "endpointslices", "-n", "kube-system", "-l", selector])?;
+    let slices = demo.api().list_labeled(endpoint_slice::KIND, "kube-system", selector)?;
     let endpoints = items(&slices).filter_map(|slice| slice["endpoints"].as_array());
     let ready =
         endpoints.flatten().filter(|endpoint: &&Value| endpoint["conditions"]["ready"] == true).count();

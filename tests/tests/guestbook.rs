@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
+use xebec_model::{pod, replica_set};
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::objects::{condition, items};
@@ -118,7 +120,8 @@ fn token_create_prints_a_join_token(demo: &Demo) {
 
 fn entries_survive_a_rollout_and_its_undo(demo: &Demo) {
     let active_replica_set = || {
-        let sets = demo.xctl_json(&["get", "replicasets", "-l", "app=guestbook"]).expect("the get succeeds");
+        let sets =
+            demo.api().list_labeled(replica_set::KIND, "default", "app=guestbook").expect("the get succeeds");
         let live =
             items(&sets).find(|set| set["spec"]["replicas"] == 2).expect("one ReplicaSet is scaled up");
         live["metadata"]["name"].clone()
@@ -128,7 +131,7 @@ fn entries_survive_a_rollout_and_its_undo(demo: &Demo) {
         demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"])
             .expect("the rollout completes");
         eventually("one ReplicaSet with the pods", Duration::from_secs(20), || {
-            let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
+            let pods = demo.api().list_labeled(pod::KIND, "default", "app=guestbook")?;
             ensure!(items(&pods).count() == 2 && items(&pods).all(is_serving), "{pods}");
             Ok(())
         });
@@ -192,7 +195,7 @@ fn pods_move_when_their_node_loses_power(demo: &Demo) {
     let failed = failed_reads_during(address, || {
         demo.cut_power(lost);
         eventually("two guestbooks on the other node", Duration::from_secs(30), || {
-            let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
+            let pods = demo.api().list_labeled(pod::KIND, "default", "app=guestbook")?;
             let ready =
                 items(&pods).filter(|pod| pod["spec"]["nodeName"] == survivor && is_serving(pod)).count();
             ensure!(ready == 2, "{ready} are ready on {survivor}");
@@ -258,7 +261,7 @@ fn pods_move_when_their_node_is_drained(demo: &Demo) {
     let node = ready_pod_node(demo, "redis");
     demo.drain(&node, &[]).expect("the drain succeeds");
     eventually("all pods to serve on the other node", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "pods"])?;
+        let pods = demo.api().list(pod::KIND, "default")?;
         ensure!(items(&pods).all(|pod| is_serving(pod) && pod["spec"]["nodeName"] != *node), "{pods}");
         Ok(())
     });
@@ -280,7 +283,7 @@ fn assert_every_node_serves(expected: &[&str]) {
 
 /// Returns each pod's name, container ID and restart count, which change if it is replaced or restarted.
 fn container_identities(demo: &Demo) -> Vec<(String, String, u64)> {
-    let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("the get succeeds");
+    let pods = demo.api().list(pod::KIND, CLUSTER_WIDE).expect("the get succeeds");
     let mut identities: Vec<_> = items(&pods)
         .map(|pod| {
             let name = pod["metadata"]["name"].as_str().expect("the object has a name").to_owned();
@@ -298,13 +301,15 @@ fn pids(demo: &Demo) -> Vec<i32> {
 }
 
 fn ready_pod_name(demo: &Demo, app: &str) -> String {
-    let pods = demo.xctl_json(&["get", "pods", "-l", &format!("app={app}")]).expect("the get succeeds");
+    let pods =
+        demo.api().list_labeled(pod::KIND, "default", &format!("app={app}")).expect("the get succeeds");
     let pod = items(&pods).find(|pod| is_serving(pod)).expect("a pod is ready");
     pod["metadata"]["name"].as_str().expect("the object has a name").to_owned()
 }
 
 fn ready_pod_node(demo: &Demo, app: &str) -> String {
-    let pods = demo.xctl_json(&["get", "pods", "-l", &format!("app={app}")]).expect("the get succeeds");
+    let pods =
+        demo.api().list_labeled(pod::KIND, "default", &format!("app={app}")).expect("the get succeeds");
     let pod = items(&pods).find(|pod| is_serving(pod)).expect("a pod is ready");
     pod["spec"]["nodeName"].as_str().expect("the pod is scheduled").to_owned()
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
+use xebec_model::{event, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{condition, items};
 use xebec_tests::waiting::eventually;
@@ -119,13 +120,16 @@ fn memory_volume_is_shared_and_bounded(demo: &Demo) {
 fn memory_volume_survives_agent_and_container_restarts(demo: &Demo) {
     change_color_to_blue(demo);
     exec_shell(demo, "one", "echo kept > /cache/file").expect("the command succeeds");
-    let pod = demo.xctl_json(&["get", "pod", "box"]).expect("the get succeeds");
+    let pod = demo.api().get(pod::KIND, "default", "box").expect("the get succeeds");
     demo.kill_component(pod["spec"]["nodeName"].as_str().expect("the pod is scheduled"));
     demo.run_up_script();
-    assert_eq!(restart_counts(&demo.xctl_json(&["get", "pod", "box"]).expect("the get succeeds")), [0, 0]);
+    assert_eq!(
+        restart_counts(&demo.api().get(pod::KIND, "default", "box").expect("the get succeeds")),
+        [0, 0]
+    );
     eventually("an exec through the new agent", TIMEOUT, || exec_shell(demo, "one", "touch /die"));
     eventually("a restart by the liveness probe", TIMEOUT, || {
-        let found = restart_counts(&demo.xctl_json(&["get", "pod", "box"])?);
+        let found = restart_counts(&demo.api().get(pod::KIND, "default", "box")?);
         ensure!(found == [1, 0], "{found:?}");
         check_pod_ready(demo)
     });
@@ -146,7 +150,7 @@ fn pod_with_volumes_can_be_deleted(demo: &Demo) {
 
 fn wait_for_events(demo: &Demo, expected_reasons: &[&str]) {
     eventually("the events", TIMEOUT, || {
-        let events = demo.xctl_json(&["get", "events"])?;
+        let events = demo.api().list(event::KIND, "default")?;
         let reasons: Vec<&str> = items(&events)
             .filter(|event| event["involvedObject"]["name"] == "box")
             .filter_map(|event| event["reason"].as_str())
@@ -174,7 +178,7 @@ fn exec_shell(demo: &Demo, container: &str, command: &str) -> Result<String> {
 }
 
 fn check_pod_ready(demo: &Demo) -> Result<()> {
-    let pod = demo.xctl_json(&["get", "pod", "box"])?;
+    let pod = demo.api().get(pod::KIND, "default", "box")?;
     ensure!(condition(&pod, "Ready")["status"] == "True", "{:#}", pod["status"]);
     Ok(())
 }

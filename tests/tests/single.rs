@@ -6,6 +6,8 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use xebec_model::pod;
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, DemoAccess};
 use xebec_tests::permissions::{assert_private, permission_bits};
@@ -176,7 +178,7 @@ fn top_shows_node_and_container_usage(demo: &Demo) {
 
 /// Returns the cluster's PID and each pod's UID and restart count.
 fn process_and_pod_identities(demo: &Demo) -> (i32, Vec<String>) {
-    let pods = demo.xctl_json(&["get", "pods", "-A"]).expect("the get succeeds");
+    let pods = demo.api().list(pod::KIND, CLUSTER_WIDE).expect("the get succeeds");
     let pods = pods["items"].as_array().expect("the result is a list").iter().map(|pod| {
         format!("{} {}", pod["metadata"]["uid"], pod["status"]["containerStatuses"][0]["restartCount"])
     });

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
+use xebec_model::pod;
 use xebec_tests::curl::curl_with_timeout;
 use xebec_tests::demo::Demo;
 use xebec_tests::port_forward::PortForward;
@@ -81,7 +82,7 @@ fn boot() -> Option<Demo> {
 }
 
 fn check_running(demo: &Demo, pod: &str) -> Result<()> {
-    let pod = demo.xctl_json(&["get", "pod", pod])?;
+    let pod = demo.api().get(pod::KIND, "default", pod)?;
     let statuses = pod["status"]["containerStatuses"].as_array().context("no statuses yet")?;
     ensure!(statuses.iter().all(|status| status["state"]["running"].is_object()), "{statuses:?}");
     Ok(())

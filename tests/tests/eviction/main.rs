@@ -12,6 +12,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use xebec_model::{event, node, pod};
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{condition, is_ready, items};
 use xebec_tests::waiting::eventually;
@@ -92,7 +94,7 @@ fn pod_most_over_its_request_is_evicted(demo: &Demo) {
     let target = condition(&pod, "DisruptionTarget");
     assert_eq!((text(&target["status"]), text(&target["reason"])), ("True", "TerminationByKubelet"));
     eventually("the event", TIMEOUT, || {
-        let events = demo.xctl_json(&["get", "events"])?;
+        let events = demo.api().list(event::KIND, "default")?;
         let mut pod_events = items(&events).filter(|event| event["involvedObject"]["name"] == name);
         ensure!(
             pod_events.any(|event| event["reason"] == "Evicted" && event["type"] == "Warning"),
@@ -112,7 +114,7 @@ fn tainted_node_rejects_best_effort_pods(demo: &Demo) {
     wait_for_pressure(demo);
     demo.apply(BEST_EFFORT_POD);
     let status = eventually("the refusal", TIMEOUT, || {
-        let pod = demo.xctl_json(&["get", "pod", "late"])?;
+        let pod = demo.api().get(pod::KIND, "default", "late")?;
         ensure!(pod["status"]["phase"] == "Failed", "{:#}", pod["status"]);
         Ok(pod["status"].clone())
     });
@@ -123,7 +125,7 @@ fn tainted_node_rejects_best_effort_pods(demo: &Demo) {
 
 fn system_pods_are_not_evicted(demo: &Demo) {
     wait_for_pressure(demo);
-    let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system"]).expect("the get succeeds");
+    let pods = demo.api().list(pod::KIND, "kube-system").expect("the get succeeds");
     let on_node = items(&pods).filter(|pod| pod["spec"]["nodeName"] == "n2");
     let phases: Vec<(&str, &str)> =
         on_node.map(|pod| (text(&pod["metadata"]["name"]), text(&pod["status"]["phase"]))).collect();
@@ -166,7 +168,7 @@ fn wait_for_pressure(demo: &Demo) {
 }
 
 fn check_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> {
-    let node = demo.xctl_json(&["get", "node", "n2"])?;
+    let node = demo.api().get(node::KIND, CLUSTER_WIDE, "n2")?;
     ensure!(condition(&node, "MemoryPressure")["status"] == status, "{:#}", node["status"]["conditions"]);
     let mut taints = node["spec"]["taints"].as_array().into_iter().flatten();
     let expected = ("node.kubernetes.io/memory-pressure", "NoSchedule");
@@ -176,7 +178,7 @@ fn check_pressure(demo: &Demo, status: &str, is_tainted: bool) -> Result<()> {
 }
 
 fn hogs(demo: &Demo) -> Result<Vec<Value>> {
-    let pods = demo.xctl_json(&["get", "pods", "-l", "app=hog"])?;
+    let pods = demo.api().list_labeled(pod::KIND, "default", "app=hog")?;
     Ok(items(&pods).cloned().collect())
 }
 

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::ensure;
+use xebec_model::node;
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::condition;
 use xebec_tests::permissions::write_private;
@@ -13,7 +15,7 @@ use super::TIMEOUT;
 
 fn wait_for_readiness(demo: &Demo, is_expected: bool) {
     eventually("the readiness of n2", TIMEOUT, || {
-        let node = demo.xctl_json(&["get", "node", "n2"])?;
+        let node = demo.api().get(node::KIND, CLUSTER_WIDE, "n2")?;
         ensure!((condition(&node, "Ready")["status"] == "True") == is_expected, "{:#}", node["status"]);
         Ok(())
     });

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
 use xebec_tests::waiting::eventually;
@@ -29,7 +30,7 @@ fn start_pod(demo: &Demo, name: &str, limits: Value, script: &str) {
 
 fn wait_for_pod(demo: &Demo, name: &str, predicate: impl Fn(&Value) -> bool) -> Value {
     eventually(name, TIMEOUT, || {
-        let pod = demo.xctl_json(&["get", "pod", name])?;
+        let pod = demo.api().get(pod::KIND, "default", name)?;
         ensure!(predicate(&pod), "{:#}", pod["status"]);
         Ok(pod)
     })
@@ -44,7 +45,7 @@ pub(super) fn pod_over_its_storage_limit_is_evicted(demo: &Demo) {
     let pod = wait_for_pod(demo, "writer", |pod| pod["status"]["phase"] == "Failed");
     let message = "Pod ephemeral local storage usage exceeds the total limit of containers 512Ki. ";
     assert_eq!((&pod["status"]["reason"], &pod["status"]["message"]), (&json!("Evicted"), &json!(message)));
-    assert!(is_ready(&demo.xctl_json(&["get", "pod", "reader"]).expect("the get succeeds")));
+    assert!(is_ready(&demo.api().get(pod::KIND, "default", "reader").expect("the get succeeds")));
     demo.xctl(&["delete", "pod", "reader", "writer"]).expect("the delete succeeds");
 }
 

@@ -19,6 +19,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use raw_http::{RawConnection, send_until_closed};
 use serde_json::json;
+use xebec_model::{deployment, pod};
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
@@ -118,7 +119,7 @@ fn annotations_rewrite_a_path_to_a_cluster_ip(demo: &Demo) {
 fn requests_appear_in_the_access_log(demo: &Demo) {
     wait_for_page(NODE_ADDRESSES[0], "www.mywebshop.com", "/api/products/tar", "Stockholm tar");
     eventually("the access log", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "pods", "-n", "kube-system", "-l", "k8s-app=ingress"])?;
+        let pods = demo.api().list_labeled(pod::KIND, "kube-system", "k8s-app=ingress")?;
         let names = items(&pods).filter_map(|pod| pod["metadata"]["name"].as_str());
         let logs: Vec<String> =
             names.map(|name| demo.xctl(&["logs", "-n", "kube-system", name])).collect::<Result<_>>()?;
@@ -285,7 +286,7 @@ fn killed_ingress_pod_recovers(demo: &Demo) {
     assert_eq!(victims.len(), 2, "each node runs one ingress pod");
     kill(Pid::from_raw(victims[0]), Signal::SIGKILL).expect("the process is killed");
     eventually("two ready pods and a load without errors", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "deployment", "ingress", "-n", "kube-system"])?;
+        let pods = demo.api().get(deployment::KIND, "kube-system", "ingress")?;
         ensure!(pods["status"]["readyReplicas"] == 2, "{:#}", pods["status"]);
         ensure!(
             !pids_with_command_line(b"/xebec\0ingress\0").contains(&victims[0]),

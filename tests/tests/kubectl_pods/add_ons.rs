@@ -5,6 +5,7 @@ use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use xebec_model::pod;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::programs;
@@ -24,7 +25,7 @@ fn run_pod(demo: &Demo, name: &str, node: &str, image: &str, mut volume: Value) 
         &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}).to_string(),
     );
     demo.xctl(&["wait", "--for=condition=Ready", "--timeout=60s", "pod", name]).expect("the pod runs");
-    demo.xctl_json(&["get", "pod", name]).expect("the pod exists")
+    demo.api().get(pod::KIND, "default", name).expect("the pod exists")
 }
 
 pub(crate) fn a_shipper_finds_logs_until_their_pod_is_gone(demo: &Demo) {

@@ -5,6 +5,8 @@ use std::process::Command;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use xebec_model::{node, pod};
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::go::kubernetes_program;
@@ -95,7 +97,7 @@ fn device_of(demo: &Demo, pod: &str) -> String {
 
 fn wait_for_allocatable(demo: &Demo, count: &str) {
     eventually("the node to count its devices", TIMEOUT, || {
-        let allocatable = &demo.xctl_json(&["get", "node", "n2"])?["status"]["allocatable"];
+        let allocatable = &demo.api().get(node::KIND, CLUSTER_WIDE, "n2")?["status"]["allocatable"];
         ensure!(allocatable[RESOURCE] == count, "{allocatable}");
         Ok(())
     });
@@ -103,7 +105,8 @@ fn wait_for_allocatable(demo: &Demo, count: &str) {
 
 fn wait_for_message(demo: &Demo, pod: &str, message: &str) {
     eventually("the pod to say why it waits", TIMEOUT, || {
-        let state = &demo.xctl_json(&["get", "pod", pod])?["status"]["initContainerStatuses"][0]["state"];
+        let state =
+            &demo.api().get(pod::KIND, "default", pod)?["status"]["initContainerStatuses"][0]["state"];
         ensure!(state["waiting"]["message"] == format!("{RESOURCE}: {message}"), "{state}");
         Ok(())
     });

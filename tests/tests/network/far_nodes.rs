@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use xebec_model::node;
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::child_process::run_command_line;
 use xebec_tests::programs;
 
@@ -67,7 +69,7 @@ pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
 
 pub(crate) fn a_running_cluster_turns_encryption_on(demo: &Demo) {
     let identity = || {
-        let node = demo.xctl_json(&["get", "node", "n1"]).expect("a Node");
+        let node = demo.api().get(node::KIND, CLUSTER_WIDE, "n1").expect("a Node");
         node["metadata"]["annotations"]["xebec.io/wireguard"].clone()
     };
     under_traffic(demo, || {

@@ -3,6 +3,7 @@
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use xebec_model::service;
 use xebec_tests::xctl::Xctl;
 
 use super::*;
@@ -84,7 +85,7 @@ pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
     let theft = demo.xctl(&["patch", "service", "old1", "-p", r#"{"spec":{"externalIPs":["10.99.0.205"]}}"#]);
     assert!(format!("{theft:?}").contains("cluster.load_balancer_pool"), "{theft:?}");
     assert!(
-        demo.xctl_json(&["get", "service", "edge"]).expect("a Service")["spec"]["ports"][0]["nodePort"]
+        demo.api().get(service::KIND, "default", "edge").expect("a Service")["spec"]["ports"][0]["nodePort"]
             .is_null()
     );
 }

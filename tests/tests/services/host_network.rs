@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 
+use xebec_model::pod;
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::demo_hosts::{proxy_of, shell};
@@ -172,7 +173,7 @@ fn assert_cluster_works(demo: &Demo) {
             ensure!(response.starts_with("HTTP/1.1 200"), "{response}");
         }
         for (client, server) in [("on-n1", "on-n2"), ("on-n2", "on-n1")] {
-            let pod = demo.xctl_json(&["get", "pod", server])?;
+            let pod = demo.api().get(pod::KIND, "default", server)?;
             for host in [server, pod["status"]["podIP"].as_str().context("no address")?] {
                 let bytes = download(demo, client, host, "large")?.len();
                 ensure!(bytes == 100_000, "{bytes} bytes from {host}");

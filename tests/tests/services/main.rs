@@ -16,6 +16,7 @@ use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use xebec_model::{deployment, endpoint_slice, pod, service};
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::processes::pids_with_command_line;
@@ -174,7 +175,7 @@ fn session_affinity_pins_a_client_to_one_pod(_demo: &Demo) {
 }
 
 fn headless_slices_have_hostnames(demo: &Demo) {
-    let service = demo.xctl_json(&["get", "service", "inner"]).expect("the get succeeds");
+    let service = demo.api().get(service::KIND, "default", "inner").expect("the get succeeds");
     assert_eq!(service["spec"]["clusterIP"], "None");
     let slices = eventually("both hostnames", TIMEOUT, || {
         let slices = endpoint_slices(demo, "inner")?;
@@ -196,7 +197,7 @@ fn udp_reaches_manually_managed_endpoints(demo: &Demo) {
     for node in NODE_ADDRESSES {
         eventually("an echo", TIMEOUT, || check_udp_echo(&format!("{node}:31007")));
     }
-    let service = demo.xctl_json(&["get", "service", "echo"]).expect("the get succeeds");
+    let service = demo.api().get(service::KIND, "default", "echo").expect("the get succeeds");
     assert_eq!(service["spec"]["ports"][0]["protocol"], "UDP");
     assert_eq!(
         endpoint_slices(demo, "echo").expect("the get succeeds").len(),
@@ -256,7 +257,7 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
                 pids_with_command_line(b"/guestbook\0").iter().filter(|pid| **pid != victim).count() == 2,
                 "fewer than two guestbooks run"
             );
-            let deployment = demo.xctl_json(&["get", "deployment", "guestbook"])?;
+            let deployment = demo.api().get(deployment::KIND, "default", "guestbook")?;
             ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
             Ok(())
         });
@@ -300,7 +301,7 @@ fn rolling_update_loses_no_request(demo: &Demo) {
             demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"])
                 .expect("the rollout completes");
             eventually("the old pods to terminate", TIMEOUT, || {
-                let pods = demo.xctl_json(&["get", "pods", "-l", "app=guestbook"])?;
+                let pods = demo.api().list_labeled(pod::KIND, "default", "app=guestbook")?;
                 let count = pods["items"].as_array().map_or(0, Vec::len);
                 ensure!(count == 2, "{count} pods");
                 Ok(())
@@ -322,7 +323,7 @@ fn services_and_their_pods_can_be_deleted(demo: &Demo) {
 
 fn endpoint_slices(demo: &Demo, service: &str) -> Result<Vec<Value>> {
     let label = format!("kubernetes.io/service-name={service}");
-    let list = demo.xctl_json(&["get", "endpointslices", "-l", &label])?;
+    let list = demo.api().list_labeled(endpoint_slice::KIND, "default", &label)?;
     list["items"].as_array().cloned().context("the result is not a list")
 }
 

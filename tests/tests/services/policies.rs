@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use nix::sys::socket::{setsockopt, sockopt};
+use xebec_model::pod;
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::demo_hosts::{in_network, proxy_of, shell};
@@ -245,7 +246,7 @@ pub(crate) fn the_table_goes_with_the_last_policy(demo: &Demo) {
 }
 
 fn address(demo: &Demo, pod: &str, port: u16) -> String {
-    let pod = demo.xctl_json(&["get", "-n", "fenced", "pod", pod]).expect("a pod");
+    let pod = demo.api().get(pod::KIND, "fenced", pod).expect("a pod");
     format!("{}:{port}", pod["status"]["podIP"].as_str().expect("an address"))
 }
 

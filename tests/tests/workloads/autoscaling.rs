@@ -2,6 +2,7 @@
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use xebec_model::{deployment, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{is_ready, items};
 use xebec_tests::waiting::eventually;
@@ -30,7 +31,7 @@ spec:
 
 pub(crate) fn deployment_follows_its_load(demo: &Demo) {
     demo.apply(DEPLOYMENT);
-    wait_for_object(demo, "deployment", "busy", |found| found["status"]["readyReplicas"] == 1);
+    wait_for_object(demo, deployment::KIND, "busy", |found| found["status"]["readyReplicas"] == 1);
     demo.xctl(&["autoscale", "deployment/busy", "--max=2", "--cpu=50%"]).expect("the autoscaler is valid");
     wait_for_event(
         demo,
@@ -38,7 +39,7 @@ pub(crate) fn deployment_follows_its_load(demo: &Demo) {
         "SuccessfulRescale New size: 2; reason: cpu resource utilization (percentage of request) above target",
     );
     eventually("both pods rest", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "pods", "-l", "app=busy"])?;
+        let pods = demo.api().list_labeled(pod::KIND, "default", "app=busy")?;
         ensure!(items(&pods).filter(|pod| is_ready(pod)).count() == 2, "{pods:#}");
         items(&pods).try_for_each(|pod| {
             exec_shell(demo, pod["metadata"]["name"].as_str().context("no name")?, ": >/flags/rest").map(drop)
@@ -46,6 +47,6 @@ pub(crate) fn deployment_follows_its_load(demo: &Demo) {
     });
     let patch = json!({"spec": {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}}}}).to_string();
     demo.xctl(&["patch", "hpa", "busy", "-p", &patch]).expect("the behavior is valid");
-    wait_for_object(demo, "deployment", "busy", |found| found["spec"]["replicas"] == 1);
+    wait_for_object(demo, deployment::KIND, "busy", |found| found["spec"]["replicas"] == 1);
     demo.xctl(&["delete", "hpa/busy", "deployment/busy"]).expect("both exist");
 }

@@ -1,6 +1,7 @@
 //! ConfigMaps and Secrets in running pods: file ownership, updates and immutability.
 
 use anyhow::ensure;
+use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
 use xebec_tests::waiting::eventually;
@@ -44,7 +45,7 @@ spec:
 
 pub(crate) fn volumes_belong_to_the_fs_group_and_follow_the_api(demo: &Demo) {
     demo.apply(POD);
-    wait_for_object(demo, "pod", "painter", is_ready);
+    wait_for_object(demo, pod::KIND, "painter", is_ready);
     let shell = |command: &str| exec_shell(demo, "painter", command);
     assert_eq!(shell("id -u; id -g; id -G").expect("the command succeeds"), "1000\n3000\n3000 2000\n");
     assert_eq!(

@@ -7,6 +7,8 @@ use std::thread;
 use anyhow::ensure;
 use nix::sched::{CloneFlags, setns, unshare};
 use tokio::sync::oneshot;
+use xebec_model::{csi_node, persistent_volume_claim};
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::csi_driver::{DRIVER, TestDriver};
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
@@ -82,7 +84,11 @@ fn xctl(demo: &Demo, line: &str) -> String {
 pub(crate) fn driver_without_sidecars_provisions_attaches_expands_and_deletes(demo: &Demo) {
     let (driver, _stop) = start_driver(demo);
     driver.state().failing = "create";
-    wait_for_object(demo, "csinode", "n1", |node| node["spec"]["drivers"][0]["name"] == DRIVER);
+    eventually("the driver to register", TIMEOUT, || {
+        let node = demo.api().get(csi_node::KIND, CLUSTER_WIDE, "n1")?;
+        ensure!(node["spec"]["drivers"][0]["name"] == DRIVER, "{node:#}");
+        Ok(())
+    });
     demo.apply(STORAGE);
     demo.apply(POD);
     let cause = r#"with Internal: the disk is busy for {"password": "***"}"#;
@@ -113,11 +119,13 @@ pub(crate) fn driver_without_sidecars_provisions_attaches_expands_and_deletes(de
     // A new pod grows the file system at once, and a running one only at its next refresh.
     xctl(demo, "delete pod writer");
     xctl(demo, r#"patch pvc disk -p {"spec":{"resources":{"requests":{"storage":"2Gi"}}}}"#);
-    wait_for_object(demo, "pvc", "disk", |claim| {
+    wait_for_object(demo, persistent_volume_claim::KIND, "disk", |claim| {
         claim["status"]["allocatedResourceStatuses"]["storage"] == "NodeResizePending"
     });
     demo.apply(POD);
-    wait_for_object(demo, "pvc", "disk", |claim| claim["status"]["capacity"]["storage"] == "2Gi");
+    wait_for_object(demo, persistent_volume_claim::KIND, "disk", |claim| {
+        claim["status"]["capacity"]["storage"] == "2Gi"
+    });
 
     xctl(demo, "delete pod writer");
     xctl(demo, "delete pvc disk");

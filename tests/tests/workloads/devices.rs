@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use serde_json::json;
+use xebec_model::{pod, resource_claim};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;
 use xebec_tests::waiting::eventually;
@@ -25,7 +26,7 @@ pub(crate) fn pod_gets_a_device_as_an_extended_resource_until_it_is_tainted(demo
     );
     apply("DeviceClass", json!({"extendedResourceName": "example.com/gpu"}));
     // The node has read the allocated claim when it asks for the driver.
-    wait_for_object(demo, "pod", "gpu", |pod| {
+    wait_for_object(demo, pod::KIND, "gpu", |pod| {
         pod["status"]["containerStatuses"]
             .to_string()
             .contains("DRA driver gpu.example.com is not registered")
@@ -37,7 +38,7 @@ pub(crate) fn pod_gets_a_device_as_an_extended_resource_until_it_is_tainted(demo
     );
     wait_for_event(demo, "gpu", "DeviceTaintManagerEviction Marking for deletion");
     eventually("the claim is gone with its pod", TIMEOUT, || {
-        let claims = demo.xctl_json(&["get", "resourceclaims"])?;
+        let claims = demo.api().list(resource_claim::KIND, "default")?;
         ensure!(items(&claims).next().is_none(), "{claims:#}");
         Ok(())
     });

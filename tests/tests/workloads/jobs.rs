@@ -2,6 +2,7 @@
 
 use anyhow::{Context, ensure};
 use serde_json::json;
+use xebec_model::{job, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{is_ready, items};
 use xebec_tests::waiting::eventually;
@@ -44,7 +45,7 @@ spec:
 
 fn wait_until_no_pod_has(demo: &Demo, label: &str) {
     eventually("the pods are gone", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "pods", "-l", label])?;
+        let pods = demo.api().list_labeled(pod::KIND, "default", label)?;
         ensure!(items(&pods).next().is_none(), "{pods:#}");
         Ok(())
     });
@@ -64,12 +65,13 @@ pub(crate) fn indexed_job_completes_and_expires(demo: &Demo) {
 pub(crate) fn scheduled_job_sees_the_exit_code_of_its_deleted_pod(demo: &Demo) {
     demo.apply(CRON_JOB);
     let job = eventually("a pod of the CronJob", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "pods", "-l", "app=tick"])?;
+        let pods = demo.api().list_labeled(pod::KIND, "default", "app=tick")?;
         let pod = items(&pods).find(|pod| is_ready(pod)).context("no pod is ready")?;
         Ok(pod["metadata"]["labels"]["job-name"].as_str().context("the pod has no Job")?.to_owned())
     });
     demo.xctl(&["delete", "pods", "-l", &format!("job-name={job}")]).expect("the Job releases the pod");
-    let failed = wait_for_object(demo, "job", &job, |job| job["status"]["conditions"][1]["type"] == "Failed");
+    let failed =
+        wait_for_object(demo, job::KIND, &job, |job| job["status"]["conditions"][1]["type"] == "Failed");
     assert_eq!(failed["status"]["conditions"][1]["reason"], "PodFailurePolicy");
     let why = demo.xctl(&["why", &format!("job/{job}")]).expect("the CronJob keeps its last failed Job");
     assert!(why.starts_with(&format!("Job {job} has failed by its podFailurePolicy; ")), "{why}");

@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
 use xebec_tests::waiting::eventually;
@@ -61,14 +62,14 @@ fn container_status(pod: &Value) -> &Value {
 }
 
 pub(crate) fn container_over_its_memory_limit_is_oom_killed(demo: &Demo) {
-    let greedy = wait_for_object(demo, "pod", "greedy", |pod| pod["status"]["phase"] == "Failed");
+    let greedy = wait_for_object(demo, pod::KIND, "greedy", |pod| pod["status"]["phase"] == "Failed");
     let terminated = &container_status(&greedy)["state"]["terminated"];
     assert_eq!((&terminated["reason"], &terminated["exitCode"]), (&json!("OOMKilled"), &json!(137)));
     assert!(demo.xctl(&["get", "pod", "greedy"]).expect("the get succeeds").contains(" OOMKilled "));
 }
 
 pub(crate) fn termination_message_falls_back_to_the_log(demo: &Demo) {
-    let talker = wait_for_object(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
+    let talker = wait_for_object(demo, pod::KIND, "talker", |pod| pod["status"]["phase"] == "Failed");
     let terminated = &container_status(&talker)["state"]["terminated"];
     assert_eq!(
         (&terminated["reason"], &terminated["exitCode"], &terminated["message"]),
@@ -77,7 +78,7 @@ pub(crate) fn termination_message_falls_back_to_the_log(demo: &Demo) {
 }
 
 pub(crate) fn pod_fails_after_its_active_deadline(demo: &Demo) {
-    let late = wait_for_object(demo, "pod", "late", |pod| pod["status"]["phase"] == "Failed");
+    let late = wait_for_object(demo, pod::KIND, "late", |pod| pod["status"]["phase"] == "Failed");
     assert_eq!(late["status"]["reason"], "DeadlineExceeded");
     wait_for_event(
         demo,
@@ -87,7 +88,7 @@ pub(crate) fn pod_fails_after_its_active_deadline(demo: &Demo) {
 }
 
 pub(crate) fn missing_command_is_a_start_error(demo: &Demo) {
-    let lost = wait_for_object(demo, "pod", "lost", |pod| {
+    let lost = wait_for_object(demo, pod::KIND, "lost", |pod| {
         container_status(pod)["lastState"]["terminated"].is_object()
     });
     assert_eq!(container_status(&lost)["lastState"]["terminated"]["reason"], "StartError");
@@ -99,7 +100,7 @@ pub(crate) fn failed_pods_can_be_deleted(demo: &Demo) {
 
 /// The pod's shim, address and volumes are released.
 pub(crate) fn finished_pod_keeps_only_its_status_and_log(demo: &Demo) {
-    let pod = wait_for_object(demo, "pod", "talker", |pod| pod["status"]["phase"] == "Failed");
+    let pod = wait_for_object(demo, pod::KIND, "talker", |pod| pod["status"]["phase"] == "Failed");
     let uid = pod["metadata"]["uid"].as_str().expect("the object has a UID");
     let data = demo.dir().join("single/data/node");
     eventually("the pod's resources to be released", TIMEOUT, || {
@@ -113,12 +114,12 @@ pub(crate) fn finished_pod_keeps_only_its_status_and_log(demo: &Demo) {
         Ok(())
     });
     assert_eq!(demo.xctl(&["logs", "talker"]).expect("the log is still readable"), "the last line\n");
-    let status = wait_for_object(demo, "pod", "talker", |_| true)["status"].clone();
+    let status = wait_for_object(demo, pod::KIND, "talker", |_| true)["status"].clone();
     assert_eq!((&status["phase"], &status["podIP"]), (&json!("Failed"), &pod["status"]["podIP"]));
 }
 
 pub(crate) fn crashing_container_backs_off(demo: &Demo) {
-    let crash = wait_for_object(demo, "pod", "crash", |pod| {
+    let crash = wait_for_object(demo, pod::KIND, "crash", |pod| {
         container_status(pod)["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     });
     let status = container_status(&crash);
@@ -170,7 +171,7 @@ spec:
 
 pub(crate) fn sidecar_starts_first_and_keeps_running(demo: &Demo) {
     demo.apply(SIDECARS);
-    let pod = wait_for_object(demo, "pod", "served", is_ready);
+    let pod = wait_for_object(demo, pod::KIND, "served", is_ready);
     let init = &pod["status"]["initContainerStatuses"];
     assert_eq!((&init[0]["started"], &init[0]["ready"]), (&json!(true), &json!(true)));
     assert_eq!(init[1]["state"]["terminated"]["reason"], "Completed");

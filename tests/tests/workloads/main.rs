@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
+use xebec_model::{BuiltInKind, event};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;
 use xebec_tests::waiting::eventually;
@@ -65,9 +66,9 @@ fn boot() -> Option<Demo> {
 }
 
 /// Waits until an object satisfies `predicate` and returns it.
-fn wait_for_object(demo: &Demo, kind: &str, name: &str, predicate: impl Fn(&Value) -> bool) -> Value {
-    eventually(&format!("{kind} {name}"), TIMEOUT, || {
-        let found = demo.xctl_json(&["get", kind, name])?;
+fn wait_for_object(demo: &Demo, kind: BuiltInKind, name: &str, predicate: impl Fn(&Value) -> bool) -> Value {
+    eventually(&format!("{} {name}", kind.name), TIMEOUT, || {
+        let found = demo.api().get(kind, "default", name)?;
         ensure!(predicate(&found), "{:#}", found["status"]);
         Ok(found)
     })
@@ -75,7 +76,7 @@ fn wait_for_object(demo: &Demo, kind: &str, name: &str, predicate: impl Fn(&Valu
 
 /// `REASON MESSAGE` of every event about an object.
 fn events(demo: &Demo, name: &str) -> Result<Vec<String>> {
-    let events = demo.xctl_json(&["get", "events"])?;
+    let events = demo.api().list(event::KIND, "default")?;
     let all = items(&events);
     let matching = all.filter(|event| event["involvedObject"]["name"] == name);
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();

@@ -1,13 +1,15 @@
 //! Preemption for an extended resource that is patched into a node's status.
 
 use serde_json::json;
+use xebec_model::{node, pod};
+use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
 
 use super::{wait_for_event, wait_for_object};
 
 pub(crate) fn urgent_pod_takes_an_extended_resource(demo: &Demo) {
-    let nodes = demo.xctl_json(&["get", "nodes"]).expect("the nodes");
+    let nodes = demo.api().list(node::KIND, CLUSTER_WIDE).expect("the nodes");
     let node = nodes["items"][0]["metadata"]["name"].as_str().expect("a name");
     let dongle = json!({"example.com/dongle": "1"});
     let patch = json!({"status": {"capacity": dongle, "allocatable": dongle}}).to_string();
@@ -20,7 +22,7 @@ pub(crate) fn urgent_pod_takes_an_extended_resource(demo: &Demo) {
         demo.apply(
             &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}).to_string(),
         );
-        wait_for_object(demo, "pod", name, is_ready)
+        wait_for_object(demo, pod::KIND, name, is_ready)
     };
     run("victim", "");
     let preemptor = run("preemptor", "urgent");

@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use xebec_model::{controller_revision, daemon_set, deployment, pod, replica_set};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::condition;
 use xebec_tests::waiting::eventually;
@@ -48,7 +49,7 @@ fn is_rolled_out(deployment: &Value) -> bool {
 
 /// `REVISION CAUSE VERSION REPLICAS` of each ReplicaSet, by revision.
 fn replica_set_summaries(demo: &Demo) -> Vec<String> {
-    let sets = demo.xctl_json(&["get", "replicasets", "-l", "app=web"]).expect("the get succeeds");
+    let sets = demo.api().list_labeled(replica_set::KIND, "default", "app=web").expect("the get succeeds");
     let mut lines: Vec<String> = sets["items"]
         .as_array()
         .expect("the result is a list")
@@ -72,7 +73,7 @@ fn replica_set_summaries(demo: &Demo) -> Vec<String> {
 /// Applies a version of the Deployment with two replicas and waits for its rollout.
 fn roll_out(demo: &Demo, version: &str) {
     demo.apply(&deployment(version, 2, false));
-    wait_for_object(demo, "deployment", "web", is_rolled_out);
+    wait_for_object(demo, deployment::KIND, "web", is_rolled_out);
 }
 
 pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
@@ -81,7 +82,7 @@ pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
     }
     assert_eq!(replica_set_summaries(demo), ["1 version 1 1 0", "2 version 2 2 0", "3 version 3 3 2"]);
     demo.xctl(&["rollout", "undo", "deployment/web", "--to-revision=1"]).expect("the undo succeeds");
-    wait_for_object(demo, "deployment", "web", |web| {
+    wait_for_object(demo, deployment::KIND, "web", |web| {
         is_rolled_out(web) && web["metadata"]["annotations"][REVISION] == "4"
     });
     let versions: Vec<String> =
@@ -93,8 +94,9 @@ pub(crate) fn deployment_rolls_out_and_back(demo: &Demo) {
 pub(crate) fn stalled_rollout_exceeds_its_deadline_and_stays_available(demo: &Demo) {
     roll_out(demo, "1");
     demo.apply(&deployment("broken", 2, false));
-    let web =
-        wait_for_object(demo, "deployment", "web", |web| condition(web, "Progressing")["status"] == "False");
+    let web = wait_for_object(demo, deployment::KIND, "web", |web| {
+        condition(web, "Progressing")["status"] == "False"
+    });
     assert_eq!(condition(&web, "Progressing")["reason"], "ProgressDeadlineExceeded");
     assert_eq!(condition(&web, "Available")["status"], "True", "the old pods keep serving");
     roll_out(demo, "2");
@@ -103,13 +105,13 @@ pub(crate) fn stalled_rollout_exceeds_its_deadline_and_stays_available(demo: &De
 pub(crate) fn paused_deployment_scales_but_does_not_roll_out(demo: &Demo) {
     roll_out(demo, "2");
     demo.apply(&deployment("paused", 3, true));
-    let web = wait_for_object(demo, "deployment", "web", |web| web["status"]["availableReplicas"] == 3);
+    let web = wait_for_object(demo, deployment::KIND, "web", |web| web["status"]["availableReplicas"] == 3);
     assert_eq!(condition(&web, "Progressing")["reason"], "DeploymentPaused");
     let serving: Vec<String> =
         replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
     assert!(serving.len() == 1 && serving[0].ends_with(" 2 3"), "{serving:?}");
     demo.apply(&deployment("paused", 3, false));
-    wait_for_object(demo, "deployment", "web", is_rolled_out);
+    wait_for_object(demo, deployment::KIND, "web", is_rolled_out);
     let serving: Vec<String> =
         replica_set_summaries(demo).into_iter().filter(|line| !line.ends_with(" 0")).collect();
     assert!(serving.len() == 1 && serving[0].ends_with(" paused 3"), "{serving:?}");
@@ -141,7 +143,7 @@ spec:
 pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
     for version in ["1", "2"] {
         demo.apply(&daemon_set(version));
-        wait_for_object(demo, "daemonset", "agent", |set| {
+        wait_for_object(demo, daemon_set::KIND, "agent", |set| {
             let status = &set["status"];
             set["metadata"]["generation"] == status["observedGeneration"]
                 && status["updatedNumberScheduled"] == 1
@@ -149,7 +151,7 @@ pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
         });
     }
     eventually("exactly one pod with the new template", TIMEOUT, || {
-        let pods = demo.xctl_json(&["get", "pods", "-l", "app=agent"])?;
+        let pods = demo.api().list_labeled(pod::KIND, "default", "app=agent")?;
         let pods = pods["items"].as_array().cloned().unwrap_or_default();
         let versions: Vec<&Value> =
             pods.iter().map(|pod| &pod["spec"]["containers"][0]["env"][0]["value"]).collect();
@@ -157,7 +159,7 @@ pub(crate) fn daemon_set_keeps_its_revisions(demo: &Demo) {
         Ok(())
     });
     let revisions =
-        demo.xctl_json(&["get", "controllerrevisions", "-l", "app=agent"]).expect("the get succeeds");
+        demo.api().list_labeled(controller_revision::KIND, "default", "app=agent").expect("the get succeeds");
     let mut history: Vec<String> = revisions["items"]
         .as_array()
         .expect("the result is a list")

@@ -4,6 +4,7 @@ use std::fs;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
 
@@ -55,13 +56,13 @@ spec:
 
 pub(crate) fn values_reach_pods_and_appear_nowhere_else(demo: &Demo) {
     demo.apply(PODS);
-    wait_for_object(demo, "pod", "keeper", is_ready);
+    wait_for_object(demo, pod::KIND, "keeper", is_ready);
     let both = exec_shell(demo, "keeper", "echo $PASSWORD; cat /vault/password")
         .expect("the pod can read the Secret");
     assert_eq!(both, format!("{PASSWORD}\n{PASSWORD}"));
     wait_for_event(demo, "seeker", "Failed Error: couldn't find key passwort in Secret default/vault");
     // This pod uses the value as its command, so its start error could leak it.
-    wait_for_object(demo, "pod", "misuser", |pod| {
+    wait_for_object(demo, pod::KIND, "misuser", |pod| {
         let state = &pod["status"]["containerStatuses"][0];
         let states = [&state["state"]["terminated"], &state["lastState"]["terminated"]];
         states.iter().any(|terminated| terminated["reason"] == "StartError")

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
+use xebec_model::pod;
 use xebec_tests::child_process::KillOnDrop;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
@@ -44,7 +45,7 @@ pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
     let node = demo.dir().join("single/data/node");
     program_image::import("curl", Path::new("/usr/bin/curl"), &node).expect("the image is imported");
     demo.apply(CALLER);
-    wait_for_object(demo, "pod", "caller", is_ready);
+    wait_for_object(demo, pod::KIND, "caller", is_ready);
     let call = |path: &str| {
         let curl =
             format!("/usr/bin/curl -sS --max-time 10 --cacert {CREDENTIALS_DIR}/ca.crt -w ' %{{http_code}}'");
@@ -76,7 +77,7 @@ pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
     assert!(call("/api/v1/namespaces/default/pods").expect("the new token works").ends_with(" 200"));
     let ca_after = exec_shell(demo, "caller", &format!("cat {CREDENTIALS_DIR}/ca.crt")).expect("readable");
     assert!(ca_after != ca_before && ca_after.contains(ca_before.trim()), "the pod trusts both CAs");
-    let pod = demo.xctl_json(&["get", "pod", "caller"]).expect("the pod exists");
+    let pod = demo.api().get(pod::KIND, "default", "caller").expect("the pod exists");
     assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 0);
     demo.xctl(&["delete", "pod", "caller"]).expect("the delete succeeds");
 }

@@ -1,6 +1,7 @@
 //! A StatefulSet as its user sees it: stable names, `rollout`, `scale`, `describe` and `why`.
 
 use anyhow::ensure;
+use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
@@ -33,7 +34,7 @@ fn xctl(demo: &Demo, line: &str) -> String {
 /// Waits for the rollout, and returns the revision of the first pod.
 fn rolled_out_revision(demo: &Demo) -> String {
     xctl(demo, "rollout status sts/db --timeout 60s");
-    let pod = demo.xctl_json(&["get", "pod", "db-0"]).expect("the pod exists");
+    let pod = demo.api().get(pod::KIND, "default", "db-0").expect("the pod exists");
     pod["metadata"]["labels"]["controller-revision-hash"].to_string()
 }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::ensure;
+use xebec_model::{persistent_volume_claim, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
@@ -54,7 +55,9 @@ fn drain_and_uncordon(demo: &Demo) {
     let node = xctl(demo, "get pod pg-0 -o jsonpath={.spec.nodeName}");
     let node = node.trim();
     xctl(demo, &format!("drain {node} --pod-selector=app=pg --timeout=60s"));
-    wait_for_object(demo, "pod", "pg-0", |pod| pod["status"]["conditions"][0]["reason"] == "Unschedulable");
+    wait_for_object(demo, pod::KIND, "pg-0", |pod| {
+        pod["status"]["conditions"][0]["reason"] == "Unschedulable"
+    });
     xctl(demo, &format!("uncordon {node}"));
 }
 
@@ -98,8 +101,9 @@ pub(crate) fn database_keeps_its_data_until_its_claim_is_deleted(demo: &Demo) {
 
     let larger = r#"{"spec":{"resources":{"requests":{"storage":"2Gi"}}}}"#;
     xctl(demo, &format!("patch pvc data-pg-0 -p {larger}"));
-    let claim =
-        wait_for_object(demo, "pvc", "data-pg-0", |claim| claim["status"]["capacity"]["storage"] == "2Gi");
+    let claim = wait_for_object(demo, persistent_volume_claim::KIND, "data-pg-0", |claim| {
+        claim["status"]["capacity"]["storage"] == "2Gi"
+    });
     let volume = claim["spec"]["volumeName"].as_str().expect("the claim is bound");
     let folder =
         PathBuf::from(xctl(demo, &format!("get pv {volume} -o jsonpath={{.spec.local.path}}")).trim());
