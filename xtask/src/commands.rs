@@ -1,8 +1,9 @@
 //! Runs cargo and other programs for the tasks.
 
-use std::env;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::{env, fs};
 
 use anyhow::{Context as _, Result, ensure};
 use cargo_metadata::MetadataCommand;
@@ -25,6 +26,17 @@ impl WorkspaceDirs {
     pub(crate) fn shared(&self) -> PathBuf {
         env::var_os("XEBEC_SHARED").map_or_else(|| self.root.join("../shared"), PathBuf::from)
     }
+
+    /// Runs a program with a network, processes and cgroups of its own. It needs root.
+    pub(crate) fn sandboxed_command(&self, program: &Path) -> Command {
+        let mut command = Command::new(self.root.join("scripts/sandbox.sh"));
+        command.arg(program);
+        command
+    }
+}
+
+pub(crate) fn is_root() -> bool {
+    fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
 }
 
 /// A call of cargo without the variables by which `cargo run` describes this package. Build scripts watch them, so

@@ -4,6 +4,7 @@
 
 mod architecture;
 mod bench;
+mod check;
 mod checklist;
 mod commands;
 mod conformance;
@@ -11,6 +12,8 @@ mod facts;
 mod faults;
 mod package;
 mod release_check;
+mod side_by_side;
+mod suites;
 mod verify;
 
 use std::process::ExitCode;
@@ -20,6 +23,10 @@ use clap::Parser;
 /// Development tasks of Xebec.
 #[derive(Parser)]
 enum Task {
+    /// Run the lints, and the tests of the packages that have changed.
+    Check(check::CheckArgs),
+    /// Run the tests side by side, and print the time of each suite. Most need root.
+    Test(suites::TestArgs),
     /// Check format, source layout, dependencies, licenses, clippy and docs. Changes nothing.
     Verify,
     /// Check the release binary: its tests, the released data, conformance and the host test. Needs root.
@@ -46,6 +53,8 @@ enum Task {
 
 fn main() -> ExitCode {
     let outcome = match Task::parse() {
+        Task::Check(args) => check::run(&args),
+        Task::Test(args) => suites::run(&args),
         Task::Verify => verify::run(),
         Task::ReleaseCheck(args) => release_check::run(args),
         Task::Faults(args) => faults::run(args),

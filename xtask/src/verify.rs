@@ -28,7 +28,6 @@ const CHECKS: &[(&str, Check)] = &[
     ("clippy", |_| {
         cargo(&["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"], &[])
     }),
-    ("docs", |_| cargo(&["doc", "--workspace", "--no-deps", "--locked"], &[("RUSTDOCFLAGS", "-D warnings")])),
 ];
 
 /// Runs every check.
@@ -36,11 +35,10 @@ const CHECKS: &[(&str, Check)] = &[
 /// # Errors
 /// Names the checks that failed.
 pub(crate) fn run() -> Result<()> {
-    let metadata = MetadataCommand::new().exec().context("cargo metadata")?;
-    let mut checklist = Checklist::new("verify");
-    for (name, check) in CHECKS {
-        checklist.run(name, || check(&metadata));
-    }
+    let mut checklist = run_lints()?;
+    checklist.run("docs", || {
+        cargo(&["doc", "--workspace", "--no-deps", "--locked"], &[("RUSTDOCFLAGS", "-D warnings")])
+    });
     // It is slow to install, and `licenses` covers its most important check.
     if cargo_command().args(["deny", "--version"]).output()?.status.success() {
         checklist.run("cargo-deny", || cargo(&["deny", "check", "licenses", "bans", "sources"], &[]));
@@ -48,6 +46,16 @@ pub(crate) fn run() -> Result<()> {
         println!("verify: cargo-deny: NOT RUN; install it with `cargo install cargo-deny`");
     }
     checklist.finish()
+}
+
+/// Runs the checks that are quick after a small change.
+pub(crate) fn run_lints() -> Result<Checklist> {
+    let metadata = MetadataCommand::new().exec().context("cargo metadata")?;
+    let mut checklist = Checklist::new("verify");
+    for (name, check) in CHECKS {
+        checklist.run(name, || check(&metadata));
+    }
+    Ok(checklist)
 }
 
 /// Turns the violations that a check found into its result.

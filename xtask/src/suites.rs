@@ -1,0 +1,127 @@
+//! `cargo xtask test`: runs the test programs side by side, each in a sandbox, and prints the wall and CPU time of
+//! each. A failure stops no other suite, so one run shows every failing test.
+
+mod test_suite;
+mod wall_times;
+
+use std::num::NonZeroUsize;
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use anyhow::{Result, ensure};
+use clap::Args;
+
+pub(crate) use self::test_suite::{SuiteOutcome, TestSuite};
+use self::wall_times::WallTimes;
+use crate::commands::{WorkspaceDirs, cargo_command};
+use crate::side_by_side::{default_cluster_count, run_side_by_side};
+
+/// Below the target folder.
+const LOG_FOLDER: &str = "test-logs";
+
+/// Arguments of `test`.
+#[derive(Args)]
+pub(crate) struct TestArgs {
+    /// The suites to run, such as `raft` or `tests/dns`. By default, all.
+    suites: Vec<String>,
+    /// The number of suites that run at the same time.
+    #[arg(long, default_value_t = default_cluster_count())]
+    jobs: NonZeroUsize,
+}
+
+pub(crate) fn run(args: &TestArgs) -> Result<()> {
+    let dirs = WorkspaceDirs::locate()?;
+    let mut suites = TestSuite::build(&[])?;
+    if args.suites.is_empty() {
+        return thread::scope(|scope| {
+            let doctests = scope.spawn(|| run_doctests(&dirs));
+            run_suites(&dirs, suites, args.jobs).and(doctests.join().expect("the thread does not panic"))
+        });
+    }
+    let mut known: Vec<&str> = suites.iter().map(|suite| suite.name.as_str()).collect();
+    known.sort_unstable();
+    for name in &args.suites {
+        ensure!(known.contains(&name.as_str()), "there is no suite {name:?}: use one of {}", known.join(" "));
+    }
+    suites.retain(|suite| args.suites.contains(&suite.name));
+    run_suites(&dirs, suites, args.jobs)
+}
+
+/// Prints a line when a suite ends, and at last the output of those that have failed.
+///
+/// # Errors
+/// Names the suites that failed.
+pub(crate) fn run_suites(dirs: &WorkspaceDirs, mut suites: Vec<TestSuite>, jobs: NonZeroUsize) -> Result<()> {
+    let xebec = match env::var_os("XEBEC_TEST_BINARY") {
+        Some(named) => std::path::absolute(named)?,
+        None => test_suite::build_programs()?,
+    };
+    let logs = dirs.target.join(LOG_FOLDER);
+    let times_file = dirs.target.join("test-times.json");
+    let mut times = WallTimes::read(&times_file);
+    times.sort_longest_first(&mut suites);
+    let (alone, together): (Vec<_>, Vec<_>) = suites.into_iter().partition(TestSuite::needs_whole_machine);
+
+    println!("running {jobs} suites at a time; logs are in {}", logs.display());
+    let start = Instant::now();
+    let run_suite = |suite: &TestSuite| -> Result<SuiteOutcome> {
+        let log = logs.join(&suite.name).with_extension("log");
+        let outcome = SuiteOutcome::from_run(&mut suite.command(dirs, &xebec), &log)?;
+        println!(
+            "{}  {}",
+            format_times(&suite.name, outcome.wall_time, outcome.cpu_time),
+            summarize(&outcome)
+        );
+        Ok(outcome)
+    };
+    let mut outcomes = run_side_by_side(&together, jobs, run_suite);
+    outcomes.extend(alone.iter().map(run_suite));
+
+    let mut cpu_time = Duration::ZERO;
+    let mut failed = Vec::new();
+    for (suite, outcome) in together.iter().chain(&alone).zip(outcomes) {
+        let outcome = outcome?;
+        cpu_time += outcome.cpu_time;
+        if outcome.has_passed {
+            times.record(&suite.name, outcome.wall_time);
+        } else {
+            println!("\n==== {} ====", suite.name);
+            outcome
+                .output
+                .lines()
+                .filter(|line| !line.ends_with("... ok"))
+                .for_each(|line| println!("{line}"));
+            failed.push(suite.name.as_str());
+        }
+    }
+    println!("{}", format_times("all suites", start.elapsed(), cpu_time));
+    times.write(&times_file)?;
+    ensure!(failed.is_empty(), "some tests failed: repeat them with `cargo xtask test {}`", failed.join(" "));
+    Ok(())
+}
+
+/// The examples in comments have no test program: only cargo can run them.
+fn run_doctests(dirs: &WorkspaceDirs) -> Result<()> {
+    let mut cargo = cargo_command();
+    cargo.args(["test", "--workspace", "--locked", "--doc", "--no-fail-fast"]);
+    let outcome = SuiteOutcome::from_run(&mut cargo, &dirs.target.join(LOG_FOLDER).join("doctests.log"))?;
+    let verdict = if outcome.has_passed { "ok" } else { &outcome.output };
+    println!("{}  {verdict}", format_times("doctests", outcome.wall_time, outcome.cpu_time));
+    ensure!(outcome.has_passed, "some doctests failed");
+    Ok(())
+}
+
+fn format_times(name: &str, wall_time: Duration, cpu_time: Duration) -> String {
+    format!("{name:24} {:6.1} s wall {:6.1} s CPU", wall_time.as_secs_f32(), cpu_time.as_secs_f32())
+}
+
+/// The suite's own count of its tests, and those that it has skipped. The verdict is its exit status, because a leak
+/// check fails after that count.
+fn summarize(outcome: &SuiteOutcome) -> String {
+    if !outcome.has_passed {
+        return "FAILED".to_owned();
+    }
+    let count = outcome.output.lines().rfind(|line| line.starts_with("test result:")).unwrap_or("ok");
+    let skips = outcome.output.lines().filter(|line| line.contains("SKIPPED "));
+    [count].into_iter().chain(skips).collect::<Vec<_>>().join("\n")
+}
