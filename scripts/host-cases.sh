@@ -25,6 +25,9 @@ HOST_CASES=(
     archive_purge_leaves_nothing
     archive_upgrades_release_0_2
     old_pod_restarts_its_container
+    archive_purge_leaves_nothing
+    archive_upgrades_release_0_3
+    old_pod_restarts_its_container
     one_command_installs_an_archive
 )
 
@@ -260,7 +263,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 EOF
 }
 
-RELEASE_0_1=2ec7fc9 RELEASE_0_2=2b98a48
+RELEASE_0_1=2ec7fc9 RELEASE_0_2=2b98a48 RELEASE_0_3=e7593f2
 OLD_XCTL='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
 
 # start_release COMMIT: runs its binary on guest 2, with a Deployment.
@@ -292,6 +295,11 @@ archive_upgrades_release_0_1() {
 
 archive_upgrades_release_0_2() {
     start_release $RELEASE_0_2
+    upgrade_keeps_the_pod
+}
+
+archive_upgrades_release_0_3() {
+    start_release $RELEASE_0_3
     upgrade_keeps_the_pod
 }
 

@@ -31,7 +31,7 @@ if [ $$ != 1 ]; then
         e2fsprogs:mkfs.ext4 zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
     for system in "${GUEST_SYSTEMS[@]}"; do make_guest_image "$system"; done
     # A build needs the network.
-    for commit in $RELEASE_0_1 $RELEASE_0_2; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
+    for commit in $RELEASE_0_1 $RELEASE_0_2 $RELEASE_0_3; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
     exec unshare --net --pid --kill-child "$0" "$@"
 fi
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY

@@ -1,6 +1,6 @@
 //! Checks that the data of every release opens whole. The release's own binary and the new one each open a
-//! copy, and the new one must serve every object with the same identity and content. So must the previous
-//! release, after the new binary has converted the folder back.
+//! copy, and the new one must serve every object with the same identity and content. So must the release
+//! afterwards, if there is a way back to it.
 //!
 //! The release's binary writes the data first, from `tests/released/`. If the shared folder has
 //! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too.
@@ -16,7 +16,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use self::trial_master::TrialMaster;
+use self::trial_master::{NAMESPACE, TrialMaster};
 use crate::checklist::Checklist;
 use crate::commands::{WorkspaceDirs, read_output, run_checked};
 
@@ -24,12 +24,38 @@ struct EarlierRelease {
     commit: &'static str,
     /// Whether it has encryption, backups and custom resources, which need samples of their own.
     has_more_formats: bool,
+    /// Whether its samples have [`DELETED_OBJECT`] in their history.
+    has_history: bool,
+    way_back: Option<WayBack>,
 }
 
-const RELEASES: [EarlierRelease; 2] = [
-    EarlierRelease { commit: "2ec7fc9", has_more_formats: false },
-    EarlierRelease { commit: "2b98a48", has_more_formats: true },
+/// How a folder that the new binary has used goes back to a release.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WayBack {
+    /// The release opens it as it is.
+    SameFormat,
+    /// `xebec downgrade` converts it.
+    DowngradeCommand,
+}
+
+const RELEASES: [EarlierRelease; 3] = [
+    EarlierRelease { commit: "2ec7fc9", has_more_formats: false, has_history: false, way_back: None },
+    EarlierRelease {
+        commit: "2b98a48",
+        has_more_formats: true,
+        has_history: false,
+        way_back: Some(WayBack::DowngradeCommand),
+    },
+    EarlierRelease {
+        commit: "e7593f2",
+        has_more_formats: true,
+        has_history: true,
+        way_back: Some(WayBack::SameFormat),
+    },
 ];
+
+/// The name of a ConfigMap.
+const DELETED_OBJECT: &str = "gone";
 
 const ARCHIVE_SUFFIX: &str = "-data.tar.zst";
 
@@ -55,7 +81,6 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     for release in &RELEASES {
         let commit = release.commit;
         let scratch = tempfile::tempdir()?;
-        let is_previous = RELEASES.last().is_some_and(|last| last.commit == commit);
         let released_binary = binary_of(dirs, release)?;
         let written = scratch.path().join("written");
         let archived = scratch.path().join("archived");
@@ -68,7 +93,7 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
         for data in [list_folder(&written)?, list_folder(&archived)?].concat() {
             if data.is_dir() || data.extension().is_some_and(|extension| extension == "backup") {
                 let name = format!("{commit} {}", data.strip_prefix(scratch.path())?.display());
-                checklist.run(&name, || compare_binaries(&data, &released_binary, binary, is_previous));
+                checklist.run(&name, || compare_binaries(&data, &released_binary, binary, release));
             }
         }
     }
@@ -91,14 +116,23 @@ fn list_folder(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-fn compare_binaries(data: &Path, released_binary: &Path, binary: &Path, is_previous: bool) -> Result<()> {
+fn compare_binaries(
+    data: &Path,
+    released_binary: &Path,
+    binary: &Path,
+    release: &EarlierRelease,
+) -> Result<()> {
     let expected = index_objects(TrialMaster::start(released_binary, data)?.list_objects()?);
     ensure!(!expected.is_empty(), "the release itself serves none of its objects");
     let mut master = TrialMaster::start(binary, data)?;
     check_served(&expected, &master)?;
-    if is_previous {
-        master.downgrade(released_binary)?;
-        check_served(&expected, &master).context("after `xebec downgrade`")?;
+    if release.has_history {
+        master.xctl(&["undo", "configmap", DELETED_OBJECT, NAMESPACE, "--yes"])?;
+        master.xctl(&["get", "configmap", DELETED_OBJECT, NAMESPACE]).context("after `xctl undo`")?;
+    }
+    if let Some(way_back) = release.way_back {
+        master.go_back(way_back, released_binary)?;
+        check_served(&expected, &master).context("back on the release")?;
     }
     println!("{} objects are the same", expected.len());
     Ok(())

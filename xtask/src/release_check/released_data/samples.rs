@@ -6,8 +6,8 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::EarlierRelease;
 use super::trial_master::{ENCRYPTED, NAMESPACE, TrialMaster};
+use super::{DELETED_OBJECT, EarlierRelease};
 use crate::commands::run_checked;
 
 /// Fills `dir` with the files of `inputs`, and with data folders and a backup that have their objects.
@@ -33,6 +33,10 @@ pub(super) fn write(release: &EarlierRelease, binary: &Path, inputs: &Path, dir:
                 "--filename",
                 &path("more-objects.yaml"),
             ])?;
+        }
+        if release.has_history {
+            master.xctl(&["create", "configmap", DELETED_OBJECT, NAMESPACE])?;
+            master.xctl(&["delete", "configmap", DELETED_OBJECT, NAMESPACE])?;
         }
         Ok(master)
     };

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::WayBack;
 use crate::commands::{read_output, run_checked};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -74,12 +75,14 @@ impl TrialMaster {
         Ok(fs::rename(self.dir.path().join("data"), destination)?)
     }
 
-    /// Kills the master, converts its folder back, and starts the previous release on it.
-    pub(super) fn downgrade(&mut self, released_binary: &Path) -> Result<()> {
+    /// Kills the master, and starts a release on its folder.
+    pub(super) fn go_back(&mut self, way_back: WayBack, released_binary: &Path) -> Result<()> {
         self.process.kill()?;
         self.process.wait()?;
         let config = self.dir.path().join("m1.toml");
-        read_output(Command::new(&self.binary).args(["downgrade", "--config"]).arg(&config))?;
+        if way_back == WayBack::DowngradeCommand {
+            read_output(Command::new(&self.binary).args(["downgrade", "--config"]).arg(&config))?;
+        }
         self.process = spawn(released_binary, self.dir.path())?;
         released_binary.clone_into(&mut self.binary);
         self.await_kubeconfig(&config)
