@@ -1,25 +1,30 @@
-//! `cargo xtask conformance`: runs Kubernetes' conformance suite on the demo cluster. A run passes only if
+//! `cargo xtask conformance`: runs Kubernetes' conformance suite on several demo clusters at once. A run passes only if
 //! each selected test has the result that the lists in `tests/conformance/` predict.
 
 mod api_suites;
+mod batch;
 mod demo_cluster;
 mod selection;
 mod suite;
 
-use std::collections::BTreeMap;
 use std::fs;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Result, ensure};
 use clap::Args;
 
 use self::api_suites::API_SUITES;
-use self::demo_cluster::{ClusterLayout, DemoCluster};
+pub(crate) use self::batch::run_requested_batch;
+use self::batch::{BatchSettings, TestBatch};
 use self::selection::is_expected_failure;
 use self::suite::{ConformanceSuite, TestResults};
-use crate::commands::{WorkspaceDirs, named_or_release_binary};
+use crate::commands::{WorkspaceDirs, named_or_release_binary, read_output};
+use crate::result_journal::ResultJournal;
+use crate::side_by_side::{default_cluster_count, run_side_by_side};
 
-const DEFAULT_JOBS: u32 = 6;
+const DEFAULT_JOBS: u32 = 3;
 const DEFAULT_MINUTES: u32 = 60;
 
 /// Arguments of `conformance`.
@@ -36,10 +41,13 @@ pub(crate) struct ConformanceArgs {
     /// A binary to use instead of a release build, with `guestbook` beside it.
     #[arg(long)]
     binary: Option<PathBuf>,
-    /// The number of tests that run at the same time.
+    /// The number of clusters that run at the same time.
+    #[arg(long, default_value_t = default_cluster_count())]
+    clusters: NonZeroUsize,
+    /// The number of tests that run at the same time on one cluster.
     #[arg(long, default_value_t = DEFAULT_JOBS)]
     jobs: u32,
-    /// The time limit for the parallel tests, and again for the serial ones.
+    /// The time limit for the tests of one cluster.
     #[arg(long, default_value_t = DEFAULT_MINUTES)]
     minutes: u32,
 }
@@ -57,37 +65,60 @@ impl ConformanceArgs {
             quick: false,
             extended: false,
             binary,
+            clusters: default_cluster_count(),
             jobs: DEFAULT_JOBS,
             minutes: DEFAULT_MINUTES,
         }
     }
 }
 
-/// Builds the suite, boots a cluster, runs the selected tests and prints their results.
+/// Builds the suite, runs the selected tests that `journal` does not have as passed, and prints their results.
 ///
 /// # Errors
 /// If a step fails, or a test has an unexpected result.
-pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
+pub(crate) fn run(args: &ConformanceArgs, journal: &ResultJournal) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let scripts = dirs.root.join("scripts");
-    let reports = dirs.target.join("conformance");
+    let reports = dirs.target.join(if args.extended { "conformance-extended" } else { "conformance" });
     let suite = ConformanceSuite::build(&scripts)?;
     let mut all = if args.extended { suite.extended_names()? } else { suite.test_names()? };
-    for api in API_SUITES.iter().filter(|_| !args.extended) {
-        all.extend(api.test_names(&suite.programs)?);
+    if !args.extended {
+        for api in &API_SUITES {
+            all.extend(api.test_names(&suite.programs)?);
+        }
     }
-    let selected = selection::select(&all, &args)?;
+    let selected = selection::select(&all, args)?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
+    let images = read_output(Command::new(scripts.join("conformance-images.sh")).arg(&binary))?.into();
+    let settings = BatchSettings {
+        scripts,
+        binary,
+        programs: suite.programs,
+        images,
+        jobs: args.jobs,
+        minutes: args.minutes,
+    };
 
-    println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());
-    let mut batches = BTreeMap::<ClusterLayout, Vec<&str>>::new();
-    selected.iter().for_each(|name| batches.entry(ClusterLayout::for_test(name)).or_default().push(name));
-    let mut results = TestResults::new();
-    for (layout, names) in &batches {
-        let reports = reports.join(layout.report_folder());
-        fs::create_dir_all(&reports)?;
-        let cluster = DemoCluster::boot(&scripts, &binary, &reports, *layout)?;
-        results.extend(run_tests(&suite, &cluster, names, &args, &reports)?);
+    let (passed_before, open): (Vec<&str>, Vec<&str>) =
+        selected.iter().partition(|name| journal.has_passed(name));
+    println!("running {} of {} tests; logs are in {}", open.len(), all.len(), reports.display());
+    if reports.exists() {
+        fs::remove_dir_all(&reports)?;
+    }
+    let batches: Vec<(u32, TestBatch)> = (1..).zip(batch::divide(&open)).collect();
+    let outcomes = run_side_by_side(&batches, args.clusters, |(number, batch)| {
+        let results = batch.run(&dirs, &settings, &reports.join(number.to_string()))?;
+        let passed = record_results(batch, &results, journal)?;
+        println!("batch {number} of {}: {passed} of {} tests passed", batches.len(), batch.names.len());
+        anyhow::Ok(results)
+    });
+    let mut results: TestResults = passed_before.iter().map(|name| (name.to_string(), Ok(()))).collect();
+    for outcome in outcomes {
+        match outcome {
+            Ok(more) => results.extend(more),
+            // Its tests are listed below as not run.
+            Err(error) => println!("a batch has no results: {error:#}"),
+        }
     }
     let surprises: Vec<String> = selected.iter().filter_map(|name| find_surprise(name, &results)).collect();
     surprises.iter().for_each(|surprise| println!("{surprise}"));
@@ -97,25 +128,15 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     Ok(())
 }
 
-fn run_tests(
-    suite: &ConformanceSuite,
-    cluster: &DemoCluster<'_>,
-    names: &[&str],
-    args: &ConformanceArgs,
-    reports: &Path,
-) -> Result<TestResults> {
-    let of_kubernetes =
-        names.iter().filter(|name| !API_SUITES.iter().any(|api| name.starts_with(api.prefix)));
-    let (serial, parallel): (Vec<&str>, Vec<&str>) =
-        of_kubernetes.partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
-    let mut results = TestResults::new();
-    for (batch, names, jobs) in [("parallel", parallel, args.jobs), ("serial", serial, 1)] {
-        results.extend(suite.run(cluster, &names, jobs, args.minutes, &reports.join(batch))?);
+/// Returns how many tests of the batch have passed.
+fn record_results(batch: &TestBatch, results: &TestResults, journal: &ResultJournal) -> Result<usize> {
+    let mut passed = 0;
+    for name in &batch.names {
+        let has_passed = matches!(results.get(name), Some(Ok(())));
+        journal.record(name, has_passed)?;
+        passed += usize::from(has_passed);
     }
-    for api in &API_SUITES {
-        results.extend(api.run(&suite.programs, &cluster.kubeconfig(), names, args.minutes, reports)?);
-    }
-    Ok(results)
+    Ok(passed)
 }
 
 /// Describes the result of a test if it is not the expected one.

@@ -1,13 +1,16 @@
 //! `cargo xtask faults` and `cargo xtask simulate`: the seeded tests of CI, with many more seeds.
 
 use std::path::{Path, PathBuf};
+use std::thread;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 
-use crate::checklist::Checklist;
 use crate::commands::{WorkspaceDirs, cargo_command, named_or_release_binary, run_checked};
-use crate::release_check::{cargo_test, previous_release};
+use crate::release_check::previous_release;
+use crate::result_journal::ResultJournal;
+use crate::side_by_side::run_side_by_side;
+use crate::suites::{SuiteOutcome, TestSuite};
 
 /// Arguments of `faults`.
 #[derive(Args)]
@@ -37,24 +40,37 @@ pub(crate) struct SimulateArgs {
 pub(crate) fn run(args: FaultsArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?;
-    run_schedules(&dirs, &binary, (args.seed..).take(usize::try_from(args.seeds)?))
+    let seeds: Vec<u64> = (args.seed..).take(usize::try_from(args.seeds)?).collect();
+    run_schedules(&dirs, &binary, &seeds, &ResultJournal::default())
 }
 
 /// Each cluster begins on the last release, and is upgraded to `binary` under load.
 pub(crate) fn run_schedules(
     dirs: &WorkspaceDirs,
     binary: &Path,
-    seeds: impl Iterator<Item = u64>,
+    seeds: &[u64],
+    journal: &ResultJournal,
 ) -> Result<()> {
-    let mut checklist = Checklist::new("faults");
     let previous = previous_release(dirs)?;
-    for seed in seeds {
-        let mut test = cargo_test(binary);
-        test.args(["--quiet", "--test=history", "histories_are_linearizable"]);
+    let suite = TestSuite::build_integration_test("history")?;
+    let run_seed = |seed: u64| {
+        let mut test = suite.command_without_skips(dirs, binary);
+        test.arg("histories_are_linearizable");
         test.env("XEBEC_FAULTS_SEED", seed.to_string()).env("XEBEC_FAULTS_FIRST_BINARY", &previous);
-        checklist.run(&format!("seed {seed}"), || run_checked(&mut test));
-    }
-    checklist.finish()
+        let outcome = SuiteOutcome::from_run(&mut test, &dirs.target.join(format!("faults/{seed}.log")))?;
+        ensure!(outcome.has_passed, "{}", outcome.output);
+        println!("faults: seed {seed}: ok ({:.1} s)", outcome.wall_time.as_secs_f32());
+        Ok(())
+    };
+    // These clusters are under load, so each gets a core.
+    let failures = run_side_by_side(seeds, thread::available_parallelism()?, |&seed| {
+        let error = journal.resume(&format!("seed {seed}"), || run_seed(seed)).err()?;
+        println!("faults: seed {seed}: FAILED\n{error:#}");
+        Some(seed)
+    });
+    let failed: Vec<u64> = failures.into_iter().flatten().collect();
+    ensure!(failed.is_empty(), "the seeds {failed:?} failed");
+    Ok(())
 }
 
 pub(crate) fn simulate(args: &SimulateArgs) -> Result<()> {

@@ -12,13 +12,17 @@ mod facts;
 mod faults;
 mod package;
 mod release_check;
+mod result_journal;
 mod side_by_side;
 mod suites;
 mod verify;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
+
+use crate::result_journal::ResultJournal;
 
 /// Development tasks of Xebec.
 #[derive(Parser)]
@@ -43,6 +47,9 @@ enum Task {
     HostTest(package::HostTestArgs),
     /// Run Kubernetes' conformance tests on three masters and two nodes. Needs root and `go`.
     Conformance(conformance::ConformanceArgs),
+    /// What `conformance` runs in each sandbox.
+    #[command(hide = true)]
+    ConformanceBatch { reports: PathBuf },
     /// Measure speed and size of the release binary, beside its peers. Needs root.
     Bench {
         /// Arguments of `xebec-bench`: subjects, --rounds, --seconds.
@@ -62,7 +69,8 @@ fn main() -> ExitCode {
         Task::Facts => facts::run(),
         Task::Package(args) => package::run(args).map(drop),
         Task::HostTest(args) => package::test_on_hosts(args),
-        Task::Conformance(args) => conformance::run(args),
+        Task::Conformance(args) => conformance::run(&args, &ResultJournal::default()),
+        Task::ConformanceBatch { reports } => conformance::run_requested_batch(&reports),
         Task::Bench { args } => bench::run(&args),
     };
     match outcome {

@@ -1,18 +1,21 @@
 //! `cargo xtask release-check`: the checks that need the release binary or take too long for CI. It
-//! continues after a failed part, so that one run shows every problem.
+//! continues after a failed part, so that one run shows every problem. The next run with the same binary
+//! repeats only what has not passed.
 
 mod released_data;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
 
 pub(crate) use self::released_data::previous_release;
 use crate::checklist::Checklist;
-use crate::commands::{WorkspaceDirs, cargo_command, named_or_release_binary, run_checked};
+use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
+use crate::conformance::ConformanceArgs;
+use crate::result_journal::ResultJournal;
+use crate::suites::TestSuite;
 use crate::{conformance, faults, package};
 
 /// Arguments of `release-check`.
@@ -23,6 +26,9 @@ pub(crate) struct ReleaseCheckArgs {
     /// A binary to use instead of a release build, with `guestbook` beside it.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// Repeat also what has passed with this binary, as after a change to a check or to packaging/.
+    #[arg(long)]
+    again: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -48,35 +54,40 @@ enum CheckPart {
 pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
+    let mut journal = ResultJournal::open(&dirs.target.join("release-check"), &binary)?;
+    if args.again {
+        journal.ignore_earlier_runs();
+    }
     let mut checklist = Checklist::new("release-check");
     for part in if args.parts.is_empty() { CheckPart::value_variants() } else { &args.parts } {
         let value = part.to_possible_value().expect("no part is hidden");
-        checklist.run(value.get_name(), || match part {
-            CheckPart::Binary => test_binary(&binary),
-            CheckPart::ReleasedData => released_data::check(&dirs, &binary),
-            CheckPart::Faults => test_faults(&dirs, &binary),
-            CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
-            CheckPart::Extended => conformance::run(conformance::ConformanceArgs::extended_suite(&binary)),
-            CheckPart::HostTest => package::test_on_hosts(package::HostTestArgs::with_binary(&binary)),
-        });
+        let name = value.get_name();
+        checklist.run(name, || journal.resume(name, || run_part(*part, &dirs, &binary, &journal)));
     }
     checklist.finish()
 }
 
-fn test_binary(binary: &Path) -> Result<()> {
+fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &ResultJournal) -> Result<()> {
+    match part {
+        CheckPart::Binary => test_binary(dirs, binary),
+        CheckPart::ReleasedData => released_data::check(dirs, binary),
+        CheckPart::Faults => {
+            let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
+            power_losses.and(faults::run_schedules(dirs, binary, &[0, 1, 2, 3], journal))
+        }
+        CheckPart::Conformance => conformance::run(&ConformanceArgs::whole_suite(binary), journal),
+        CheckPart::Extended => conformance::run(&ConformanceArgs::extended_suite(binary), journal),
+        CheckPart::HostTest => package::test_on_hosts(package::HostTestArgs::with_binary(binary)),
+    }
+}
+
+fn test_binary(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let size_bytes = fs::metadata(binary).with_context(|| binary.display().to_string())?.len();
     println!("{} has {:.1} MB", binary.display(), size_bytes as f64 / 1e6);
-    run_checked(cargo_test(binary).arg("--test=binary"))
+    run_checked(&mut TestSuite::build_integration_test("binary")?.command_without_skips(dirs, binary))
 }
 
-fn test_faults(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
-    run_checked(cargo_test(binary).arg("--test=durability").env("XEBEC_POWER_LOSS_RUNS", "36"))?;
-    faults::run_schedules(dirs, binary, 0..4)
-}
-
-pub(crate) fn cargo_test(binary: &Path) -> Command {
-    let mut cargo = cargo_command();
-    cargo.args(["test", "--workspace", "--locked"]);
-    cargo.env("XEBEC_TEST_BINARY", binary).env("XEBEC_TEST_NO_SKIPS", "1");
-    cargo
+fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+    let suite = TestSuite::build_integration_test("durability")?;
+    run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_POWER_LOSS_RUNS", "36"))
 }

@@ -54,7 +54,7 @@ impl LinearizabilityChecker {
 
 /// The report is written next to the binaries under test, and the next failure overwrites it.
 fn report_path() -> PathBuf {
-    xebec_tests::programs::profile_dir().join("history.html")
+    xebec_tests::programs::profile_dir().join(format!("history-{}.html", crate::seed()))
 }
 
 fn write_lines(path: &Path, history: &[Operation], watched: &Changes) {

@@ -41,7 +41,7 @@ const WATCHER_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[test]
 fn histories_are_linearizable_and_watched_in_order_under_faults() {
-    let seed = env::var("XEBEC_FAULTS_SEED").map_or(SEED, |text| text.parse().expect("the seed is a number"));
+    let seed = seed();
     let first_program = env::var_os("XEBEC_FAULTS_FIRST_BINARY").map_or_else(programs::xebec, PathBuf::from);
     let count = if seed.is_multiple_of(2) { 3 } else { 5 };
     let Some(mut masters) = Masters::on_hosts_with_disks(count, &first_program) else { return };
@@ -63,6 +63,10 @@ fn histories_are_linearizable_and_watched_in_order_under_faults() {
     }
     generated_names.check(&runtime, &masters);
     masters.names().iter().for_each(|name| masters.assert_healthy(name));
+}
+
+fn seed() -> u64 {
+    env::var("XEBEC_FAULTS_SEED").map_or(SEED, |text| text.parse().expect("the seed is a number"))
 }
 
 /// Every fault once. The upgrade comes first, because the last release does not survive all others.

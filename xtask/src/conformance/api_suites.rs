@@ -46,7 +46,7 @@ impl ApiSuite {
         Ok((self.list_tests)(programs)?.iter().map(|name| [self.prefix, name].concat()).collect())
     }
 
-    /// Runs those of `selected` that are its own.
+    /// Runs some of its tests, and writes its log to `reports`.
     pub(super) fn run(
         &self,
         programs: &Path,
@@ -56,9 +56,6 @@ impl ApiSuite {
         reports: &Path,
     ) -> Result<TestResults> {
         let names: Vec<_> = selected.iter().filter_map(|name| name.strip_prefix(self.prefix)).collect();
-        if names.is_empty() {
-            return Ok(TestResults::new());
-        }
         let command = |name: &str| {
             let mut command = Command::new(programs.join(name));
             command.env("KUBECONFIG", kubeconfig).current_dir(programs);
@@ -98,9 +95,12 @@ const OF_EACH_TIER: &str =
 const WITH_SCTP: &str = "EgressInlineCIDRPeers EgressNodePeers EgressSCTP Gress IngressSCTP PortRange";
 
 fn policy_tests(_programs: &Path) -> Result<Vec<String>> {
-    let topics =
-        OF_EACH_TIER.split(' ').chain(WITH_SCTP.split(' ').filter(|_| Path::new("/proc/net/sctp").exists()));
+    let mut topics: Vec<&str> = OF_EACH_TIER.split(' ').collect();
+    if Path::new("/proc/net/sctp").exists() {
+        topics.extend(WITH_SCTP.split(' '));
+    }
     let tests = topics
+        .into_iter()
         .flat_map(|topic| [("Admin", topic), ("Baseline", topic)])
         .chain([("Admin", "Integration"), ("Admin", "PriorityField")]);
     Ok(tests.map(|(tier, topic)| format!("CNP{tier}Tier{topic}")).collect())

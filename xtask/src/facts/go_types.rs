@@ -128,8 +128,8 @@ impl GoTypes {
                 continue;
             }
             numbers.extend(field.wrapped.then_some(1));
-            let values =
-                self.values.get(&field.type_name).filter(|_| self.enumerations.contains(&field.type_name));
+            let is_enumeration = self.enumerations.contains(&field.type_name);
+            let values = if is_enumeration { self.values.get(&field.type_name) } else { None };
             let values = values.into_iter().flatten().cloned().collect();
             let numbers = if numbered { numbers } else { Vec::new() };
             let GoField { pointer, omit_empty, .. } = *field;

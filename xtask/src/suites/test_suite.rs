@@ -46,6 +46,10 @@ impl TestSuite {
             .collect())
     }
 
+    pub(crate) fn build_integration_test(name: &str) -> Result<Self> {
+        Self::build(&["--test", name])?.pop().with_context(|| format!("cargo has built no test {name}"))
+    }
+
     fn from_artifact(artifact: Artifact) -> Option<Self> {
         let target = artifact.target;
         let package_dir = artifact.manifest_path.parent()?;
@@ -71,6 +75,13 @@ impl TestSuite {
         };
         command.current_dir(&self.package_dir);
         command.env("CARGO_MANIFEST_DIR", &self.package_dir).env("XEBEC_TEST_BINARY", xebec);
+        command
+    }
+
+    /// Like [`TestSuite::command`], but a test that cannot run on this machine fails.
+    pub(crate) fn command_without_skips(&self, dirs: &WorkspaceDirs, xebec: &Path) -> Command {
+        let mut command = self.command(dirs, xebec);
+        command.env("XEBEC_TEST_NO_SKIPS", "1");
         command
     }
 }

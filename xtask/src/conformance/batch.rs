@@ -1,0 +1,154 @@
+//! Divides the selected tests into batches. Each batch gets a cluster in a sandbox of its own, where this program
+//! runs again as `cargo xtask conformance-batch`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+
+use super::api_suites::API_SUITES;
+use super::demo_cluster::{ClusterLayout, DemoCluster};
+use super::suite::{ConformanceSuite, TestResults};
+use crate::commands::{WorkspaceDirs, run_checked};
+
+/// An interrupted run loses the results of its open batches, and each batch costs the boot of a cluster.
+const MAX_PARALLEL_TESTS: usize = 120;
+
+const REQUEST_FILE: &str = "request.json";
+const RESULTS_FILE: &str = "results.json";
+
+/// Tests that share a cluster.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct TestBatch {
+    needs: TestNeeds,
+    pub(super) names: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct TestNeeds {
+    runner: TestRunner,
+    layout: ClusterLayout,
+}
+
+/// Batches begin in this order, because those that run one test at a time take longest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum TestRunner {
+    SerialGinkgo,
+    /// An index of [`API_SUITES`].
+    ApiSuite(usize),
+    ParallelGinkgo,
+}
+
+/// What is the same for all batches of a run. The files must exist, because a sandbox downloads nothing.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct BatchSettings {
+    pub(super) scripts: PathBuf,
+    pub(super) binary: PathBuf,
+    pub(super) programs: PathBuf,
+    pub(super) images: PathBuf,
+    pub(super) jobs: u32,
+    pub(super) minutes: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+struct BatchRequest {
+    batch: TestBatch,
+    settings: BatchSettings,
+}
+
+impl TestRunner {
+    fn for_test(name: &str) -> Self {
+        if let Some(index) = API_SUITES.iter().position(|api| name.starts_with(api.prefix)) {
+            Self::ApiSuite(index)
+        } else if name.contains("[Serial]") || name.contains("[Disruptive]") {
+            Self::SerialGinkgo
+        } else {
+            Self::ParallelGinkgo
+        }
+    }
+}
+
+/// Puts each test into one batch.
+pub(super) fn divide(names: &[&str]) -> Vec<TestBatch> {
+    let mut groups = BTreeMap::<TestNeeds, Vec<&str>>::new();
+    for name in names {
+        let needs = TestNeeds { runner: TestRunner::for_test(name), layout: ClusterLayout::for_test(name) };
+        groups.entry(needs).or_default().push(name);
+    }
+    let mut batches = Vec::new();
+    for (needs, names) in groups {
+        let count = match needs.runner {
+            TestRunner::ParallelGinkgo => names.len().div_ceil(MAX_PARALLEL_TESTS),
+            TestRunner::SerialGinkgo | TestRunner::ApiSuite(_) => 1,
+        };
+        // Slow tests are neighbors in the list, so the batches take turns.
+        for first in 0..count {
+            let names = names.iter().skip(first).step_by(count).map(ToString::to_string).collect();
+            batches.push(TestBatch { needs, names });
+        }
+    }
+    batches
+}
+
+impl TestBatch {
+    /// Runs the tests, with their logs in the new folder `reports`.
+    pub(super) fn run(
+        &self,
+        dirs: &WorkspaceDirs,
+        settings: &BatchSettings,
+        reports: &Path,
+    ) -> Result<TestResults> {
+        let request = BatchRequest { batch: self.clone(), settings: settings.clone() };
+        fs::create_dir_all(reports)?;
+        fs::write(reports.join(REQUEST_FILE), serde_json::to_vec_pretty(&request)?)?;
+        run_checked(dirs.sandboxed_command(&env::current_exe()?).arg("conformance-batch").arg(reports))?;
+        Ok(serde_json::from_slice(&fs::read(reports.join(RESULTS_FILE))?)?)
+    }
+}
+
+/// The part of [`TestBatch::run`] that is inside the sandbox.
+pub(crate) fn run_requested_batch(reports: &Path) -> Result<()> {
+    let BatchRequest { batch, settings } = serde_json::from_slice(&fs::read(reports.join(REQUEST_FILE))?)?;
+    let cluster = DemoCluster::boot(&settings, reports, batch.needs.layout)?;
+    let names: Vec<&str> = batch.names.iter().map(String::as_str).collect();
+    let suite = ConformanceSuite { programs: settings.programs };
+    let run_ginkgo = |jobs| suite.run(&cluster, &names, jobs, settings.minutes, &reports.join("ginkgo"));
+    let results = match batch.needs.runner {
+        TestRunner::SerialGinkgo => run_ginkgo(1)?,
+        TestRunner::ParallelGinkgo => run_ginkgo(settings.jobs)?,
+        TestRunner::ApiSuite(index) => API_SUITES[index].run(
+            &suite.programs,
+            &cluster.kubeconfig(),
+            &names,
+            settings.minutes,
+            reports,
+        )?,
+    };
+    Ok(fs::write(reports.join(RESULTS_FILE), serde_json::to_vec_pretty(&results)?)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_test_is_in_one_batch_of_its_kind() {
+        let ordinary: Vec<String> = (0..=MAX_PARALLEL_TESTS).map(|number| format!("test {number}")).collect();
+        let mut names = vec!["Topology Hints", "[GatewayAPI] a", "a [Serial]", "b [Disruptive]"];
+        names.extend(ordinary.iter().map(String::as_str));
+        let batches = divide(&names);
+
+        let outline: Vec<_> =
+            batches.iter().map(|batch| (batch.names[0].as_str(), batch.names.len())).collect();
+        assert_eq!(
+            outline,
+            [("a [Serial]", 2), ("[GatewayAPI] a", 1), ("test 0", 61), ("test 1", 60), ("Topology Hints", 1)]
+        );
+        let mut divided: Vec<String> = batches.into_iter().flat_map(|batch| batch.names).collect();
+        divided.sort();
+        names.sort_unstable();
+        assert_eq!(divided, names);
+    }
+}
