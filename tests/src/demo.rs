@@ -84,8 +84,13 @@ impl Demo {
         }
         let dir = match env::var_os("XEBEC_DEMO_DIR") {
             Some(dir) if sandbox::is_inside() => PathBuf::from(dir),
-            _ => PathBuf::from("/var/lib/xebec-e2e"),
+            _ => PathBuf::from("/var/tmp/xebec-e2e"),
         };
+        // down.sh would take a user's demo with it.
+        assert!(
+            dir.exists() || !Path::new("/run/netns/xeb-m1").exists(),
+            "a demo is running on this machine: end it with scripts/down.sh"
+        );
         let footprint_before = MachineFootprint::capture();
         let api = ApiReader::new(&topology.kubeconfig(&dir));
         let mut demo = Self { dir, topology, access: Default::default(), api, footprint_before };
