@@ -37,6 +37,18 @@ impl Architecture {
         }
     }
 
+    /// How the names of the release's archive and symbols begin.
+    pub(crate) fn release_name(self) -> String {
+        format!("xebec-{}-linux-{}", env!("CARGO_PKG_VERSION"), self.name())
+    }
+
+    pub(crate) fn objcopy(self) -> &'static str {
+        match self {
+            Self::Amd64 => "x86_64-linux-gnu-objcopy",
+            Self::Arm64 => "aarch64-linux-gnu-objcopy",
+        }
+    }
+
     pub(crate) fn triple(self) -> &'static str {
         match self {
             Self::Amd64 => "x86_64-unknown-linux-gnu",

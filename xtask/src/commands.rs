@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use cargo_metadata::MetadataCommand;
 
 use crate::architecture::Architecture;
+use crate::symbols::split_off_symbols;
 
 /// The root of the checkout and cargo's target folder.
 pub(crate) struct WorkspaceDirs {
@@ -50,13 +51,16 @@ pub(crate) fn cargo_command() -> Command {
     cargo
 }
 
-/// Builds packages with the release profile, and returns the folder of their binaries.
+/// Builds packages with the release profile, and returns the folder of their binaries. `xebec` is as it is shipped.
 pub(crate) fn build_release(target_dir: &Path, arch: Architecture, packages: &[&str]) -> Result<PathBuf> {
+    assert!(packages.contains(&"xebec"), "otherwise cargo would not bring the binary's symbols back");
     let packages = packages.iter().map(|name| format!("--package={name}"));
     run_checked(
         cargo_command().args(["build", "--release", "--locked", "--target", arch.triple()]).args(packages),
     )?;
-    Ok(target_dir.join(arch.triple()).join("release"))
+    let folder = target_dir.join(arch.triple()).join("release");
+    split_off_symbols(&folder.join("xebec"))?;
+    Ok(folder)
 }
 
 /// The `xebec` that `--binary` names, or else that of a release build of `packages`.

@@ -15,6 +15,7 @@ mod release_check;
 mod result_journal;
 mod side_by_side;
 mod suites;
+mod symbols;
 mod verify;
 
 use std::path::PathBuf;

@@ -3,7 +3,7 @@
 
 mod file_tree;
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -12,6 +12,7 @@ use anyhow::Result;
 use self::file_tree::FileTree;
 use crate::architecture::Architecture;
 use crate::commands::{WorkspaceDirs, build_release, named_or_release_binary, run_checked};
+use crate::symbols::symbols_path;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -43,7 +44,7 @@ impl HostTestArgs {
     }
 }
 
-/// Makes both files in `target/package`, and prints and returns their paths.
+/// Makes both files in `target/package`, and prints and returns their paths. The symbols go there too.
 pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
     let dirs = WorkspaceDirs::locate()?;
     let binary = match args.arch {
@@ -53,7 +54,20 @@ pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
     let output = dirs.target.join("package");
     let files = [make_deb(&dirs.root, &binary, &output)?, make_archive(&dirs.root, &binary, &output)?];
     files.iter().for_each(|file| println!("{}", file.display()));
+    pack_symbols(&binary, &output)?;
     Ok(files)
+}
+
+fn pack_symbols(binary: &Path, output: &Path) -> Result<()> {
+    let symbols = symbols_path(binary)?;
+    if !symbols.exists() {
+        eprintln!("{} does not exist, so no symbols are packed", symbols.display());
+        return Ok(());
+    }
+    let packed = output.join(symbols.file_name().expect("it has a name")).with_added_extension("gz");
+    run_checked(
+        Command::new("gzip").arg("--no-name").stdin(File::open(symbols)?).stdout(File::create(packed)?),
+    )
 }
 
 /// `cargo xtask host-test`: tries both files on virtual hosts.
@@ -85,7 +99,7 @@ fn make_deb(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
 }
 
 fn make_archive(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
-    let name = format!("xebec-{VERSION}-linux-{}", Architecture::of_binary(binary)?.name());
+    let name = Architecture::of_binary(binary)?.release_name();
     let tree = FileTree { checkout, root: &output.join(&name), prefix: "usr/local" };
     tree.create(binary, "hooks")?;
     fs::copy(checkout.join("packaging/install.sh"), tree.root.join("install.sh"))?;
