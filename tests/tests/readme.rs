@@ -1,6 +1,7 @@
 //! Runs the commands of the README in order. They form one walkthrough, so this is one test.
 
 use xebec_tests::demo::Demo;
+use xebec_tests::grpcurl;
 
 #[test]
 fn the_readmes_commands_work_in_their_order() {
@@ -12,15 +13,22 @@ fn the_readmes_commands_work_in_their_order() {
         .skip(1)
         .map(|rest| rest.split("```").next().expect("the block is closed"))
         .collect();
-    let [boot, look_around, cut_power] = blocks[..] else {
-        panic!("expected three shell blocks: {blocks:#?}")
+    let [boot, look_around, call_grpc, cut_power] = blocks[..] else {
+        panic!("expected four shell blocks: {blocks:#?}")
     };
-    assert_eq!(boot, "scripts/up.sh\n");
+    let scripts: Vec<&str> = boot.lines().filter_map(|line| line.split('#').next()).map(str::trim).collect();
+    assert_eq!(scripts, ["scripts/up.sh", "scripts/test.sh"]);
 
     let stdout = demo.run_documented_commands(look_around).expect("each command works");
     for expected in ["kube-dns-", "leader", "hello", "Guestbook", "Deployment guestbook is healthy"] {
         assert!(stdout.contains(expected), "{expected:?} is missing in:\n{stdout}");
     }
+
+    let export = look_around.lines().next().expect("the first line exports KUBECONFIG");
+    let commands = format!("{export}\nalias grpcurl='{}'\n{call_grpc}", grpcurl::install().display());
+    let answer = demo.run_documented_commands(&commands).expect("the call works");
+    assert!(readme.contains(&format!("```json\n{answer}```")), "the README does not show {answer}");
+
     let stdout = demo.run_documented_commands(cut_power).expect("each command works");
     assert!(stdout.contains("all hosts are gone"), "{stdout}");
     demo.down();
