@@ -56,10 +56,10 @@ need_root() { [ "$(id -u)" = 0 ] || die "run this as root: it creates network na
 install_packages() {
     local missing=() pair provides
     for pair in "$@"; do
-        provides=${pair#*:}
+        provides=${pair##*:}
         case $provides in
-        /*) [ -e "$provides" ] || missing+=("${pair%%:*}") ;;
-        *) command -v "$provides" >/dev/null || missing+=("${pair%%:*}") ;;
+        /*) [ -e "$provides" ] || missing+=("${pair%:*}") ;;
+        *) command -v "$provides" >/dev/null || missing+=("${pair%:*}") ;;
         esac
     done
     [ ${#missing[@]} = 0 ] && return
