@@ -150,16 +150,13 @@ pub struct DualStackCidr {
 pub struct InvalidCidr;
 
 impl DualStackCidr {
-    /// The default network of pods.
-    pub const DEFAULT_PODS: Self = Self::default_network(42);
-    /// The default network of Services.
-    pub const DEFAULT_SERVICES: Self = Self::default_network(43);
-
-    const fn default_network(second_byte: u8) -> Self {
-        Self {
-            primary: IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(10, second_byte, 0, 0)), 16),
-            secondary: None,
-        }
+    /// A single IPv4 range.
+    ///
+    /// # Panics
+    /// If the prefix is longer than 32.
+    #[must_use]
+    pub const fn from_ipv4(address: Ipv4Addr, prefix: u8) -> Self {
+        Self { primary: IpNet::new_assert(IpAddr::V4(address), prefix), secondary: None }
     }
 
     /// The first range.

@@ -4,19 +4,14 @@
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
-pub mod built_in_part;
-pub mod dns_settings;
 pub mod error;
 pub mod excerpt;
-pub mod ingress_switches;
 pub mod ip;
 pub mod json_path;
 pub mod json_size;
 pub mod name;
 pub mod object;
-pub mod pod_tunnel;
 pub mod quantity;
 pub mod release;
 pub mod selector;
 pub mod time;
-pub mod trusted_proxies;

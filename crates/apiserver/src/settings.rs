@@ -11,6 +11,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::ip::DualStackCidr;
+use xebec_model::well_known::{DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR};
 
 use crate::PodSecurityDefaults;
 use crate::audit::AuditLog;
@@ -71,9 +72,9 @@ impl Default for ApiServerSettings {
     fn default() -> Self {
         Self {
             cluster_domain: "cluster.local".into(),
-            service_cidr: DualStackCidr::DEFAULT_SERVICES,
+            service_cidr: DEFAULT_SERVICE_CIDR,
             node_ports: 30_000..=32_767,
-            pod_cidr: DualStackCidr::DEFAULT_PODS,
+            pod_cidr: DEFAULT_POD_CIDR,
             shared_addresses: Vec::new(),
             external_ip_ranges: None,
             pod_security: PodSecurityDefaults::default(),

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::ip::DualStackCidr;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
-use xebec_model::well_known::{SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG};
+use xebec_model::built_in_part::BuiltInPart;
+use xebec_model::well_known::{
+    DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR, SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG,
+};
 
 use crate::AddressPool;
 use crate::controller::ObjectKey;
@@ -180,8 +182,8 @@ impl ClusterSettings {
 impl Default for ClusterSettings {
     fn default() -> Self {
         Self {
-            pod_cidr: DualStackCidr::DEFAULT_PODS,
-            service_cidr: DualStackCidr::DEFAULT_SERVICES,
+            pod_cidr: DEFAULT_POD_CIDR,
+            service_cidr: DEFAULT_SERVICE_CIDR,
             node_prefix: 24,
             load_balancer_pool: AddressPool::default(),
             api_names: Vec::new(),

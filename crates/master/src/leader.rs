@@ -40,10 +40,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use xebec_api::built_in_part::BuiltInPart;
 use xebec_apiserver::ApiServer;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_controllers::ClusterSettings;
+use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::Leadership;
 
 use crate::agents::returned_nodes::ReturnedNodes;

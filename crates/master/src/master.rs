@@ -27,9 +27,9 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use xebec_api::built_in_part::BuiltInPart;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
+use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode};
 
 use crate::admin;

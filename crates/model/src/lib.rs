@@ -22,8 +22,11 @@
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
+pub mod built_in_ingress;
+pub mod built_in_part;
 pub mod condition;
 pub mod container;
+pub mod dns_settings;
 pub mod fencing;
 pub mod field;
 pub mod host_port;
@@ -38,6 +41,7 @@ mod selector;
 pub mod storage;
 pub mod taint;
 pub mod tls_secret;
+pub mod trusted_proxies;
 pub mod well_known;
 
 #[allow(

@@ -1,6 +1,9 @@
 //! Labels, annotations and other names that several parts of the cluster read.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
+
+use xebec_api::ip::DualStackCidr;
 
 /// The label of an EndpointSlice with the name of its Service.
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
@@ -34,6 +37,11 @@ pub const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 
 /// The condition of a Service whose load balancer does not serve all of its ports.
 pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";
+
+/// The default network of pods.
+pub const DEFAULT_POD_CIDR: DualStackCidr = DualStackCidr::from_ipv4(Ipv4Addr::new(10, 42, 0, 0), 16);
+/// The default network of Services.
+pub const DEFAULT_SERVICE_CIDR: DualStackCidr = DualStackCidr::from_ipv4(Ipv4Addr::new(10, 43, 0, 0), 16);
 
 /// The label of an IPAddress that names who keeps it.
 pub const IP_MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";

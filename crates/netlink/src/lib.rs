@@ -9,6 +9,7 @@ mod network_watch;
 
 pub mod nftables;
 mod packet_log;
+pub mod pod_tunnel;
 pub mod policy_routing;
 pub mod wireguard;
 

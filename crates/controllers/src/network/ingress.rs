@@ -13,7 +13,6 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::trusted_proxies::TRUSTED_PROXIES;
 use xebec_dataplane::ingress::access::AccessPolicy;
 use xebec_dataplane::ingress::{
     DISABLED_MESSAGE, HOST_OWNERS, HostOwners, INPUT_NAMESPACE, IngressSources, IngressTable, SHARED_GATEWAY,
@@ -23,6 +22,7 @@ use xebec_dataplane::ingress::{
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::object::metadata;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 use xebec_model::{ingress, secret};
 
 use crate::controller::{Controller, ObjectKey};

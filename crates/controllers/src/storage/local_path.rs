@@ -5,9 +5,9 @@
 
 use jiff::Timestamp;
 use serde_json::json;
-use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
+use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_active, node_name};
 use xebec_model::storage::{

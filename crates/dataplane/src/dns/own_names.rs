@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::dns_settings::NameTarget;
+use xebec_model::dns_settings::NameTarget;
 
 use super::dns_table::{LookupResult, RecordType, select_addresses};
 use super::name::{Labels, Name};

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ipnet::IpNet;
-use xebec_api::dns_settings::NameTarget;
+use xebec_model::dns_settings::NameTarget;
 
 use super::dns_table::DnsTable;
 use super::headless_budget::{HeadlessBudget, ServiceKey};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use http::StatusCode;
-use xebec_api::trusted_proxies::TrustedProxies;
+use xebec_model::trusted_proxies::TrustedProxies;
 
 use super::access::CredentialCopies;
 use super::acme::AcmeChallenge;

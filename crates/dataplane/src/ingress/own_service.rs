@@ -2,9 +2,9 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::ingress_switches::{COMPRESSION, DISABLED, DISABLED_BY_CONFIG, EXCLUSIVE_HOSTS};
 use xebec_api::object::Object;
-use xebec_api::trusted_proxies::TRUSTED_PROXIES;
+use xebec_model::built_in_ingress::{COMPRESSION, DISABLED, DISABLED_BY_CONFIG, EXCLUSIVE_HOSTS};
+use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 
 use super::IngressTable;
 

@@ -326,7 +326,7 @@ async fn only_the_resolvers_of_the_nearest_zone_are_asked() {
         (&nested, "acorp", [1, 0, 0]),
         (&root, "acorp", [0, 1, 0]),
     ] {
-        resolver.forwarder.set_zones(xebec_api::dns_settings::parse_forwarders(zones).expect("valid"));
+        resolver.forwarder.set_zones(xebec_model::dns_settings::parse_forwarders(zones).expect("valid"));
         resolver.answer(&bytes(&query(&format!("A {name}"))), Transport::Udp).await.expect("a response");
         assert_eq!(
             [&host, &corp, &lab].map(|it| it.query_count.swap(0, Ordering::Relaxed)),

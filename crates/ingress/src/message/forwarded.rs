@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use http::HeaderMap;
-use xebec_api::trusted_proxies::TrustedProxies;
+use xebec_model::trusted_proxies::TrustedProxies;
 
 use super::headers::X_FORWARDED_FOR;
 

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::ip::{DualStackCidr, IpFamily, is_special};
 use xebec_api::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::{AddressPool, ClusterSettings};
+use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::HistoryLimits;
 
 /// A master takes a few times the size of its objects in memory, and twice that while it receives a snapshot.

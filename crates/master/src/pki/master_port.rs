@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use xebec_api::ip::{DualStackCidr, address_at};
+use xebec_api::ip::address_at;
+use xebec_model::well_known::DEFAULT_SERVICE_CIDR;
 
 use super::{CertificatePurpose, PkiFiles};
 use crate::config::MasterConfig;
@@ -33,8 +34,7 @@ impl MasterPort {
         let name = config.name.clone();
         match self {
             Self::Client => {
-                let services =
-                    config.cluster.service_cidr().parse().unwrap_or(DualStackCidr::DEFAULT_SERVICES);
+                let services = config.cluster.service_cidr().parse().unwrap_or(DEFAULT_SERVICE_CIDR);
                 let addresses = [
                     host(&config.client_address),
                     "127.0.0.1".to_owned(),

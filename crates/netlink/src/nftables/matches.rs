@@ -2,10 +2,10 @@
 
 use ipnet::IpNet;
 use xebec_api::ip::{IpFamily, octets};
-use xebec_api::pod_tunnel;
 
 use super::PacketField::{self, Destination, DestinationPort, Source};
 use super::expression::{Expressions, Header, Meta, R0};
+use crate::pod_tunnel;
 use crate::policy_routing::PACKET_MARK;
 
 /// The protocol number of TCP.

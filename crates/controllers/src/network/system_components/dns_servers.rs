@@ -6,9 +6,9 @@
 
 use jiff::Timestamp;
 use serde_json::json;
-use xebec_api::built_in_part::BuiltInPart;
 use xebec_api::ip::address_at;
 use xebec_api::object::Object;
+use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::{PodSpec, container, workload};
 
 use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_port, spread_deployment};

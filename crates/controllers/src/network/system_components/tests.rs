@@ -208,7 +208,7 @@ fn an_ingress_in_use_runs_on_every_node_of_a_larger_cluster() {
 
 #[test]
 fn disabled_parts_leave_and_return() {
-    use xebec_api::built_in_part::BuiltInPart::{Dns, Ingress, LocalPath};
+    use xebec_model::built_in_part::BuiltInPart::{Dns, Ingress, LocalPath};
     let mut cluster = TestCluster::new();
     let controllers: [&dyn Controller; 2] = [&SystemComponents, &crate::storage::LocalPathClass];
     cluster.run_controllers(&controllers);

@@ -1,6 +1,6 @@
 //! What answers on the node's own addresses: host ports, load balancers and the ingress.
 
-use xebec_api::trusted_proxies::TRUSTED_PROXIES;
+use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 
 use super::*;
 use crate::HOST_PORTS;

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use xebec_api::dns_settings::{FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names};
 use xebec_api::error::FieldError;
-use xebec_api::ingress_switches;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_api::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
+use xebec_model::dns_settings::{FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names};
+use xebec_model::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
 use xebec_model::{
-    ServicePort, ServiceSpec, ServiceType, object, service, service_port, service_spec as spec,
+    ServicePort, ServiceSpec, ServiceType, built_in_ingress, object, service, service_port,
+    service_spec as spec,
 };
 
 use super::{has_node_ports, is_externally_accessible};
@@ -42,7 +42,7 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
     if is_dns_service(object.namespace(), object.name()) {
         validate_dns_settings(object, &mut errors);
     }
-    for key in ingress_switches::ALL {
+    for key in built_in_ingress::USER_SWITCHES {
         let switch = FieldRef::in_object(object, object::metadata::ANNOTATIONS).key(key);
         if !matches!(switch.text(), "" | "true" | "false") {
             errors.push(switch.invalid("must be \"true\" or \"false\""));

@@ -3,8 +3,8 @@
 //! firewalld cannot match a mark. It trusts the pods' interfaces instead and opens the tunnel's
 //! port, which the node's table guards. Only the runtime configuration changes.
 
-use xebec_api::pod_tunnel;
 use xebec_netlink::nftables::{self, Family, NftTable};
+use xebec_netlink::pod_tunnel;
 
 use super::{host_program, run_netlink};
 use crate::RuntimeError;

@@ -8,5 +8,5 @@ pub const DISABLED_BY_CONFIG: &str = "ingress.xebec.io/disabled-by-config";
 pub const EXCLUSIVE_HOSTS: &str = "ingress.xebec.io/exclusive-hosts";
 /// Compresses responses with gzip.
 pub const COMPRESSION: &str = "ingress.xebec.io/compression";
-/// Those that users set.
-pub const ALL: [&str; 3] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION];
+/// The switches that users set.
+pub const USER_SWITCHES: [&str; 3] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION];
