@@ -11,7 +11,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_client::Client;
-use xebec_dataplane::ingress::gateway::GATEWAY_GROUP;
+use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_tests::go::kubernetes_program;
 
 use super::cluster::{HTTP_PORT, IngressCluster};

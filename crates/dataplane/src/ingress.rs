@@ -14,7 +14,6 @@ pub mod acme;
 mod annotations;
 mod backend;
 mod certificates;
-mod class;
 mod dispatch;
 pub mod gateway;
 mod ingress_table;
@@ -31,13 +30,10 @@ mod rules;
 mod table_builder;
 
 pub use annotations::{annotation_warnings, unenforced_restrictions};
-pub(crate) use backend::AUTH_NAMESPACES;
 pub use backend::IngressBackend;
-pub use certificates::tls_secret_names;
-pub use class::{CONTROLLER, has_status_from, is_served};
-pub use ingress_table::{IngressTable, SecretName};
+pub use ingress_table::IngressTable;
 pub use nginx_annotations::{access_policy, is_passthrough, only_redirects};
-pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY, is_disabled, is_ingress_service, needs_true_peers};
+pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY};
 pub use problem::{
     CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem, REFUSED_BY_OTHER,
     UNSUPPORTED_BACKEND,
@@ -49,10 +45,6 @@ pub use route_policy::{
 pub(crate) use table_builder::routing_annotations;
 pub use table_builder::{HOST_OWNERS, HostOwners, IngressSources, build_ingress_table, read_host_owners};
 
-/// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
-pub const INPUT_LABEL: &str = "ingress.xebec.io/input";
-/// Their namespace.
-pub const INPUT_NAMESPACE: &str = "kube-system";
 /// The memory limit of the ingress pod. It accepts as many connections as fit.
 pub const MEMORY_LIMIT_GIB: usize = 4;
 

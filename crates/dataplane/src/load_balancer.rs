@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
+use xebec_model::built_in_ingress::is_ingress_service;
 use xebec_model::service::spec;
 use xebec_model::service::status::load_balancer;
 use xebec_model::well_known::SERVICE_PROXY_NAME;
@@ -18,7 +19,6 @@ use xebec_model::{
 };
 
 use crate::endpoints::{Protocol, port_number};
-use crate::ingress::is_ingress_service;
 
 /// The condition of a Service whose addresses the leader wrote. Its message names them.
 pub const SERVED_BY_NODES: &str = "xebec.io/ServedByNodes";

@@ -16,6 +16,7 @@ use std::time::Duration;
 use ipnet::IpNet;
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
+use xebec_model::built_in_ingress::{is_disabled, is_ingress_service, needs_true_peers};
 use xebec_model::field::Field;
 use xebec_model::service::{spec, status};
 use xebec_model::{ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ingress, service_port};
@@ -23,7 +24,6 @@ use xebec_model::{ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ing
 use crate::address_claims::AddressClaims;
 use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
 use crate::host_port_routes::HostPortRoute;
-use crate::ingress::{is_disabled, is_ingress_service, needs_true_peers};
 use crate::load_balancer::{
     TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses, health_check_port,
     pool_addresses,

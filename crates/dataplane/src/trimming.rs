@@ -5,11 +5,12 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::built_in_ingress::{AUTH_NAMESPACES, is_ingress_service};
 use xebec_model::field::{Field, Map, Parent as _, Text};
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, ingress, object, object_meta, service};
 
-use crate::ingress::{AUTH_NAMESPACES, is_ingress_service, routing_annotations};
+use crate::ingress::routing_annotations;
 use crate::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES};
 use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
 

@@ -13,9 +13,10 @@ use rustls::server::{ClientHello, ParsedCertificate};
 use rustls::sign::CertifiedKey;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::{IngressTable, SecretName};
+use xebec_dataplane::ingress::IngressTable;
 use xebec_model::object::metadata;
 use xebec_model::secret;
+use xebec_model::tls_secret::SecretName;
 use xebec_tls::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 
 /// The host name in the default certificate.

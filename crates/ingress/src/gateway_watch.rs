@@ -12,11 +12,12 @@ use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
 use xebec_dataplane::ingress::IngressTable;
 use xebec_dataplane::ingress::gateway::{
-    BUNDLE_KEY, GATEWAY_GROUP, GatewayKind, GatewayObjects, GatewayResource, ObjectName, PORTS_CONFIG_MAP,
-    PORTS_KEY, RESOURCES_KEY, ReferenceLookup, bundle_copy_name,
+    BUNDLE_KEY, GatewayKind, GatewayObjects, GatewayResource, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY,
+    RESOURCES_KEY, ReferenceLookup, bundle_copy_name,
 };
 use xebec_model::namespace;
 use xebec_model::object::metadata;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 use crate::leader_inputs::LeaderInputs;
 

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState, Reason};
+use xebec_dataplane::ingress::IngressTable;
 use xebec_dataplane::ingress::access::CredentialCopies;
 use xebec_dataplane::ingress::acme::CHALLENGES;
-use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE, IngressTable};
+use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::{ResourceName, config_map, secret};
 
 #[derive(Clone)]

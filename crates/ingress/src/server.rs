@@ -20,9 +20,10 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use xebec_dataplane::ingress::IngressTable;
 use xebec_dataplane::ingress::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
-use xebec_dataplane::ingress::{IngressTable, SecretName};
 use xebec_metrics::MetricsPage;
+use xebec_model::tls_secret::SecretName;
 
 use crate::access::limits::ClientCounters;
 use crate::access::passwords::PasswordVerifier;

@@ -1,4 +1,9 @@
-//! The settings of the ingress that are `true` or `false`. Each is an annotation of its Service.
+//! What other components know of the built-in ingress: its Service, the annotations of that Service that switch
+//! its features with `true` or `false`, and the objects that the leader writes for it.
+
+use xebec_api::object::Object;
+
+use crate::trusted_proxies::TRUSTED_PROXIES;
 
 /// Removes the ingress's pods and its class, and frees ports 80 and 443.
 pub const DISABLED: &str = "ingress.xebec.io/disabled";
@@ -10,3 +15,30 @@ pub const EXCLUSIVE_HOSTS: &str = "ingress.xebec.io/exclusive-hosts";
 pub const COMPRESSION: &str = "ingress.xebec.io/compression";
 /// The switches that users set.
 pub const USER_SWITCHES: [&str; 3] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION];
+
+/// The annotation of a Service with the other namespaces whose `auth-url` may name it, or `*`.
+pub const AUTH_NAMESPACES: &str = "ingress.xebec.io/auth-for-namespaces";
+
+/// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
+pub const INPUT_LABEL: &str = "ingress.xebec.io/input";
+/// Their namespace.
+pub const INPUT_NAMESPACE: &str = "kube-system";
+
+/// Whether this is the Service `kube-system/ingress`.
+#[must_use]
+pub fn is_ingress_service(service: &Object) -> bool {
+    service.name() == "ingress" && service.namespace() == "kube-system"
+}
+
+/// Whether this Service's pods trust forwarded headers depending on the client's address. A connection from
+/// outside must then stay on its node, because forwarding it to another node would replace that address.
+#[must_use]
+pub fn needs_true_peers(service: &Object) -> bool {
+    is_ingress_service(service) && service.annotation(TRUSTED_PROXIES).is_some()
+}
+
+/// Whether the ingress's Service says that it is switched off.
+#[must_use]
+pub fn is_disabled(service: &Object) -> bool {
+    [DISABLED, DISABLED_BY_CONFIG].iter().any(|key| service.annotation(key) == Some("true"))
+}

@@ -3,17 +3,29 @@
 //! It checks only the form. `xebec-tls` checks that the key is usable and matches the certificate.
 //! Errors never contain data of the Secret.
 
+use std::collections::BTreeSet;
+
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use xebec_api::object::Object;
 use xebec_files::pem::{self, PemError};
 
-use crate::secret;
+use crate::{ingress, ingress_tls, secret};
 
 /// The `type` of such a Secret.
 pub const TLS_SECRET_TYPE: &str = "kubernetes.io/tls";
 
 /// The certificate chain, and the key of its first certificate.
 pub type CertificateAndKey = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
+
+/// A Secret's namespace and name.
+pub type SecretName = (String, String);
+
+/// The Secrets that an Ingress refers to, by namespace and name.
+#[must_use]
+pub fn tls_secret_names(ingress: &Object) -> BTreeSet<(&str, &str)> {
+    let names = ingress::spec::TLS.get(ingress).filter_map(|tls| ingress_tls::SECRET_NAME.find(tls));
+    names.map(|name| (ingress.namespace(), name)).collect()
+}
 
 /// Why a Secret cannot be used for TLS.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -15,6 +15,8 @@ pub const REVISION: &str = "deployment.kubernetes.io/revision";
 pub const INGRESS_CLASS: &str = "kubernetes.io/ingress.class";
 /// The annotation of the default IngressClass.
 pub const IS_DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-default-class";
+/// The group of the Gateway API.
+pub const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
 
 /// The annotation of a Node with the folder that contains its volumes of the StorageClass `local-path`.
 pub const LOCAL_PATH_ROOT: &str = "xebec.io/local-path-root";

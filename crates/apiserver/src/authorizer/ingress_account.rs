@@ -4,7 +4,7 @@
 //! RBAC cannot restrict by field or label, so the role allows the account to list all of them. This rule allows
 //! only the selectors that the ingress sends. Of the TLS Secrets, lists and watches then show only the named ones.
 
-use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE};
+use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::AccessRequest;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::gateway::{GatewayObjects, GatewayResource, ReferenceLookup};
-use xebec_dataplane::ingress::{SecretName, is_served, tls_secret_names};
+use xebec_model::ingress_class::is_served;
+use xebec_model::tls_secret::{SecretName, tls_secret_names};
 use xebec_state::{Key, State};
 
 use super::decoded_objects::DecodedObjects;

@@ -13,9 +13,10 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::SHARED_GATEWAY;
 use xebec_dataplane::ingress::gateway::{
-    GATEWAY_GROUP, GatewayKind, GatewayObjects, GatewayResource, GatewayStatus, abandoned_status,
+    GatewayKind, GatewayObjects, GatewayResource, GatewayStatus, abandoned_status,
 };
 use xebec_kinds::custom::DEFINITIONS;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 use self::stored_references::{StoredReferences, is_bundle_change};
 use crate::controller::{Controller, ObjectKey};

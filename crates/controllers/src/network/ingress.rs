@@ -15,13 +15,14 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::access::AccessPolicy;
 use xebec_dataplane::ingress::{
-    DISABLED_MESSAGE, HOST_OWNERS, HostOwners, INPUT_NAMESPACE, IngressSources, IngressTable, SHARED_GATEWAY,
-    access_policy, build_ingress_table, has_status_from, is_disabled, is_served, needs_true_peers,
-    tls_secret_names,
+    DISABLED_MESSAGE, HOST_OWNERS, HostOwners, IngressSources, IngressTable, SHARED_GATEWAY, access_policy,
+    build_ingress_table,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_model::built_in_ingress::{INPUT_NAMESPACE, is_disabled, needs_true_peers};
+use xebec_model::ingress_class::{has_status_from, is_served};
 use xebec_model::object::metadata;
-use xebec_model::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::tls_secret::{TLS_SECRET_TYPE, tls_secret_names};
 use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 use xebec_model::{ingress, secret};
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::is_ingress_service;
 use xebec_dataplane::load_balancer::{claim_order, declared_ports, pool_addresses, wants_node_addresses};
+use xebec_model::built_in_ingress::is_ingress_service;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
+use xebec_model::built_in_ingress::AUTH_NAMESPACES;
 use xebec_model::service::spec;
 use xebec_model::{
     ServiceBackendPort, ServicePort, ServiceType, ingress_backend, ingress_service_backend,
@@ -21,8 +22,6 @@ use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, port_number, sel
 use crate::load_balancer::TransportPort;
 use crate::route_budget::services_over_budget;
 
-/// The annotation of a Service with the other namespaces whose `auth-url` may name it, or `*`.
-pub(crate) const AUTH_NAMESPACES: &str = "ingress.xebec.io/auth-for-namespaces";
 /// How many ports of a Service a message lists.
 const MAX_LISTED_PORTS: usize = 8;
 

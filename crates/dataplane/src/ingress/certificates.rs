@@ -1,18 +1,6 @@
-//! Which certificates an Ingress names, and which a new table has lost.
-
-use std::collections::BTreeSet;
-
-use xebec_api::object::Object;
-use xebec_model::{ingress, ingress_tls};
+//! Finds out whether a new table has lost certificates.
 
 use super::IngressTable;
-
-/// The Secrets that an Ingress refers to, by namespace and name.
-#[must_use]
-pub fn tls_secret_names(ingress: &Object) -> BTreeSet<(&str, &str)> {
-    let names = ingress::spec::TLS.get(ingress).filter_map(|tls| ingress_tls::SECRET_NAME.find(tls));
-    names.map(|name| (ingress.namespace(), name)).collect()
-}
 
 impl IngressTable {
     /// Whether a host or a listener stays, but can no longer complete the handshakes that it could in `older`.

@@ -39,7 +39,7 @@ pub use port_routes::{
 pub use references::{GatewayProblem, ObjectName, ReferenceLookup};
 pub use report::{GatewayExposure, abandoned_status, class_status};
 pub use route_match::WeightedBackends;
-pub use spec::{GATEWAY_CONTROLLER, GATEWAY_GROUP, GatewayKind, GatewayResource, GatewaySpec};
+pub use spec::{GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec};
 pub use status::GatewayStatus;
 
 #[cfg(test)]

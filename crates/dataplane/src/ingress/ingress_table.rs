@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use http::StatusCode;
+use xebec_model::tls_secret::SecretName;
 use xebec_model::trusted_proxies::TrustedProxies;
 
 use super::access::CredentialCopies;
@@ -18,9 +19,6 @@ use super::rules::HostRules;
 
 const AMBIGUOUS_PATH: ErrorReason =
     (StatusCode::BAD_REQUEST, "the path may be read as that of two protected rules");
-
-/// A Secret's namespace and name.
-pub type SecretName = (String, String);
 
 /// The backends by host and path, and the certificates by server name.
 #[derive(Clone, Debug, Default)]

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 
 use xebec_api::object::Object;
-use xebec_model::built_in_ingress::{COMPRESSION, DISABLED, DISABLED_BY_CONFIG, EXCLUSIVE_HOSTS};
+use xebec_model::built_in_ingress::{COMPRESSION, EXCLUSIVE_HOSTS, is_ingress_service, needs_true_peers};
 use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 
 use super::IngressTable;
@@ -13,25 +13,6 @@ pub const SHARED_GATEWAY: &str = "ingress.xebec.io/gateway";
 
 /// What an Ingress or a Gateway reports while the ingress is switched off.
 pub const DISABLED_MESSAGE: &str = "the built-in ingress is switched off: use another class, or remove it from cluster.disable and run `xctl annotate -n kube-system service ingress ingress.xebec.io/disabled-`";
-
-/// Whether this is the Service `kube-system/ingress`.
-#[must_use]
-pub fn is_ingress_service(service: &Object) -> bool {
-    service.name() == "ingress" && service.namespace() == "kube-system"
-}
-
-/// Whether this Service's pods trust forwarded headers depending on the client's address. A connection from
-/// outside must then stay on its node, because forwarding it to another node would replace that address.
-#[must_use]
-pub fn needs_true_peers(service: &Object) -> bool {
-    is_ingress_service(service) && service.annotation(TRUSTED_PROXIES).is_some()
-}
-
-/// Whether the ingress's Service says that it is switched off.
-#[must_use]
-pub fn is_disabled(service: &Object) -> bool {
-    [DISABLED, DISABLED_BY_CONFIG].iter().any(|key| service.annotation(key) == Some("true"))
-}
 
 /// A table with the settings and no rules. An invalid list of proxies, which only an older master accepts, trusts
 /// nobody.

@@ -14,6 +14,8 @@ use std::time::Duration;
 
 use xebec_api::object::Object;
 use xebec_model::ingress::spec;
+use xebec_model::ingress_class::is_served;
+use xebec_model::tls_secret::SecretName;
 use xebec_model::well_known::INGRESS_CLASS;
 use xebec_model::{HttpIngressPath, http_ingress_path, ingress_rule, object};
 
@@ -22,8 +24,7 @@ use self::path_rules::RuleKey;
 use self::refusals::find_refusal_by_other;
 use super::annotations::ForeignAnnotations;
 use super::backend::{IngressBackend, ServiceIndex, Strictness};
-use super::class::is_served;
-use super::ingress_table::{IngressTable, SecretName};
+use super::ingress_table::IngressTable;
 use super::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
 use super::own_service::configured_table;
 use super::pattern::PatternAllowance;

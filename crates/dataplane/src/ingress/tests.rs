@@ -10,6 +10,8 @@ mod sizes;
 use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::ingress_class::{CONTROLLER, is_served};
+use xebec_model::tls_secret::SecretName;
 
 use super::*;
 

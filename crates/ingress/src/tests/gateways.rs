@@ -12,8 +12,9 @@ use tokio_rustls::client::TlsStream;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::IngressTable;
 use xebec_dataplane::ingress::gateway::{
-    GATEWAY_CONTROLLER, GATEWAY_GROUP, GatewayObjects, GatewayResource, ObjectName, PodPorts, ReferenceLookup,
+    GATEWAY_CONTROLLER, GatewayObjects, GatewayResource, ObjectName, PodPorts, ReferenceLookup,
 };
+use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_tls::fake::tls_secret;
 use xebec_tls::key_pair_of_secret;

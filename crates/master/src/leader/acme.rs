@@ -27,7 +27,8 @@ use xebec_api::object::Object;
 use xebec_apiserver::RequestContext;
 use xebec_controllers::{EventRecord, EventType};
 use xebec_dataplane::ingress::acme::{ACME, CertificateWishes, ISSUED, ORDER_FAILED, WantedCertificate};
-use xebec_dataplane::ingress::{HOST_OWNERS, INPUT_NAMESPACE, read_host_owners};
+use xebec_dataplane::ingress::{HOST_OWNERS, read_host_owners};
+use xebec_model::built_in_ingress::INPUT_NAMESPACE;
 use xebec_state::Key;
 
 use self::issued_secret::renewal_time;

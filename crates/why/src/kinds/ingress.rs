@@ -5,11 +5,13 @@ use xebec_api::object::Object;
 use xebec_dataplane::ingress::acme::asks_for_certificates;
 use xebec_dataplane::ingress::{
     CANARY_WITHOUT_RULE, CONFLICT, DISABLED_MESSAGE, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources,
-    REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_disabled,
-    is_ingress_service, is_passthrough, is_served, only_redirects, read_host_owners, unenforced_restrictions,
+    REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_passthrough,
+    only_redirects, read_host_owners, unenforced_restrictions,
 };
+use xebec_model::built_in_ingress::{is_disabled, is_ingress_service};
 use xebec_model::field::IntOrString;
 use xebec_model::ingress::{spec, status};
+use xebec_model::ingress_class::is_served;
 use xebec_model::ingress_service_backend::port;
 use xebec_model::service::spec::PORTS;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;

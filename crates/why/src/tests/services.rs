@@ -104,7 +104,7 @@ fn ingress(class: &str, service: &str, port: &Value) -> Value {
 
 fn own_class() -> Value {
     json!({"kind": "IngressClass", "metadata": {"name": "xebec"},
-        "spec": {"controller": xebec_dataplane::ingress::CONTROLLER}})
+        "spec": {"controller": xebec_model::ingress_class::CONTROLLER}})
 }
 
 fn served_with(mut secret: Object) -> Situation {

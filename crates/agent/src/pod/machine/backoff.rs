@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::is_proxy_pod;
+use xebec_model::proxy_pod::is_proxy_pod;
 
 /// The first pause before a restart or another pull, and the longest.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(10);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::Cache;
-use xebec_dataplane::is_proxy_pod;
+use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_model::service;
 
 use crate::pod::machine::deletion_grace_seconds;

@@ -5,7 +5,8 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::{annotation_warnings, is_served};
+use xebec_dataplane::ingress::annotation_warnings;
+use xebec_model::ingress_class::is_served;
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_model::{ingress, object};
 

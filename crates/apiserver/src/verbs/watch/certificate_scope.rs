@@ -6,7 +6,7 @@
 
 use serde_json::json;
 use xebec_api::error::ApiError;
-use xebec_dataplane::ingress::SecretName;
+use xebec_model::tls_secret::SecretName;
 use xebec_state::{Key, ObjectEntry, State};
 
 use crate::authorizer::named_certificates::SecretNames;

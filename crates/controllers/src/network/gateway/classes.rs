@@ -3,8 +3,9 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{GATEWAY_CONTROLLER, GATEWAY_GROUP, GatewayKind, class_status};
+use xebec_dataplane::ingress::gateway::{GATEWAY_CONTROLLER, GatewayKind, class_status};
 use xebec_kinds::custom::DEFINITIONS;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 use super::ingress_inputs::is_installed;
 use super::write_status;

@@ -6,8 +6,9 @@ use xebec_api::object::Object;
 use xebec_dataplane::ingress::gateway::{
     GatewayExposure, GatewayProblem, GatewaySpec, PodPorts, gateway_service_name, is_shared_port,
 };
-use xebec_dataplane::ingress::{DISABLED_MESSAGE, SHARED_GATEWAY, is_disabled};
+use xebec_dataplane::ingress::{DISABLED_MESSAGE, SHARED_GATEWAY};
 use xebec_dataplane::load_balancer::{TransportPort, declared_ports, granted_ports, has_foreign_addresses};
+use xebec_model::built_in_ingress::is_disabled;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{condition, load_balancer_ingress, service};
 

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::gateway::{GatewaySpec, SERVICE_PREFIX, gateway_service_name, is_shared_port};
-use xebec_dataplane::ingress::{is_disabled, needs_true_peers};
 use xebec_dataplane::load_balancer::TransportPort;
+use xebec_model::built_in_ingress::{is_disabled, needs_true_peers};
 use xebec_model::object::metadata;
 
 use xebec_model::well_known::SERVICE_NAME;

@@ -7,7 +7,9 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::access::{CREDENTIALS_PREFIX, CredentialError, CredentialKind};
-use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE, access_policy, is_served};
+use xebec_dataplane::ingress::access_policy;
+use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
+use xebec_model::ingress_class::is_served;
 use xebec_model::secret;
 use xebec_tls::ca_certificates;
 

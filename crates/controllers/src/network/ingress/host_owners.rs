@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use xebec_dataplane::ingress::{HOST_OWNERS, HostOwners, INPUT_LABEL, INPUT_NAMESPACE, read_host_owners};
+use xebec_dataplane::ingress::{HOST_OWNERS, HostOwners, read_host_owners};
+use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;

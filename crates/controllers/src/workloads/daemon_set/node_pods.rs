@@ -3,9 +3,9 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::is_proxy_pod;
 use xebec_model::object::metadata;
 use xebec_model::pod;
+use xebec_model::proxy_pod::is_proxy_pod;
 
 use super::placement::{self, Placement, PlacementRules};
 use super::{COMPONENT, RolloutContext, rolling_update};

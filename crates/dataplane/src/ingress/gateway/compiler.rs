@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use xebec_api::object::Object;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 use super::attachment::RouteAttachment;
 use super::backend_policies::BackendPolicies;
@@ -15,8 +16,8 @@ use super::port_routes::GatewayPort;
 use super::references::{GatewayProblem, ReferenceLookup, ReferenceResolver};
 use super::rule_compiler::{CompiledRules, RuleCompiler};
 use super::spec::{
-    ClassSpec, GATEWAY_CONTROLLER, GATEWAY_GROUP, GatewayKind, GatewayResource, GatewaySpec, GrantSpec,
-    ListenerSetSpec, ObjectReference, PolicySpec, ResourceIdentity, ResourceSpec, RouteSpec,
+    ClassSpec, GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec, GrantSpec, ListenerSetSpec,
+    ObjectReference, PolicySpec, ResourceIdentity, ResourceSpec, RouteSpec,
 };
 use crate::ingress::backend::ServiceIndex;
 use crate::ingress::pattern::PatternAllowance;

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::well_known::GATEWAY_GROUP;
 
-use super::spec::{AllowedNamespaces, GATEWAY_GROUP, GrantSpec, ObjectReference, ResourceIdentity};
+use super::spec::{AllowedNamespaces, GrantSpec, ObjectReference, ResourceIdentity};
 
 /// A namespace and a name.
 pub type ObjectName = (String, String);

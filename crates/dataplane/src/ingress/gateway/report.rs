@@ -5,13 +5,14 @@ use std::net::IpAddr;
 
 use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 use super::compiler::{CompiledGateways, CompiledRoute};
 use super::listeners::{CompiledListener, INSECURE_FALLBACK};
 use super::parents::{CompiledGateway, RouteParent, class_refusal};
 use super::pod_ports::{MAX_PORTS, MAX_PORTS_PER_NAMESPACE};
 use super::references::GatewayProblem;
-use super::spec::{ClassSpec, GATEWAY_CONTROLLER, GATEWAY_GROUP, ObjectReference, read_spec};
+use super::spec::{ClassSpec, GATEWAY_CONTROLLER, ObjectReference, read_spec};
 use super::status::{GatewayStatus, MAX_ANCESTORS, StatusCondition};
 use crate::load_balancer::TransportPort;
 

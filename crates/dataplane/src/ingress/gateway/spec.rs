@@ -8,14 +8,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::object;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 pub use self::gateways::GatewaySpec;
 pub(super) use self::gateways::*;
 pub(super) use self::policies::*;
 pub(super) use self::routes::*;
 
-/// The API group.
-pub const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
 /// The `controllerName` of the GatewayClasses that are served.
 pub const GATEWAY_CONTROLLER: &str = "xebec.io/gateway-controller";
 

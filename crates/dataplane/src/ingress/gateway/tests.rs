@@ -6,6 +6,7 @@ use expect_test::expect;
 use http::Request;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::well_known::GATEWAY_GROUP;
 
 use super::*;
 use crate::ingress::tests::{TestCluster, backend, ingress, object};

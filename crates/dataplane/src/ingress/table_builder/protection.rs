@@ -5,11 +5,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use xebec_model::PathType;
+use xebec_model::built_in_ingress::AUTH_NAMESPACES;
 
 use super::{IngressBuilder, TableBuilder, describe_rule};
 use crate::endpoints::Protocol;
 use crate::ingress::access::CheckServer;
-use crate::ingress::backend::{AUTH_NAMESPACES, Strictness};
+use crate::ingress::backend::Strictness;
 use crate::ingress::path_guard::is_pattern;
 use crate::ingress::pattern::MatchBudget;
 use crate::ingress::problem::{INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem};

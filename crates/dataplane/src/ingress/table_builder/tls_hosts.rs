@@ -4,9 +4,9 @@ use std::collections::btree_map::Entry;
 
 use xebec_model::ingress::spec;
 use xebec_model::ingress_tls;
+use xebec_model::tls_secret::SecretName;
 
 use super::IngressBuilder;
-use crate::ingress::SecretName;
 use crate::ingress::problem::CONFLICT;
 
 impl IngressBuilder<'_, '_> {

@@ -2,10 +2,12 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::built_in_ingress::AUTH_NAMESPACES;
+use xebec_model::ingress_class::is_served;
 
 use super::restrictions::{answers, in_other_namespace, site, with};
 use super::{TestCluster, backend, ingress, object, web};
-use crate::ingress::{AUTH_NAMESPACES, IngressTable, is_served};
+use crate::ingress::IngressTable;
 use crate::trimming::trim_service;
 
 fn guarded(name: &str, rule: &str, kind: &str) -> Object {

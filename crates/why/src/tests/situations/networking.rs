@@ -113,7 +113,7 @@ fn ingress(service: &str, port: i64) -> Value {
 fn served(service: &str, port: i64) -> Situation {
     deployed(ready("web-a"))
         .with(json!({"kind": "IngressClass", "metadata": {"name": "xebec"},
-        "spec": {"controller": xebec_dataplane::ingress::CONTROLLER}}))
+        "spec": {"controller": xebec_model::ingress_class::CONTROLLER}}))
         .with(ingress(service, port))
 }
 

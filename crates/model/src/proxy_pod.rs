@@ -2,7 +2,8 @@
 //! taken its sockets. One that crashes starts again without the usual pauses.
 
 use xebec_api::object::Object;
-use xebec_model::object::metadata;
+
+use crate::object::metadata;
 
 /// Whether a pod belongs to the proxy's DaemonSet.
 #[must_use]

@@ -1,22 +1,23 @@
-//! Decides which Ingresses this controller serves.
+//! Decides which Ingresses the built-in ingress serves.
 
 use std::borrow::Borrow;
 
 use xebec_api::object::Object;
-use xebec_model::ingress::spec;
-use xebec_model::managed_fields_entry::{FIELDS_V1, MANAGER};
-use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
-use xebec_model::{ingress_class, object};
 
-/// The `spec.controller` of IngressClasses that this controller serves.
+pub use crate::generated::ingress_class::*;
+use crate::managed_fields_entry::{FIELDS_V1, MANAGER};
+use crate::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use crate::{ingress, object};
+
+/// The `spec.controller` of IngressClasses that the built-in ingress serves.
 pub const CONTROLLER: &str = "xebec.io/ingress-controller";
 /// The class that exists in every cluster.
 const CLASS: &str = "xebec";
 /// Its annotation with the names of other classes to serve, separated by commas.
 const ALSO_SERVES: &str = "ingress.xebec.io/also-serves";
 
-/// Whether this controller serves an Ingress: by its class, by the legacy annotation, or, if it has
-/// neither, because the default class is one of this controller's.
+/// Whether the built-in ingress serves an Ingress: by its class, by the legacy annotation, or, if it has
+/// neither, because the default class is one of its own.
 #[must_use]
 pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
     let is_adopted = |name: &str| {
@@ -27,10 +28,9 @@ pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
     if let Some(class) = ingress.annotation(INGRESS_CLASS) {
         return class == CLASS || is_adopted(class);
     }
-    let is_own_class =
-        |class: &Object| ingress_class::spec::CONTROLLER.get(class) == CONTROLLER || is_adopted(class.name());
+    let is_own_class = |class: &Object| spec::CONTROLLER.get(class) == CONTROLLER || is_adopted(class.name());
     let mut classes = classes.iter().map(Borrow::borrow);
-    match spec::INGRESS_CLASS_NAME.get(ingress) {
+    match ingress::spec::INGRESS_CLASS_NAME.get(ingress) {
         "" => classes
             .any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_own_class(class)),
         name => {
