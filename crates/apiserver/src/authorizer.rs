@@ -22,12 +22,14 @@ use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
+pub use decoded_objects::{DecodedChange, DecodedObjects};
 use named_certificates::{NAMING_RESOURCES, NamedCertificates, SecretNames};
 pub(crate) use node::bound_volume;
 pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path, matches_resource};
 use rbac::{RESOURCES, SubjectGrants};
 
 use crate::compilation_cache::CompilationCache;
+use crate::ingress_rules::IngressRules;
 use crate::{MASTERS_GROUP, User};
 
 pub(crate) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
@@ -125,9 +127,14 @@ impl<'a> AccessRequest<'a> {
 pub struct Authorizer {
     grants: Arc<CompilationCache<SubjectGrants>>,
     certificates: Arc<CompilationCache<NamedCertificates>>,
+    ingress_rules: Option<Arc<dyn IngressRules>>,
 }
 
 impl Authorizer {
+    pub(crate) fn new(ingress_rules: Option<Arc<dyn IngressRules>>) -> Self {
+        Self { ingress_rules, ..Self::default() }
+    }
+
     /// Whether a user may do something, by the roles and bindings of a state.
     #[must_use]
     pub fn allows(&self, state: &State, user: &User, attributes: &AccessRequest<'_>) -> bool {
@@ -139,7 +146,9 @@ impl Authorizer {
     /// The TLS Secrets that the ingress may see.
     pub(crate) fn named_certificates(&self, state: &State) -> SecretNames {
         self.certificates
-            .get(state, &NAMING_RESOURCES, |known| known.cloned().unwrap_or_default().updated(state))
+            .get(state, &NAMING_RESOURCES, |known| {
+                known.cloned().unwrap_or_default().updated(state, self.ingress_rules.as_deref())
+            })
             .names
             .clone()
     }

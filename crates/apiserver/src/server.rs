@@ -62,7 +62,7 @@ impl ApiServer {
         Self {
             kinds: ServedKinds::new(store.clone(), settings.ids.clone(), outbound.clone()),
             admission: AdmissionRegistry::new(outbound.clone()),
-            authorizer: Authorizer::default(),
+            authorizer: Authorizer::new(settings.ingress_rules.clone()),
             user_slots: UserSlots::new(settings.max_in_flight),
             priority_levels: PriorityLevels::new(store.clone(), settings.seats),
             history: RevisionHistory::start(),

@@ -18,6 +18,7 @@ use crate::audit::AuditLog;
 use crate::authentication::login::{OidcProvider, TokenWebhook};
 use crate::authentication::service_account::TokenKeys;
 use crate::clock::{Clock, IdGenerator, RandomIds, SystemClock};
+use crate::ingress_rules::IngressRules;
 
 /// The cluster-wide settings, and the injected clock and ids.
 pub struct ApiServerSettings {
@@ -37,6 +38,8 @@ pub struct ApiServerSettings {
     pub pod_security: PodSecurityDefaults,
     /// Whether the masters serve `metrics.k8s.io` themselves.
     pub serves_metrics: bool,
+    /// The rules of the ingress. Without them, no annotation earns a warning, and no Gateway's Secret is shown.
+    pub ingress_rules: Option<Arc<dyn IngressRules>>,
     /// The clock.
     pub clock: Arc<dyn Clock>,
     /// The id generator.
@@ -79,6 +82,7 @@ impl Default for ApiServerSettings {
             external_ip_ranges: None,
             pod_security: PodSecurityDefaults::default(),
             serves_metrics: true,
+            ingress_rules: None,
             clock: Arc::new(SystemClock),
             ids: Arc::new(RandomIds),
             token_keys: None,

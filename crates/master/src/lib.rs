@@ -15,6 +15,7 @@ mod cluster_settings;
 pub mod config;
 mod error;
 mod events;
+mod ingress_rules;
 mod json_record;
 mod leader;
 mod manifests;

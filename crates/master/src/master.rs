@@ -42,6 +42,7 @@ use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::events::webhook_failures;
+use crate::ingress_rules::BuiltInIngressRules;
 use crate::leader;
 use crate::manifests;
 use crate::master::key_upkeep::{SavedKeys, unless_disk_is_full};
@@ -326,6 +327,7 @@ fn create_api_server(
         external_ip_ranges: parse_setting(config.cluster.external_ip_ranges())?,
         pod_security: config.cluster.pod_security.clone().unwrap_or_default(),
         serves_metrics: !config.cluster.disabled_parts().contains(&BuiltInPart::Metrics),
+        ingress_rules: Some(Arc::new(BuiltInIngressRules::default())),
         token_keys: Some(keys.token_keys()?),
         shutdown: stop.clone(),
         ..access

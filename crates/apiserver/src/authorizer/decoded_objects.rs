@@ -12,7 +12,7 @@ type NamespacedName = (Arc<str>, Arc<str>);
 
 /// The decoded objects of one resource. Clones share memory.
 #[derive(Clone)]
-pub(super) struct DecodedObjects<T> {
+pub struct DecodedObjects<T> {
     /// Each object with its revision.
     objects: OrdMap<NamespacedName, (u64, T)>,
     /// [`State::changed_at`] at the last update.
@@ -20,7 +20,7 @@ pub(super) struct DecodedObjects<T> {
 }
 
 /// An object before and after an update.
-pub(super) struct DecodedChange<T> {
+pub struct DecodedChange<T> {
     pub(super) old: Option<T>,
     pub(super) new: Option<T>,
 }
@@ -33,7 +33,7 @@ impl<T> Default for DecodedObjects<T> {
 
 impl<T: Clone> DecodedObjects<T> {
     /// Takes on the objects of a newer or an older state. An unreadable object counts as missing.
-    pub(super) fn update(
+    pub fn update(
         &mut self,
         state: &State,
         resource: &str,
@@ -71,7 +71,8 @@ impl<T: Clone> DecodedObjects<T> {
         self.objects.get(&(namespace.clone(), name.clone())).map(|(_, object)| object)
     }
 
-    pub(super) fn values(&self) -> impl Iterator<Item = &T> {
+    /// All objects, in the order of their namespaces and names.
+    pub fn values(&self) -> impl Iterator<Item = &T> {
         self.objects.values().map(|(_, object)| object)
     }
 

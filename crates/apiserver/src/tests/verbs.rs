@@ -158,24 +158,6 @@ async fn ingresses_keep_their_default_class() {
 }
 
 #[tokio::test]
-async fn only_an_ingress_of_ours_gets_warnings_about_its_annotations() {
-    let api = api().await;
-    let warnings = async |class: &str| {
-        let annotations = json!({"nginx.ingress.kubernetes.io/load-balance": "ewma", "nginx.ingress.kubernetes.io/auth-snippet": "basic"});
-        let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
-        let ingress = object(json!({"metadata": {"name": class, "annotations": annotations},
-            "spec": {"ingressClassName": class, "defaultBackend": backend}}));
-        let context = admin();
-        api.0.create(&context, &target("ingresses", ""), ingress).await.expect("created");
-        context.warnings.take()
-    };
-    assert_eq!(warnings("nginx").await, [""; 0]);
-    let [refusal, other]: [String; 2] = warnings("xebec").await.try_into().expect("two warnings");
-    assert!(refusal.contains("/auth-snippet restricts access") && refusal.contains("403"), "{refusal}");
-    assert!(other.contains("/load-balance has no effect"), "{other}");
-}
-
-#[tokio::test]
 async fn pod_priority_comes_from_its_class_or_the_default() {
     let api = api().await;
     let pod_with_class = |name: &str, class: &str| {

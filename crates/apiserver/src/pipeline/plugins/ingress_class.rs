@@ -5,7 +5,6 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::annotation_warnings;
 use xebec_model::ingress_class::is_served;
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_model::{ingress, object};
@@ -40,8 +39,10 @@ pub(crate) fn warn_about_annotations(admission: &AdmissionContext<'_>, new: &Obj
     if !is_ingress || !admission.target.subresource.is_empty() || !admission.ctx.wants_warnings() {
         return Ok(());
     }
-    if is_served(new, &lookup::try_list(admission.state, CLASSES, None)?) {
-        annotation_warnings(new).into_iter().for_each(|text| admission.ctx.warnings.add(text));
+    if let Some(rules) = &admission.settings.ingress_rules
+        && is_served(new, &lookup::try_list(admission.state, CLASSES, None)?)
+    {
+        rules.annotation_warnings(new).into_iter().for_each(|text| admission.ctx.warnings.add(text));
     }
     Ok(())
 }
