@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::policy::{NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
+use xebec_network_policy::{NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 
 use super::topology::PORTS;
 use crate::BenchOptions;

@@ -26,9 +26,9 @@ use futures::FutureExt as _;
 use tokio::sync::{mpsc, watch};
 use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
-use xebec_dataplane::policy::{MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity};
 use xebec_model::{namespace, pod};
 use xebec_netlink::NetworkWatch;
+use xebec_network_policy::{MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity};
 use xebec_runtime::Runtime;
 
 use self::change_feed::ChangeFeed;

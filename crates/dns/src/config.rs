@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use xebec_api::ip::{DualStackCidr, address_at};
 use xebec_client::{InClusterConfig, InClusterError};
-use xebec_dataplane::dns::{Name, ZoneSettings};
+use xebec_service_routes::dns::{Name, ZoneSettings};
 
 /// The host's resolvers, in a pod with `dnsPolicy: Default`.
 const RESOLV_CONF: &str = "/etc/resolv.conf";

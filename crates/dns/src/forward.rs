@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, timeout};
-use xebec_dataplane::dns::Name;
+use xebec_service_routes::dns::Name;
 
 use crate::query::{Query, bits};
 pub(crate) use resolv_conf::read_upstreams;

@@ -1,7 +1,7 @@
 //! Parses DNS queries in place: the header, one question and the EDNS options. Input is untrusted:
 //! truncated messages, compressed question names and multiple questions are refused.
 
-use xebec_dataplane::dns::MAX_NAME_BYTES;
+use xebec_service_routes::dns::MAX_NAME_BYTES;
 
 /// The length of a header.
 pub(crate) const HEADER_BYTES: usize = 12;

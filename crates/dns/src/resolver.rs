@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use arc_swap::{ArcSwap, Guard};
-use xebec_dataplane::dns::{DnsTable, LookupResult, Name, RecordType};
+use xebec_service_routes::dns::{DnsTable, LookupResult, Name, RecordType};
 
 use crate::forward::{Forwarder, UpstreamQuery};
 use crate::metrics::QueryMetrics;

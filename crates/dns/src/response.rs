@@ -7,7 +7,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use xebec_dataplane::dns::{
+use xebec_service_routes::dns::{
     AddressFamily, Addresses, DnsTable, Name, Records, SCHEMA_VERSION, ServiceRecords, SrvPort,
 };
 

@@ -14,7 +14,7 @@ use hickory_proto::rr::{Name, RecordType};
 use ipnet::IpNet;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::dns::{self, ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
+use xebec_service_routes::dns::{self, ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 
 use crate::forward::Forwarder;
 use crate::resolver::{AnswerOutcome, Resolver, Transport};

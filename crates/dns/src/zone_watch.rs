@@ -9,10 +9,10 @@ use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Change, Client};
-use xebec_dataplane::dns::{ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 use xebec_model::dns_settings::{
     DnsEntryError, FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names,
 };
+use xebec_service_routes::dns::{ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 
 use crate::resolver::Resolver;
 

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, request};
 use tokio::time::Instant;
-use xebec_dataplane::ingress::access::{AccessPolicy, AddressVerdict, CredentialSource};
-use xebec_dataplane::ingress::{ErrorReason, IngressBackend, RoutedRequest};
+use xebec_ingress_routes::access::{AccessPolicy, AddressVerdict, CredentialSource};
+use xebec_ingress_routes::{ErrorReason, IngressBackend, RoutedRequest};
 
 use self::limits::ConcurrencySlot;
 use crate::downstream::client_info::ClientInfo;

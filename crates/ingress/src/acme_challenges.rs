@@ -8,7 +8,7 @@ use ring::digest::{SHA256, digest};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::ClientHello;
 use rustls::sign::CertifiedKey;
-use xebec_dataplane::ingress::acme::AcmeChallenge;
+use xebec_ingress_routes::acme::AcmeChallenge;
 use xebec_tls::key_pair;
 
 pub(crate) const ACME_PROTOCOL: &[u8] = b"acme-tls/1";

@@ -13,7 +13,7 @@ use rustls::server::{ClientHello, ParsedCertificate};
 use rustls::sign::CertifiedKey;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::IngressTable;
+use xebec_ingress_routes::IngressTable;
 use xebec_model::object::metadata;
 use xebec_model::secret;
 use xebec_model::tls_secret::SecretName;

@@ -10,8 +10,8 @@ use std::time::Duration;
 use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
-use xebec_dataplane::ingress::IngressTable;
-use xebec_dataplane::ingress::gateway::{
+use xebec_ingress_routes::IngressTable;
+use xebec_ingress_routes::gateway::{
     BUNDLE_KEY, GatewayKind, GatewayObjects, GatewayResource, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY,
     RESOURCES_KEY, ReferenceLookup, bundle_copy_name,
 };

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState, Reason};
-use xebec_dataplane::ingress::IngressTable;
-use xebec_dataplane::ingress::access::CredentialCopies;
-use xebec_dataplane::ingress::acme::CHALLENGES;
+use xebec_ingress_routes::IngressTable;
+use xebec_ingress_routes::access::CredentialCopies;
+use xebec_ingress_routes::acme::CHALLENGES;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::{ResourceName, config_map, secret};
 

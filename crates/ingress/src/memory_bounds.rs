@@ -4,7 +4,7 @@
 //! Short responses to an HTTP/2 client that accepts none of them may exceed this until the streams
 //! time out (see `response_progress`).
 
-use xebec_dataplane::ingress::MEMORY_LIMIT_GIB;
+use xebec_ingress_routes::MEMORY_LIMIT_GIB;
 
 use crate::guard::head::MAX_HEAD_BYTES as REQUEST_HEAD;
 use crate::message::body_copy::MAX_COPY_BYTES;

@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use foldhash::quality::RandomState;
-use xebec_dataplane::ingress::{IngressBackend, IngressTable};
+use xebec_ingress_routes::{IngressBackend, IngressTable};
 use xebec_metrics::{Labels, LatencyHistogram, MetricsPage, labels};
 
 /// The port, as for ingress-nginx.

@@ -11,9 +11,9 @@ use http::{HeaderMap, Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use tokio::sync::Semaphore;
-use xebec_dataplane::ingress::acme::CHALLENGE_PATH;
-use xebec_dataplane::ingress::gateway::Arrival;
-use xebec_dataplane::ingress::{
+use xebec_ingress_routes::acme::CHALLENGE_PATH;
+use xebec_ingress_routes::gateway::Arrival;
+use xebec_ingress_routes::{
     ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutePolicy, RoutedRequest,
 };
 

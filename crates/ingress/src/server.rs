@@ -20,8 +20,8 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use xebec_dataplane::ingress::IngressTable;
-use xebec_dataplane::ingress::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
+use xebec_ingress_routes::IngressTable;
+use xebec_ingress_routes::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
 use xebec_metrics::MetricsPage;
 use xebec_model::tls_secret::SecretName;
 

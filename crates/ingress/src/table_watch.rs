@@ -9,9 +9,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
-use xebec_dataplane::ingress::{HOST_OWNERS, IngressSources, IngressTable, build_ingress_table};
-use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
+use xebec_ingress_routes::{HOST_OWNERS, IngressSources, IngressTable, build_ingress_table, trim_ingress};
 use xebec_model::tls_secret::{SecretName, TLS_SECRET_TYPE};
+use xebec_service_routes::trimming::{trim_service, trim_slice};
 
 use crate::certificates::trim_secret;
 use crate::config::IngressConfig;

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use xebec_api::object::Object;
 use xebec_apiserver::DecodedObjects;
 use xebec_apiserver::ingress_rules::{GATEWAY_RESOURCES, IngressRules};
-use xebec_dataplane::ingress::annotation_warnings;
-use xebec_dataplane::ingress::gateway::{GatewayObjects, GatewayResource, ReferenceLookup};
+use xebec_ingress_routes::annotation_warnings;
+use xebec_ingress_routes::gateway::{GatewayObjects, GatewayResource, ReferenceLookup};
 use xebec_model::tls_secret::SecretName;
 use xebec_state::{Key, State};
 

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 
 use tokio::net::TcpStream;
-use xebec_dataplane::Endpoint;
+use xebec_service_routes::Endpoint;
 
 use crate::relay::UnsentBytes;
 use crate::routes::{BackendConnection, Routes};

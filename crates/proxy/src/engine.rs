@@ -16,9 +16,9 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use xebec_announcer::AddressAnnouncer;
 use xebec_api::ip::{DualStackCidr, IpFamily};
-use xebec_dataplane::{ProxyNode, ServicePort};
 use xebec_netlink::nftables::{TableVersion, find_table, proxy_table};
 use xebec_netlink::{NetlinkError, PacketLog, policy_routing};
+use xebec_service_routes::{ProxyNode, ServicePort};
 
 pub(crate) use self::state::EngineState;
 use crate::forward::Forwarder;

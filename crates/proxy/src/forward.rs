@@ -16,7 +16,7 @@ use nix::sys::socket::{setsockopt, sockopt};
 use rand::Rng as _;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
-use xebec_dataplane::Protocol;
+use xebec_service_routes::Protocol;
 
 use self::congestion_control::CongestionControl;
 use crate::affinity::AffinityTable;

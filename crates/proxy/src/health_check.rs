@@ -6,7 +6,7 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response, StatusCode};
 use serde_json::json;
 use tokio::net::TcpStream;
-use xebec_dataplane::HealthReport;
+use xebec_service_routes::HealthReport;
 
 const CONNECTION_LIFETIME: Duration = Duration::from_secs(5);
 

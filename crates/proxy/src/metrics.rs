@@ -12,8 +12,8 @@ use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_api::ip::DualStackCidr;
 use xebec_client::Cache;
-use xebec_dataplane::NodeNetwork;
 use xebec_metrics::{Counter, Gauge, Labels, LatencyHistogram, MetricsPage, PROXY_PORT, server};
+use xebec_service_routes::NodeNetwork;
 
 /// As in kube-proxy.
 const HEALTH_PORT: u16 = 10256;

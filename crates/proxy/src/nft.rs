@@ -10,11 +10,11 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use xebec_api::ip::{IpFamily, octets};
-use xebec_dataplane::Protocol;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort, Source, TransportProtocol};
 use xebec_netlink::nftables::matches::{TCP, UDP};
 use xebec_netlink::nftables::{NftSet, NftTransaction, TableVersion, proxy_table};
+use xebec_service_routes::Protocol;
 
 pub(crate) use self::held_syns::log_group;
 

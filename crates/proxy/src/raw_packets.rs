@@ -10,8 +10,8 @@ use etherparse::{
 };
 use socket2::{Socket, Type};
 use xebec_api::ip::{IpFamily, to_bits};
-use xebec_dataplane::Protocol;
 use xebec_netlink::policy_routing::PACKET_MARK;
+use xebec_service_routes::Protocol;
 
 use crate::transparent_socket::open_socket;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
-use xebec_dataplane::trimming::{trim_service, trim_slice};
-use xebec_dataplane::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 use xebec_model::well_known::{HEADLESS_SERVICE, SERVICE_PROXY_NAME};
+use xebec_service_routes::trimming::{trim_service, trim_slice};
+use xebec_service_routes::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 
 /// The caches of Services, EndpointSlices and Nodes.
 pub(crate) struct RouteSource {

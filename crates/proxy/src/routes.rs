@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use xebec_dataplane::{Endpoint, HealthReport, Protocol, ProxyNode, ServicePort};
+use xebec_service_routes::{Endpoint, HealthReport, Protocol, ProxyNode, ServicePort};
 
 pub(crate) use backend::{Backend, BackendConnection, BackendState};
 

@@ -14,8 +14,8 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheGroup, Client, InClusterError};
-use xebec_dataplane::{NodeNetwork, ProxyNode};
 use xebec_netlink::NetworkWatch;
+use xebec_service_routes::{NodeNetwork, ProxyNode};
 
 use crate::config::ProxyConfig;
 use crate::engine::{Engine, EngineError, EngineState};

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
-use xebec_dataplane::Endpoint;
+use xebec_service_routes::Endpoint;
 
 use crate::forward::Forwarder;
 use event_loop::EventLoop;

@@ -20,6 +20,7 @@ mod tests;
 mod wording;
 
 use xebec_api::object::Object;
+pub use xebec_ingress_routes::HOST_OWNERS;
 use xebec_model::ServiceType;
 use xebec_model::service::spec;
 
@@ -36,7 +37,6 @@ use kinds::{
     job, load_balancer, namespace, node, persistent_volume, pod, service, volume_claim, workload,
 };
 pub use similar::similar_name;
-pub use xebec_dataplane::ingress::HOST_OWNERS;
 
 /// Explains the state of an object.
 pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {

@@ -6,14 +6,14 @@ use std::net::{IpAddr, SocketAddr};
 use serde_json::json;
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
-pub use xebec_dataplane::Protocol;
-pub use xebec_dataplane::policy::{CLUSTER_POLICIES, NetworkPolicy};
-use xebec_dataplane::policy::{
-    Connection, ConnectionEnd, NamespaceIdentity, NodeIdentity, PodIdentity, PolicyDirection, PolicyVerdict,
-};
-use xebec_dataplane::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 use xebec_model::well_known::SERVICE_PROXY_NAME;
 use xebec_model::{condition, container, container_port, pod, service, service_port};
+pub use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy};
+use xebec_network_policy::{
+    Connection, ConnectionEnd, NamespaceIdentity, NodeIdentity, PodIdentity, PolicyDirection, PolicyVerdict,
+};
+pub use xebec_service_routes::Protocol;
+use xebec_service_routes::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 
 /// The objects that the user may list.
 #[allow(missing_docs, reason = "each field is named after its kind")]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use futures::future::select;
 use tokio::sync::watch;
 use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
-use xebec_dataplane::NodeNetwork;
-use xebec_dataplane::policy::{CLUSTER_POLICIES, NetworkPolicy, NodeIdentity};
 use xebec_model::object::metadata;
 use xebec_model::{condition, custom_resource_definition, node};
+use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy, NodeIdentity};
+use xebec_service_routes::NodeNetwork;
 
 /// What the node knows of them.
 #[derive(Clone, Default)]

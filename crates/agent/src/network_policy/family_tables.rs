@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use xebec_api::ip::IpFamily;
 use xebec_client::Change;
-use xebec_dataplane::policy::{NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 use xebec_netlink::NetlinkError;
+use xebec_network_policy::{NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 
 use super::change_feed::apply;
 use super::cluster_policies::ClusterPolicies;

@@ -10,14 +10,14 @@
 //! ```
 
 use xebec_api::ip::octets;
-use xebec_dataplane::policy::{
-    NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PolicyDirection, PolicyTier, PortMatch,
-    RuleAction,
-};
 use xebec_netlink::nftables::NftSet;
 use xebec_netlink::nftables::PacketField::{self, Destination, DestinationPort, Source};
 use xebec_netlink::nftables::expression::{Expressions, R0};
 use xebec_netlink::nftables::matches::transport;
+use xebec_network_policy::{
+    NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PolicyDirection, PolicyTier, PortMatch,
+    RuleAction,
+};
 
 fn word(direction: PolicyDirection) -> &'static str {
     match direction {

@@ -11,9 +11,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client, ListParams, Reason};
-use xebec_dataplane::policy::{CLUSTER_POLICIES, NetworkPolicy};
 use xebec_model::object::metadata;
 use xebec_model::{ResourceName, network_policy};
+use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy};
 
 use super::cluster_policies::{ClusterPolicies, watch_cluster_policies};
 

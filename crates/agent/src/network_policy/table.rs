@@ -9,11 +9,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use xebec_api::ip::{IpFamily, octets};
-use xebec_dataplane::policy::{NetworkPolicy, NodeRules, PolicyDirection};
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort};
 use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::{NftSet, NftTransaction, find_table, list_rules, policy_table};
+use xebec_network_policy::{NetworkPolicy, NodeRules, PolicyDirection};
 
 use super::base_chains::base_chains;
 use super::policy_chains::{

@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 use memchr::memmem;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_dataplane::policy::{CLUSTER_POLICIES, NamespaceIdentity, PodIdentity};
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
+use xebec_network_policy::{CLUSTER_POLICIES, NamespaceIdentity, PodIdentity};
 use xebec_state::{Key, State, json_scan};
 
 pub(crate) use self::storage::bound_volume;

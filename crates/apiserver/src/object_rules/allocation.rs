@@ -14,9 +14,9 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
-use xebec_dataplane::load_balancer::{health_check_port, needs_health_check};
 use xebec_model::service::spec;
 use xebec_model::{Protocol, ServicePort, ServiceType, service_port};
+use xebec_service_routes::load_balancer::{health_check_port, needs_health_check};
 use xebec_state::{Key, Operation, Precondition, State};
 
 use crate::ApiServerSettings;

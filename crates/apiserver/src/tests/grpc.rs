@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
-use xebec_dataplane::policy::PodIdentity;
+use xebec_network_policy::PodIdentity;
 use xebec_rpc::error::from_status;
 use xebec_rpc::object::{decode, encode};
 use xebec_rpc::v1;

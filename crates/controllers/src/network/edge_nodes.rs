@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::HostPortRoute;
-use xebec_dataplane::load_balancer::{TransportPort, claim_order, declared_ports};
 use xebec_model::{node, node_address, service};
+use xebec_service_routes::HostPortRoute;
+use xebec_service_routes::load_balancer::{TransportPort, claim_order, declared_ports};
 
 use crate::nodes::node_health;
 use crate::object_update::ObjectUpdate;

@@ -11,8 +11,8 @@ mod stored_references;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::SHARED_GATEWAY;
-use xebec_dataplane::ingress::gateway::{
+use xebec_ingress_routes::SHARED_GATEWAY;
+use xebec_ingress_routes::gateway::{
     GatewayKind, GatewayObjects, GatewayResource, GatewayStatus, abandoned_status,
 };
 use xebec_kinds::custom::DEFINITIONS;

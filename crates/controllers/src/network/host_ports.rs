@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::{HOST_PORTS, HostPortRoute};
 use xebec_model::host_port::host_ports;
 use xebec_model::object::metadata;
 use xebec_model::pod;
+use xebec_service_routes::{HOST_PORTS, HostPortRoute};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::object_link::ObjectLink;

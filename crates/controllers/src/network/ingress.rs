@@ -1,7 +1,7 @@
 //! Writes the status of Ingresses, and warning events for their problems.
 //!
 //! The ingress pods serve the requests. They use the same function as this controller to build the
-//! routes (`xebec_dataplane::ingress`), and write nothing. Rules of different Ingresses can
+//! routes (`xebec_ingress_routes`), and write nothing. Rules of different Ingresses can
 //! conflict, so a single key stands for all of them.
 
 pub(crate) mod certificates;
@@ -13,18 +13,18 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::access::AccessPolicy;
-use xebec_dataplane::ingress::{
+use xebec_ingress_routes::access::AccessPolicy;
+use xebec_ingress_routes::{
     DISABLED_MESSAGE, HOST_OWNERS, HostOwners, IngressSources, IngressTable, SHARED_GATEWAY, access_policy,
     build_ingress_table,
 };
-use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::built_in_ingress::{INPUT_NAMESPACE, is_disabled, needs_true_peers};
 use xebec_model::ingress_class::{has_status_from, is_served};
 use xebec_model::object::metadata;
 use xebec_model::tls_secret::{TLS_SECRET_TYPE, tls_secret_names};
 use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 use xebec_model::{ingress, secret};
+use xebec_service_routes::load_balancer::IN_USE_SINCE;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::is_edge_change;

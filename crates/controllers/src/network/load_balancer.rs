@@ -13,12 +13,14 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::load_balancer::{claim_order, declared_ports, pool_addresses, wants_node_addresses};
 use xebec_model::built_in_ingress::is_ingress_service;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{TrafficPolicy, service};
+use xebec_service_routes::load_balancer::{
+    claim_order, declared_ports, pool_addresses, wants_node_addresses,
+};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::{EdgeNode, is_edge_change};

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::route_budget::{
+use xebec_service_routes::route_budget::{
     MAX_ROUTES_PER_NAMESPACE, service_routes, services_over_budget, slice_routes,
 };
 

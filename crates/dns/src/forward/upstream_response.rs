@@ -9,7 +9,7 @@ use hickory_proto::rr::rdata::CNAME;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 use tokio::time::Instant;
-use xebec_dataplane::dns;
+use xebec_service_routes::dns;
 
 use crate::query::{HEADER_BYTES, MessageReader, Query, Rcode};
 use crate::response::{ResponseWriter, TTL_SECONDS};

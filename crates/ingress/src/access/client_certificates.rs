@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use http::{HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use xebec_dataplane::ingress::ErrorReason;
-use xebec_dataplane::ingress::access::{CertificateCheck, CertificateDemand};
+use xebec_ingress_routes::ErrorReason;
+use xebec_ingress_routes::access::{CertificateCheck, CertificateDemand};
 use xebec_tls::distinguished_names;
 
 use super::{AccessCheck, UNUSABLE_SECRET, remove_fields};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use http::{StatusCode, header};
 use tokio::time::timeout;
-use xebec_dataplane::ingress::access::ExternalCheck;
-use xebec_dataplane::ingress::{ErrorReason, IngressBackend, RouteDecision, RoutedRequest};
+use xebec_ingress_routes::access::ExternalCheck;
+use xebec_ingress_routes::{ErrorReason, IngressBackend, RouteDecision, RoutedRequest};
 
 use super::{AccessCheck, LOGIN_NEEDED, remove_fields};
 use crate::message::request_body::RequestBody;

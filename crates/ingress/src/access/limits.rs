@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use http::StatusCode;
 use lru::LruCache;
 use tokio::time::Instant;
-use xebec_dataplane::ingress::access::{ClientLimits, RequestRate};
-use xebec_dataplane::ingress::{ErrorReason, IngressBackend};
+use xebec_ingress_routes::access::{ClientLimits, RequestRate};
+use xebec_ingress_routes::{ErrorReason, IngressBackend};
 
 /// Beyond these, the client that was quiet the longest starts afresh.
 const MAX_RATES: usize = 65_536;

@@ -14,7 +14,7 @@ use ring::hmac;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use xebec_dataplane::ingress::ErrorReason;
+use xebec_ingress_routes::ErrorReason;
 
 use super::password_hashes::matches;
 

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use xebec_dataplane::ingress::{IngressSources, build_ingress_table};
+use xebec_ingress_routes::{IngressSources, build_ingress_table};
 
 use super::*;
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::HeaderValue;
-use xebec_dataplane::ingress::gateway::Arrival;
+use xebec_ingress_routes::gateway::Arrival;
 
 use crate::access::client_certificates::PresentedChain;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
-use xebec_dataplane::ingress::gateway::{PortProtocol, is_shared_port};
+use xebec_ingress_routes::gateway::{PortProtocol, is_shared_port};
 
 use super::listener::{Listener, bind};
 use crate::relay::datagrams::{DatagramRelay, MAX_FLOWS};

@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::StartHandshake;
-use xebec_dataplane::ingress::gateway::{
+use xebec_ingress_routes::gateway::{
     Arrival, ClientValidation, ListenerProtocol, PortProtocol, is_shared_port,
 };
 

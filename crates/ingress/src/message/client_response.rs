@@ -2,7 +2,7 @@
 
 use http::{HeaderValue, Response, StatusCode, header};
 use hyper::body::Incoming;
-use xebec_dataplane::ingress::ErrorReason;
+use xebec_ingress_routes::ErrorReason;
 
 use super::headers::{set_upgrade, strip_hop_by_hop};
 

@@ -6,7 +6,7 @@ use http::header::{self, HeaderValue};
 use http::uri::{Authority, Scheme};
 use http::{StatusCode, Uri, Version, request};
 use hyper::body::{Body as _, Incoming};
-use xebec_dataplane::ingress::{EndpointProtocol, ErrorReason, ForwardingPlan, RoutePolicy};
+use xebec_ingress_routes::{EndpointProtocol, ErrorReason, ForwardingPlan, RoutePolicy};
 
 use super::request_body::RequestBody;
 

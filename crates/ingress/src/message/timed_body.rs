@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::StatusCode;
 use hyper::body::{Body as _, Frame, Incoming};
 use tokio::time::{Duration, Instant, Sleep, sleep_until};
-use xebec_dataplane::ingress::{BODY_TOO_LARGE, ErrorReason};
+use xebec_ingress_routes::{BODY_TOO_LARGE, ErrorReason};
 
 /// Why forwarding a body failed.
 #[derive(Debug, thiserror::Error)]

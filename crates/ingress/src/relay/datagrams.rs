@@ -16,7 +16,7 @@ use tokio::net::UdpSocket;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::task::AbortOnDropHandle;
 use xebec_api::ip::IpFamily;
-use xebec_dataplane::ingress::gateway::WeightedBackends;
+use xebec_ingress_routes::gateway::WeightedBackends;
 
 use crate::request_handler::RequestHandler;
 

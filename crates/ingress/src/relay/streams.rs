@@ -7,7 +7,7 @@ use std::time::Duration;
 use http::StatusCode;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, copy, split};
 use tokio::time::timeout;
-use xebec_dataplane::ingress::{ErrorReason, IngressBackend};
+use xebec_ingress_routes::{ErrorReason, IngressBackend};
 
 use crate::access::admit_address;
 use crate::access_log::{AccessRecord, RequestLine};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
-use xebec_dataplane::ingress::IngressTable;
-use xebec_dataplane::ingress::access::CredentialCopies;
+use xebec_ingress_routes::IngressTable;
+use xebec_ingress_routes::access::CredentialCopies;
 
 use super::gateways::{TestIdentity, connect_tls};
 use super::test_endpoint::TestEndpoint;

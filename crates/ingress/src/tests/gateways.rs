@@ -10,8 +10,8 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::IngressTable;
-use xebec_dataplane::ingress::gateway::{
+use xebec_ingress_routes::IngressTable;
+use xebec_ingress_routes::gateway::{
     GATEWAY_CONTROLLER, GatewayObjects, GatewayResource, ObjectName, PodPorts, ReferenceLookup,
 };
 use xebec_model::well_known::GATEWAY_GROUP;

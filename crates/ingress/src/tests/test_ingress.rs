@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::{IngressSources, IngressTable, build_ingress_table};
+use xebec_ingress_routes::{IngressSources, IngressTable, build_ingress_table};
 
 use crate::server::{IngressServer, ServerSettings};
 

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::{IngressSources, IngressTable, build_ingress_table};
+use xebec_ingress_routes::{IngressSources, IngressTable, build_ingress_table};
 use xebec_tls::fake;
 
 use super::test_endpoint::TestEndpoint;

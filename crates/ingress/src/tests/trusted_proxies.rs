@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use ppp::v2::{Builder, Command, Protocol, Type, Version};
 use tokio::io::AsyncWriteExt as _;
-use xebec_dataplane::ingress::IngressTable;
+use xebec_ingress_routes::IngressTable;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{TestIngress, table};

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::{Response, request};
 use hyper::body::Incoming;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use xebec_dataplane::ingress::{ErrorReason, IngressBackend, RoutePolicy};
+use xebec_ingress_routes::{ErrorReason, IngressBackend, RoutePolicy};
 
 use super::connection_lease::ConnectionLease;
 use super::exchange::{ENDPOINT_TIMEOUT, EndpointExchange};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use http::StatusCode;
 use tokio::time::Instant;
-use xebec_dataplane::ingress::ErrorReason;
+use xebec_ingress_routes::ErrorReason;
 
 use super::endpoint_connections::{ConnectError, connect_timeout};
 use super::exchange::ENDPOINT_TIMEOUT;

@@ -14,7 +14,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, ClientConfig};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use xebec_dataplane::ingress::EndpointVerification;
+use xebec_ingress_routes::EndpointVerification;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_tls::{ca_certificates, has_alternative_name};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use http::{HeaderMap, Request, Response, StatusCode, request};
 use hyper::body::{Body as _, Incoming};
 use tokio::time::Instant;
-use xebec_dataplane::ingress::{
+use xebec_ingress_routes::{
     EndpointProtocol, EndpointTimeouts, ErrorReason, ForwardingPlan, IngressBackend, RoutePolicy,
 };
 

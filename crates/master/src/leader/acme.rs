@@ -26,8 +26,8 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_apiserver::RequestContext;
 use xebec_controllers::{EventRecord, EventType};
-use xebec_dataplane::ingress::acme::{ACME, CertificateWishes, ISSUED, ORDER_FAILED, WantedCertificate};
-use xebec_dataplane::ingress::{HOST_OWNERS, read_host_owners};
+use xebec_ingress_routes::acme::{ACME, CertificateWishes, ISSUED, ORDER_FAILED, WantedCertificate};
+use xebec_ingress_routes::{HOST_OWNERS, read_host_owners};
 use xebec_model::built_in_ingress::INPUT_NAMESPACE;
 use xebec_state::Key;
 

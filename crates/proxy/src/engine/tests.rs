@@ -16,7 +16,7 @@ mod udp;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, Shutdown, SocketAddr};
 
-use xebec_dataplane::Endpoint;
+use xebec_service_routes::Endpoint;
 
 use super::*;
 use test_network::TestNetwork;

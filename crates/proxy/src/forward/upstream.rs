@@ -127,7 +127,7 @@ mod tests {
 
     use nix::sys::socket::getsockopt;
     use tokio::net::TcpListener;
-    use xebec_dataplane::Endpoint;
+    use xebec_service_routes::Endpoint;
     use xebec_tests::skips::root_or_skip;
 
     use super::*;

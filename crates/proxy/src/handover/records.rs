@@ -13,7 +13,7 @@ use rustix::net::{
     SendFlags, recvmsg, sendmsg,
 };
 use serde::{Deserialize, Serialize};
-use xebec_dataplane::Endpoint;
+use xebec_service_routes::Endpoint;
 
 use crate::affinity::AffinityKey;
 use crate::connection::DetachedConnection;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::future::{AbortHandle, AbortRegistration};
 use slab::Slab;
-use xebec_dataplane::Endpoint;
+use xebec_service_routes::Endpoint;
 
 /// An endpoint, shared by all routes to it.
 #[derive(Debug)]

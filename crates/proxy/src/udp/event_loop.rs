@@ -14,7 +14,7 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use xebec_datagram::DatagramBatch;
-use xebec_dataplane::Protocol;
+use xebec_service_routes::Protocol;
 
 use super::flow_table::{FlowKey, FlowTable};
 use super::sockets;

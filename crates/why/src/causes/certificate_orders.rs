@@ -1,7 +1,7 @@
 //! Why the leader has not got a certificate from its ACME CA. It repeats the event for as long as that holds.
 
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::acme::{ISSUED, ORDER_FAILED, asks_for_certificates};
+use xebec_ingress_routes::acme::{ISSUED, ORDER_FAILED, asks_for_certificates};
 use xebec_model::event;
 
 use crate::evidence::cluster_facts::ClusterFacts;

@@ -10,9 +10,9 @@ use std::sync::{Arc, OnceLock};
 use jiff::tz::TimeZone;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_dataplane::route_budget::services_over_budget;
 use xebec_history::answers::ObjectChange;
 use xebec_model::event::{self, involved_object};
+use xebec_service_routes::route_budget::services_over_budget;
 
 use super::event_time;
 use super::indexed_objects::{IndexKey, IndexedObjects};

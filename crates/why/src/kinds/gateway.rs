@@ -1,7 +1,7 @@
 //! Explains the kinds of the Gateway API, whose conditions lie in the entries of their listeners and parents.
 
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{GatewayKind, GatewayStatus};
+use xebec_ingress_routes::gateway::{GatewayKind, GatewayStatus};
 use xebec_model::well_known::GATEWAY_GROUP;
 
 use crate::causes::certificate_orders;

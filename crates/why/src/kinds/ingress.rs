@@ -2,8 +2,8 @@
 //! backends and certificates work.
 
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::acme::asks_for_certificates;
-use xebec_dataplane::ingress::{
+use xebec_ingress_routes::acme::asks_for_certificates;
+use xebec_ingress_routes::{
     CANARY_WITHOUT_RULE, CONFLICT, DISABLED_MESSAGE, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources,
     REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_passthrough,
     only_redirects, read_host_owners, unenforced_restrictions,

@@ -2,13 +2,13 @@
 
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_dataplane::route_budget::MAX_ROUTES_PER_NAMESPACE;
 use xebec_model::field::IntOrString;
 use xebec_model::pod::{is_ready as is_ready_pod, is_terminal, runs_system_image};
 use xebec_model::service::spec;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::workload::spec::template;
 use xebec_model::{ServiceType, endpoint, endpoint_slice, service_port};
+use xebec_service_routes::route_budget::MAX_ROUTES_PER_NAMESPACE;
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;

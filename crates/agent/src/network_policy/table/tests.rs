@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::policy::{PodIdentity, PolicyCompiler};
+use xebec_network_policy::{PodIdentity, PolicyCompiler};
 use xebec_tests::skips::root_or_skip;
 
 use super::*;

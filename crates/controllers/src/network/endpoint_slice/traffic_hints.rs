@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ZONE_LABEL;
 use xebec_model::object::metadata;
 use xebec_model::resources::Resources;
 use xebec_model::well_known::{TOPOLOGY_HINTS, TOPOLOGY_MODE};
 use xebec_model::{Endpoint, condition, endpoint, node, service};
+use xebec_service_routes::ZONE_LABEL;
 
 use super::zone_shares::{NoZoneShares, assign_zones};
 use crate::controller::ObjectKey;

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{GATEWAY_CONTROLLER, GatewayKind, class_status};
+use xebec_ingress_routes::gateway::{GATEWAY_CONTROLLER, GatewayKind, class_status};
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_model::well_known::GATEWAY_GROUP;
 

@@ -3,14 +3,16 @@
 use std::net::IpAddr;
 
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{
+use xebec_ingress_routes::gateway::{
     GatewayExposure, GatewayProblem, GatewaySpec, PodPorts, gateway_service_name, is_shared_port,
 };
-use xebec_dataplane::ingress::{DISABLED_MESSAGE, SHARED_GATEWAY};
-use xebec_dataplane::load_balancer::{TransportPort, declared_ports, granted_ports, has_foreign_addresses};
+use xebec_ingress_routes::{DISABLED_MESSAGE, SHARED_GATEWAY};
 use xebec_model::built_in_ingress::is_disabled;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{condition, load_balancer_ingress, service};
+use xebec_service_routes::load_balancer::{
+    TransportPort, declared_ports, granted_ports, has_foreign_addresses,
+};
 
 use super::services::own_service;
 use crate::network::ingress::entry_points::EntryPoints;

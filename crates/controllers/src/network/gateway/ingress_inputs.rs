@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{
+use xebec_ingress_routes::gateway::{
     BUNDLE_KEY, GatewayKind, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY,
     bundle_copy_name,
 };

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{GatewaySpec, SERVICE_PREFIX, gateway_service_name, is_shared_port};
-use xebec_dataplane::load_balancer::TransportPort;
+use xebec_ingress_routes::gateway::{GatewaySpec, SERVICE_PREFIX, gateway_service_name, is_shared_port};
 use xebec_model::built_in_ingress::{is_disabled, needs_true_peers};
 use xebec_model::object::metadata;
+use xebec_service_routes::load_balancer::TransportPort;
 
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{Endpoint, endpoint, endpoint_slice};

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::gateway::{BUNDLE_KEY, ObjectName, ReferenceLookup};
+use xebec_ingress_routes::gateway::{BUNDLE_KEY, ObjectName, ReferenceLookup};
 use xebec_model::config_map;
 use xebec_tls::{ca_certificates, key_pair_of_secret};
 

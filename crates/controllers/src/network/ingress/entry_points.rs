@@ -6,8 +6,8 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::load_balancer::{TransportPort, declared_ports, granted_ports};
 use xebec_model::built_in_ingress::{is_disabled, is_ingress_service};
+use xebec_service_routes::load_balancer::{TransportPort, declared_ports, granted_ports};
 
 use crate::network::edge_nodes::{EdgeNode, describe_service, port_status};
 use crate::view::ClusterView;

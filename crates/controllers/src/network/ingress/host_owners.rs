@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use xebec_dataplane::ingress::{HOST_OWNERS, HostOwners, read_host_owners};
+use xebec_ingress_routes::{HOST_OWNERS, HostOwners, read_host_owners};
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 
 use crate::ensure::{ensure, object};

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
-use xebec_dataplane::load_balancer::{declared_ports, granted_ports, pool_addresses};
 use xebec_model::service::spec;
+use xebec_service_routes::load_balancer::{declared_ports, granted_ports, pool_addresses};
 
 use super::address_pool::AddressPool;
 use super::has_local_policy;

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use xebec_api::object::Object;
-use xebec_dataplane::Protocol;
-use xebec_dataplane::load_balancer::{IN_USE_SINCE, TransportPort, declared_ports, granted_ports};
 use xebec_model::built_in_ingress::is_ingress_service;
+use xebec_service_routes::Protocol;
+use xebec_service_routes::load_balancer::{IN_USE_SINCE, TransportPort, declared_ports, granted_ports};
 
 use crate::network::edge_nodes::{EdgeNode, describe_service};
 use crate::network::endpoint_slice::ip_families;

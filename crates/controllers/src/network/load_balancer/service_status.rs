@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES, has_foreign_addresses};
 use xebec_model::ConditionStatus::True;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{condition, endpoint, endpoint_slice, service};
+use xebec_service_routes::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES, has_foreign_addresses};
 
 use super::port_grants::PortGrant;
 use super::{PORT_CONFLICT, has_local_policy};

@@ -1,9 +1,9 @@
 //! Tests for who gets a port of the nodes, and for what the status says about it.
 
 use serde_json::{Value, json};
-use xebec_dataplane::HOST_PORTS;
 use xebec_model::condition;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
+use xebec_service_routes::HOST_PORTS;
 
 use super::*;
 use crate::network::ingress::Ingress;

@@ -7,14 +7,14 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::MEMORY_LIMIT_GIB;
-use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_ingress_routes::MEMORY_LIMIT_GIB;
 use xebec_model::built_in_ingress::{DISABLED_BY_CONFIG, is_disabled, needs_true_peers};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::ingress_class::CONTROLLER;
 use xebec_model::object::metadata;
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
 use xebec_model::{Container, PodSpec, container};
+use xebec_service_routes::load_balancer::IN_USE_SINCE;
 
 use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_service, spread_deployment};
 use super::pod_templates::ensure_workload;

@@ -5,7 +5,7 @@ use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RData;
 use hickory_proto::rr::rdata::{A, CNAME, SOA, TXT};
 use proptest::prelude::*;
-use xebec_dataplane::dns;
+use xebec_service_routes::dns;
 
 use super::*;
 use crate::query;

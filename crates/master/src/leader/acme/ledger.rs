@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use xebec_dataplane::ingress::acme::WantedCertificate;
+use xebec_ingress_routes::acme::WantedCertificate;
 
 use super::fingerprint;
 use super::settings::AcmeSettings;

@@ -10,7 +10,7 @@ use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 use xebec_api::error::ApiError;
-use xebec_dataplane::ingress::acme::{AcmeChallenge, WantedCertificate};
+use xebec_ingress_routes::acme::{AcmeChallenge, WantedCertificate};
 
 use super::issued_secret::{ForeignSecret, fill, renewal_of_chain, renewal_time};
 use super::ledger::{OrderLedger, PlacedOrder};

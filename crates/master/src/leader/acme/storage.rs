@@ -5,7 +5,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::Action;
-use xebec_dataplane::ingress::acme::{AcmeChallenge, CHALLENGES, WantedCertificate};
+use xebec_ingress_routes::acme::{AcmeChallenge, CHALLENGES, WantedCertificate};
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::object::metadata;
 use xebec_model::{config_map, secret};

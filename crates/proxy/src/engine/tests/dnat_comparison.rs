@@ -4,7 +4,7 @@ use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
 use socket2::SockRef;
-use xebec_dataplane::Protocol;
+use xebec_service_routes::Protocol;
 
 use super::*;
 

@@ -4,7 +4,7 @@ use std::net::{TcpListener, UdpSocket};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use xebec_dataplane::Protocol;
+use xebec_service_routes::Protocol;
 
 use super::*;
 use crate::handover;

@@ -3,8 +3,8 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use xebec_dataplane::Protocol;
 use xebec_netlink::pod_tunnel;
+use xebec_service_routes::Protocol;
 
 use super::*;
 

@@ -15,8 +15,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns};
+use xebec_service_routes::{Protocol, ProxyNode, ServicePort};
 
-use xebec_dataplane::{Protocol, ProxyNode, ServicePort};
 use xebec_tests::skips::root_or_skip;
 
 use crate::engine::Engine;

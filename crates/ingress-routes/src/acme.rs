@@ -1,0 +1,199 @@
+//! The certificates that objects ask an ACME CA for, and the challenges that the ingress answers for the leader.
+//!
+//! The ingress can prove every host that leads to it. So a host's certificate stays with the namespace that has one,
+//! and otherwise goes only to that of the oldest object that names the host.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use serde::{Deserialize, Serialize};
+use xebec_api::object::Object;
+use xebec_model::{ingress, ingress_rule, ingress_tls, object};
+
+use crate::gateway::{GatewaySpec, admitting_namespace};
+
+/// The annotation with which an Ingress, a Gateway or a ListenerSet asks.
+pub const ACME: &str = "ingress.xebec.io/acme";
+/// The ConfigMap with the open challenges, and its key.
+pub const CHALLENGES: &str = "acme-challenges";
+/// The reason of the event about a certificate that was not issued.
+pub const ORDER_FAILED: &str = "CertificateOrderFailed";
+/// The reason of the event about one that was.
+pub const ISSUED: &str = "CertificateIssued";
+/// A CA asks below this path before the host has a valid certificate.
+pub const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
+/// The limit of Let's Encrypt.
+const MAX_HOSTS: usize = 100;
+const MAX_PROBLEMS: usize = 16;
+
+/// What a CA will ask the ingress.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AcmeChallenge {
+    /// The host to prove.
+    pub host: String,
+    /// The answer, which is `TOKEN.THUMBPRINT`.
+    pub key_authorization: String,
+    /// TLS-ALPN-01, or else HTTP-01.
+    pub is_tls: bool,
+}
+
+/// A Secret to fill.
+#[derive(Clone, Debug)]
+pub struct WantedCertificate {
+    /// The oldest object that asks for it. It has the namespace, and gets the events.
+    pub owner: Object,
+    /// The Secret's name.
+    pub secret: String,
+    /// The hosts of all objects that ask for it.
+    pub hosts: BTreeSet<String>,
+}
+
+/// What the objects of a cluster ask for.
+#[derive(Default)]
+pub struct CertificateWishes {
+    /// By `NAMESPACE/SECRET`.
+    pub wanted: BTreeMap<String, WantedCertificate>,
+    /// What cannot be ordered, and why.
+    pub problems: Vec<(Object, String)>,
+}
+
+/// Whether an object asks for certificates.
+#[must_use]
+pub fn asks_for_certificates(object: &Object) -> bool {
+    object.annotation(ACME) == Some("true")
+}
+
+/// Whether cert-manager looks after an object or a Secret.
+#[must_use]
+pub fn belongs_to_cert_manager(object: &Object) -> bool {
+    object.annotations().any(|(key, _)| key.starts_with("cert-manager.io/"))
+}
+
+impl CertificateWishes {
+    /// Reads all Ingresses, Gateways and ListenerSets, of any class. `is_held` tells whether a namespace has got a
+    /// host's certificate, or has the host exclusively.
+    pub fn new(objects: impl Iterator<Item = Object>, is_held: impl Fn(&str, &str) -> bool) -> Self {
+        let mut owners = HashMap::new();
+        let mut asking = Vec::new();
+        for object in objects {
+            let age = (
+                object::metadata::CREATION_TIMESTAMP.text(&object).to_owned(),
+                object.namespace().to_owned(),
+            );
+            let hosts = named_hosts(&object);
+            for (host, _) in &hosts {
+                let claim = (!is_held(object.namespace(), host), age.clone());
+                let best = owners.entry(host.clone()).or_insert_with(|| claim.clone());
+                *best = claim.min(best.clone());
+            }
+            asking.extend(asks_for_certificates(&object).then_some((age, object, hosts)));
+        }
+        asking.sort_by(|(one, ..), (other, ..)| one.cmp(other));
+        let mut wishes = Self::default();
+        for (_, object, hosts) in asking {
+            let mut problems = BTreeSet::new();
+            let admitter = admitting_namespace(&object);
+            for (host, secret) in hosts.iter().filter_map(|(host, secret)| Some((host, secret.as_ref()?))) {
+                // A Gateway lends the names below its wildcards to its ListenerSets.
+                let wildcards =
+                    host.match_indices('.').filter_map(|(dot, _)| owners.get(&format!("*{}", &host[dot..])));
+                let rivals = wildcards.filter(|(_, (_, namespace))| Some(namespace) != admitter.as_ref());
+                let owner = rivals.chain(owners.get(host)).min().map_or("", |(_, (_, namespace))| namespace);
+                problems.extend(wishes.add(&object, secret, host, owner));
+            }
+            if hosts.iter().all(|(_, secret)| secret.is_none()) {
+                problems.insert(
+                    "there is nothing to order: name hosts and a Secret of this namespace for TLS".to_owned(),
+                );
+            }
+            wishes
+                .problems
+                .extend(problems.into_iter().take(MAX_PROBLEMS).map(|message| (object.clone(), message)));
+        }
+        wishes
+    }
+
+    /// Returns the problem.
+    fn add(&mut self, object: &Object, secret: &str, host: &str, host_owner: &str) -> Option<String> {
+        if belongs_to_cert_manager(object) {
+            return Some(format!("it also has annotations for cert-manager: remove those, or {ACME}"));
+        } else if host.is_empty() || host.starts_with('*') {
+            return Some(format!("secret {secret:?}: only DNS can prove a wildcard: name each host"));
+        } else if host_owner != object.namespace() {
+            return Some(format!(
+                "host {host:?} belongs to namespace {host_owner}: ask for its certificate there"
+            ));
+        }
+        let new =
+            || WantedCertificate { owner: object.clone(), secret: secret.to_owned(), hosts: BTreeSet::new() };
+        let hosts = &mut self.wanted.entry(format!("{host_owner}/{secret}")).or_insert_with(new).hosts;
+        if hosts.len() == MAX_HOSTS && !hosts.contains(host) {
+            return Some(format!("secret {secret:?} has more than {MAX_HOSTS} hosts: use several Secrets"));
+        }
+        hosts.insert(host.to_owned());
+        None
+    }
+}
+
+/// Each host, with the Secret for it if that is in the object's namespace.
+fn named_hosts(object: &Object) -> Vec<(String, Option<String>)> {
+    if object.kind() != "Ingress" {
+        return GatewaySpec::from_object(object).into_hosts(object.namespace());
+    }
+    let of_rules = ingress::spec::RULES.get(object).map(|rule| (ingress_rule::HOST.get(rule), None));
+    let of_tls = ingress::spec::TLS.get(object).flat_map(|tls| {
+        ingress_tls::HOSTS.get(tls).map(move |host| (host, ingress_tls::SECRET_NAME.non_empty(tls)))
+    });
+    of_rules
+        .chain(of_tls)
+        .map(|(host, secret)| (host.to_ascii_lowercase(), secret.map(str::to_owned)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::json;
+
+    use super::*;
+    use crate::tests::ingress;
+
+    #[test]
+    fn hosts_are_ordered_for_the_namespace_that_named_them_first() {
+        let asking = |name, minute, hosts: &[&str]| {
+            let mut object = ingress(name, minute, json!({"tls": [{"hosts": hosts, "secretName": "site"}]}));
+            object.set(&["metadata", "annotations", ACME], "true");
+            object
+        };
+        let mut older = ingress(
+            "older",
+            1,
+            json!({"rules": [{"host": "b.com"}, {"host": "bank.com"}, {"host": "*.bank.com"}]}),
+        );
+        older.set(&["metadata", "namespace"], "bank");
+        let mut both = asking("both", 4, &["c.com"]);
+        both.set(&["metadata", "annotations", "cert-manager.io/issuer"], "x");
+        let objects = [
+            asking("b", 3, &["b.com", "*.b.com", "bank.com", "www.bank.com"]),
+            asking("a", 2, &["a.com"]),
+            asking("empty", 5, &[]),
+            both,
+            older,
+        ];
+        let CertificateWishes { wanted, problems } =
+            CertificateWishes::new(objects.into_iter(), |namespace, host| {
+                (namespace, host) == ("default", "b.com")
+            });
+        let wanted =
+            wanted.iter().map(|(key, it)| format!("{key} for {}: {:?}\n", it.owner.name(), it.hosts));
+        let problems = problems.iter().map(|(object, message)| format!("{}: {message}\n", object.name()));
+        expect![[r#"
+            default/site for a: {"a.com", "b.com"}
+            b: host "bank.com" belongs to namespace bank: ask for its certificate there
+            b: host "www.bank.com" belongs to namespace bank: ask for its certificate there
+            b: secret "site": only DNS can prove a wildcard: name each host
+            both: it also has annotations for cert-manager: remove those, or ingress.xebec.io/acme
+            empty: there is nothing to order: name hosts and a Secret of this namespace for TLS
+        "#]]
+        .assert_eq(&String::from_iter(wanted.chain(problems)));
+    }
+}

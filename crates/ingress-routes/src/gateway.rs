@@ -1,0 +1,46 @@
+//! Compiles the Gateway API into routes and statuses.
+//!
+//! ```text
+//! GatewayObjects ─► listeners ─► routes attach ─► CompiledGateways ─┬─► IngressTable   in the ingress pods
+//!                                                                   └─► statuses       in the leader
+//! ```
+//!
+//! Both run the same compiler, so a status says what is served, and a route never waits for the leader. Only the
+//! leader decides which port of the ingress pods stands for a port of a Gateway ([`PodPorts`]).
+//!
+//! A listener or a rule that cannot work keeps its place and refuses its requests. They never fall to a wider one.
+
+mod attachment;
+mod backend_policies;
+mod compiler;
+mod filters;
+mod host_map;
+mod listeners;
+mod parents;
+mod pod_ports;
+mod port_routes;
+mod references;
+mod report;
+mod route_match;
+mod rule_compiler;
+mod spec;
+mod status;
+
+pub use compiler::{CompiledGateways, GatewayObjects};
+pub(crate) use parents::admitting_namespace;
+pub(crate) use pod_ports::digest;
+pub use pod_ports::{
+    BUNDLE_KEY, HTTP_POD_PORT, HTTPS_POD_PORT, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY,
+    SERVICE_PREFIX, bundle_copy_name, gateway_service_name, is_shared_port,
+};
+pub use port_routes::{
+    Arrival, ClientValidation, GatewayPort, ListenerProtocol, ListenerRoutes, PortProtocol,
+};
+pub use references::{GatewayProblem, ObjectName, ReferenceLookup};
+pub use report::{GatewayExposure, abandoned_status, class_status};
+pub use route_match::WeightedBackends;
+pub use spec::{GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec};
+pub use status::GatewayStatus;
+
+#[cfg(test)]
+mod tests;

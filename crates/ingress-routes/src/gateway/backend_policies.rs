@@ -1,0 +1,101 @@
+//! BackendTLSPolicies. One for a port comes before one for the whole Service, and the oldest wins a target. A
+//! winner that cannot work closes its target, which would otherwise get plain text.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::references::{FirstProblem, GatewayProblem, ReferenceResolver};
+use super::spec::{PolicySpec, ResourceIdentity};
+use crate::EndpointVerification;
+use crate::backend::ServiceIndex;
+
+pub(super) struct CompiledPolicy<'a> {
+    pub(super) identity: &'a ResourceIdentity,
+    pub(super) spec: &'a PolicySpec,
+    pub(super) refusal: FirstProblem,
+    pub(super) unresolved: FirstProblem,
+    /// `None` if it cannot work.
+    pub(super) verification: Option<Arc<EndpointVerification>>,
+}
+
+#[derive(Default)]
+pub(super) struct BackendPolicies<'a> {
+    pub(super) all: Vec<CompiledPolicy<'a>>,
+    /// Indexes by namespace, Service and the port's name.
+    winners: HashMap<(&'a str, &'a str, Option<&'a str>), usize>,
+}
+
+impl<'a> BackendPolicies<'a> {
+    pub(super) fn add(
+        &mut self,
+        identity: &'a ResourceIdentity,
+        spec: &'a PolicySpec,
+        references: &ReferenceResolver<'a>,
+        services: &mut ServiceIndex<'a>,
+    ) {
+        let (mut refusal, mut unresolved) = <(FirstProblem, FirstProblem)>::default();
+        let verification =
+            refusal.check(read_verification(identity, spec, references, &mut unresolved)).map(Arc::new);
+        for target in spec.target_refs.iter().filter(|target| target.is_core("Service")) {
+            let key @ (namespace, service, port) =
+                (identity.namespace.as_str(), target.name.as_str(), target.section_name.as_deref());
+            if let Some(winner) = self.all.get(*self.winners.entry(key).or_insert(self.all.len())) {
+                let message = format!(
+                    "the older policy {} has the target {service:?}: remove one",
+                    winner.identity.name
+                );
+                refusal.add(GatewayProblem::new("Conflicted", message));
+            }
+            if let Some(port) = port.filter(|port| !services.has_port_name(namespace, service, port)) {
+                let message = format!("Service {service:?} has no TCP port {port:?}: correct sectionName");
+                refusal.add(GatewayProblem::new("TargetNotFound", message));
+            }
+        }
+        self.all.push(CompiledPolicy { identity, spec, refusal, unresolved, verification });
+    }
+
+    pub(super) fn find(
+        &self,
+        namespace: &'a str,
+        service: &'a str,
+        port: &'a str,
+    ) -> Option<&CompiledPolicy<'a>> {
+        let index =
+            [Some(port), None].into_iter().find_map(|port| self.winners.get(&(namespace, service, port)))?;
+        self.all.get(*index)
+    }
+}
+
+fn read_verification<'a>(
+    identity: &'a ResourceIdentity,
+    spec: &'a PolicySpec,
+    references: &ReferenceResolver<'a>,
+    unresolved: &mut FirstProblem,
+) -> Result<EndpointVerification, GatewayProblem> {
+    let validation = &spec.validation;
+    if !spec.options.is_empty() {
+        return Err(GatewayProblem::new("Invalid", "spec.options is not supported: remove it"));
+    }
+    if !validation.well_known_ca_certificates.is_empty() {
+        return Err(GatewayProblem::new(
+            "Invalid",
+            "wellKnownCACertificates is not supported: name the CAs in caCertificateRefs",
+        ));
+    }
+    let names = &validation.subject_alt_names;
+    Ok(EndpointVerification {
+        server_name: validation.hostname.clone(),
+        bundles: references.ca_bundles(
+            identity,
+            &validation.ca_certificate_refs,
+            "InvalidKind",
+            unresolved,
+        )?,
+        host_names: if names.is_empty() {
+            vec![validation.hostname.clone()]
+        } else {
+            names.iter().filter_map(|it| it.hostname.clone()).collect()
+        },
+        uris: names.iter().filter_map(|it| it.uri.clone()).collect(),
+    })
+}

@@ -1,0 +1,242 @@
+//! Runs the steps of the compiler. Each takes its objects by age, so that the oldest wins a conflict.
+
+use std::borrow::Borrow;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use xebec_api::object::Object;
+use xebec_model::well_known::GATEWAY_GROUP;
+
+use super::attachment::RouteAttachment;
+use super::backend_policies::BackendPolicies;
+use super::host_map::HostMap;
+use super::parents::CompiledGateway;
+use super::pod_ports::{PodPorts, PortRequest};
+use super::port_routes::GatewayPort;
+use super::references::{GatewayProblem, ReferenceLookup, ReferenceResolver};
+use super::rule_compiler::{CompiledRules, RuleCompiler};
+use super::spec::{
+    ClassSpec, GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec, GrantSpec, ListenerSetSpec,
+    ObjectReference, PolicySpec, ResourceIdentity, ResourceSpec, RouteSpec,
+};
+use crate::backend::ServiceIndex;
+use crate::pattern::PatternAllowance;
+use crate::{IngressBackend, IngressTable};
+
+type Specs<'a, S> = Vec<(&'a ResourceIdentity, &'a S)>;
+
+/// The objects of the Gateway API, by kind and age.
+#[derive(Default)]
+pub struct GatewayObjects<'a> {
+    /// Only those of this controller.
+    classes: HashMap<&'a str, &'a ClassSpec>,
+    gateways: Specs<'a, GatewaySpec>,
+    sets: Specs<'a, ListenerSetSpec>,
+    routes: Specs<'a, RouteSpec>,
+    grants: Specs<'a, GrantSpec>,
+    policies: Specs<'a, PolicySpec>,
+}
+
+impl<'a> GatewayObjects<'a> {
+    /// Sorts objects of all kinds.
+    pub fn new(resources: impl IntoIterator<Item = &'a GatewayResource>) -> Self {
+        let mut objects = Self::default();
+        let mut resources = Vec::from_iter(resources);
+        // The stable sort is quick on names that are in order already.
+        resources.sort_by_key(|resource| &resource.identity);
+        for GatewayResource { identity, spec } in resources {
+            match spec {
+                ResourceSpec::Class(spec) => objects.classes.extend(
+                    (spec.controller_name == GATEWAY_CONTROLLER).then_some((&*identity.name, &**spec)),
+                ),
+                ResourceSpec::Gateway(spec) => objects.gateways.push((identity, spec)),
+                ResourceSpec::ListenerSet(spec) => objects.sets.push((identity, spec)),
+                ResourceSpec::Route(spec) => objects.routes.push((identity, spec)),
+                ResourceSpec::Grant(spec) => objects.grants.push((identity, spec)),
+                ResourceSpec::Policy(spec) => objects.policies.push((identity, spec)),
+            }
+        }
+        objects
+    }
+
+    /// The namespace and name of each Service that routes and policies may name.
+    #[must_use]
+    pub fn service_names(&self) -> BTreeSet<(&'a str, &'a str)> {
+        let mut names = BTreeSet::new();
+        for &(route, spec) in &self.routes {
+            for rule in &spec.rules {
+                let filters = rule.filters.iter().chain(rule.backend_refs.iter().flat_map(|it| &it.filters));
+                let mirrors = filters.filter_map(|filter| Some(&filter.request_mirror.as_ref()?.backend_ref));
+                names.extend(
+                    rule.backend_refs
+                        .iter()
+                        .map(|it| &it.reference)
+                        .chain(mirrors)
+                        .map(|it| it.target(route)),
+                );
+            }
+        }
+        names.extend(
+            self.policies
+                .iter()
+                .flat_map(|&(policy, spec)| spec.target_refs.iter().map(|it| it.target(policy))),
+        );
+        names
+    }
+
+    /// Compiles the Gateways of this controller's classes. The statuses do not depend on `slices`.
+    pub fn compile<O: Borrow<Object>>(
+        &self,
+        services: &'a [O],
+        slices: &'a [O],
+        lookup: &'a dyn ReferenceLookup,
+    ) -> CompiledGateways<'a> {
+        let mut compiled = CompiledGateways::default();
+        let references = ReferenceResolver::new(lookup, &self.grants);
+        for &(identity, spec) in &self.gateways {
+            if let Some(class) = self.classes.get(spec.gateway_class_name.as_str()) {
+                compiled.gateways.push(CompiledGateway::new(identity, spec, class, &references));
+                compiled.index_last_parent(identity, compiled.gateways.len() - 1);
+            }
+        }
+        if compiled.gateways.is_empty() {
+            return compiled;
+        }
+        for &(identity, spec) in self.sets.iter().filter(|(_, spec)| spec.parent_ref.is(GatewayKind::Gateway))
+        {
+            if let Some((gateway, _)) = compiled.find_parent(identity, &spec.parent_ref) {
+                compiled.gateways[gateway].add_set(identity, spec, &references);
+                compiled.index_last_parent(identity, gateway);
+            }
+        }
+        let mut services = ServiceIndex::new(services, slices);
+        self.policies
+            .iter()
+            .for_each(|(identity, spec)| compiled.policies.add(identity, spec, &references, &mut services));
+        self.routes
+            .iter()
+            .for_each(|(identity, spec)| compiled.add_route(identity, spec, &references, &mut services));
+        compiled
+    }
+}
+
+/// The served Gateways, with all that is attached to them.
+#[derive(Default)]
+pub struct CompiledGateways<'a> {
+    pub(super) gateways: Vec<CompiledGateway<'a>>,
+    pub(super) routes: Vec<CompiledRoute<'a>>,
+    pub(super) policies: BackendPolicies<'a>,
+    backends: Vec<Arc<IngressBackend>>,
+    /// The indexes of a Gateway and of the parent in it, by kind, namespace and name.
+    parents: HashMap<[&'a str; 3], (usize, usize)>,
+    /// The patterns and the entries of each namespace so far.
+    budgets: HashMap<&'a str, (PatternAllowance, usize)>,
+}
+
+pub(super) struct CompiledRoute<'a> {
+    pub(super) identity: &'a ResourceIdentity,
+    pub(super) rules: CompiledRules<'a>,
+    /// Each reference to a served parent, with the index of the Gateway if the route is attached.
+    pub(super) parents: Vec<(&'a ObjectReference, Result<usize, GatewayProblem>)>,
+}
+
+impl<'a> CompiledGateways<'a> {
+    fn index_last_parent(&mut self, identity: &'a ResourceIdentity, gateway: usize) {
+        self.parents.insert(
+            [identity.kind.name(), &identity.namespace, &identity.name],
+            (gateway, self.gateways[gateway].parents.len() - 1),
+        );
+    }
+
+    fn find_parent(&self, from: &ResourceIdentity, reference: &ObjectReference) -> Option<(usize, usize)> {
+        let (namespace, name) = reference.target(from);
+        self.parents
+            .get(&[&reference.kind, namespace, name])
+            .copied()
+            .filter(|_| reference.group == GATEWAY_GROUP)
+    }
+
+    fn add_route(
+        &mut self,
+        route: &'a ResourceIdentity,
+        spec: &'a RouteSpec,
+        references: &ReferenceResolver<'a>,
+        services: &mut ServiceIndex<'a>,
+    ) {
+        let served: Vec<_> =
+            spec.parent_refs.iter().filter_map(|it| Some((it, self.find_parent(route, it)?))).collect();
+        if served.is_empty() {
+            return;
+        }
+        let (patterns, namespace_entries) = self.budgets.entry(&route.namespace).or_default();
+        let compiler = RuleCompiler {
+            route,
+            references,
+            policies: &self.policies,
+            services,
+            patterns,
+            output: CompiledRules::default(),
+        };
+        let mut rules = compiler.compile(&spec.rules);
+        let hostnames = &spec.hostnames;
+        let matches = &std::mem::take(&mut rules.matches);
+        let mut attachment = RouteAttachment {
+            route,
+            hostnames,
+            matches,
+            references,
+            namespace_entries,
+            attached: BTreeSet::new(),
+        };
+        let attach = |(reference, (gateway, parent)): (_, (usize, usize))| {
+            (
+                reference,
+                attachment.attach(reference, &mut self.gateways[gateway].parents[parent]).map(|()| gateway),
+            )
+        };
+        let parents = served.into_iter().map(attach).collect();
+        self.backends.extend(
+            std::mem::take(&mut rules.backends).into_iter().filter(|_| !attachment.attached.is_empty()),
+        );
+        self.routes.push(CompiledRoute { identity: route, rules, parents });
+    }
+
+    /// Gives each port of a Gateway a port of the pods. `shared` is `NAMESPACE/NAME` of the Gateway that uses those
+    /// of the Ingresses.
+    #[must_use]
+    pub fn assign_ports(&self, held: &PodPorts, shared: Option<&str>) -> PodPorts {
+        let requests = self.gateways.iter().filter(|it| it.refusal.is_none()).flat_map(|it| {
+            let ResourceIdentity { namespace, name, uid, .. } = it.identity;
+            let is_shared = shared.and_then(|text| text.trim().split_once('/')) == Some((namespace, name))
+                && it.spec.can_share_ports();
+            it.ports.iter().map(move |(port, used)| PortRequest {
+                uid,
+                namespace: used.namespace,
+                number: port.number,
+                protocol: used.protocol,
+                is_shared,
+            })
+        });
+        held.reassign(requests.collect())
+    }
+
+    /// Adds the routes to the table of the Ingresses.
+    pub fn add_to(self, table: &mut IngressTable, pod_ports: &PodPorts) {
+        table.backends.extend(self.backends);
+        for gateway in self.gateways.into_iter().filter(|it| it.refusal.is_none()) {
+            for listener in
+                gateway.parents.into_iter().flat_map(|it| it.listeners).filter(|it| it.conflict.is_none())
+            {
+                let pod_port = listener.port().and_then(|port| pod_ports.find(&gateway.identity.uid, port));
+                let Some((pod_port, mut routes)) = pod_port.zip(listener.routes) else { continue };
+                routes.sort();
+                let port = table.gateway_ports.entry(pod_port).or_insert_with(|| GatewayPort {
+                    protocol: routes.protocol.of_port(),
+                    client_certificate: gateway.client_certificate.clone(),
+                    listeners: HostMap::default(),
+                });
+                port.listeners.entry(&listener.spec.hostname).or_insert(routes);
+            }
+        }
+    }
+}

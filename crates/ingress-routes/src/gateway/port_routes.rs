@@ -1,0 +1,208 @@
+//! The routes at one port of a Gateway. Only the listener with the narrowest name sees a host. Within it, narrower
+//! names come first, and then longer paths.
+
+use std::sync::Arc;
+
+use http::{Request, StatusCode};
+use xebec_service_routes::Protocol;
+use xebec_service_routes::load_balancer::TransportPort;
+
+use super::host_map::HostMap;
+use super::references::ObjectName;
+use super::route_match::{RouteMatch, WeightedBackends};
+use crate::ErrorReason;
+use crate::ingress_table::normalize_host;
+use crate::path_normalization::{decode_fully, normalize_path};
+use crate::pattern::MatchBudget;
+use crate::prefix_map::{PrefixMap, ends_element};
+
+const MISDIRECTED: ErrorReason = (StatusCode::MISDIRECTED_REQUEST, "this host needs a new connection");
+
+/// What a client sends first. Listeners share a port only if they agree on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PortProtocol {
+    /// A request.
+    Http,
+    /// A TLS handshake.
+    Tls,
+    /// Any bytes, or none.
+    Tcp,
+    /// A datagram.
+    Udp,
+}
+
+impl PortProtocol {
+    pub(super) fn port(self, number: u16) -> TransportPort {
+        TransportPort { number, protocol: if self == Self::Udp { Protocol::Udp } else { Protocol::Tcp } }
+    }
+}
+
+/// What a listener does with its clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListenerProtocol {
+    /// Routes requests.
+    Http,
+    /// Routes requests inside TLS.
+    Https,
+    /// Relays what is inside TLS.
+    TlsTerminate,
+    /// Relays TLS itself.
+    TlsPassthrough,
+    /// Relays bytes.
+    Tcp,
+    /// Relays datagrams.
+    Udp,
+}
+
+impl ListenerProtocol {
+    pub(super) fn of_port(self) -> PortProtocol {
+        match self {
+            Self::Http => PortProtocol::Http,
+            Self::Https | Self::TlsTerminate | Self::TlsPassthrough => PortProtocol::Tls,
+            Self::Tcp => PortProtocol::Tcp,
+            Self::Udp => PortProtocol::Udp,
+        }
+    }
+}
+
+/// What a handshake does about a client's certificate.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum ClientValidation {
+    /// Asks for one, and succeeds with any or none.
+    Requested,
+    /// Demands one of these CAs, which are in PEM.
+    Required(Arc<[Arc<str>]>),
+}
+
+/// How a client's connection began.
+#[derive(Clone, Debug, Default)]
+pub struct Arrival {
+    /// The port of the pod.
+    pub pod_port: u16,
+    /// The name in the TLS handshake, which may be empty. `None` without TLS.
+    pub server_name: Option<String>,
+    /// What the client's certificate has passed.
+    pub validation: Option<ClientValidation>,
+}
+
+/// One port of a Gateway.
+#[derive(Clone, Debug)]
+pub struct GatewayPort {
+    /// What its listeners have in common.
+    pub protocol: PortProtocol,
+    /// The Secret that the Gateway presents to endpoints.
+    pub client_certificate: Option<ObjectName>,
+    pub(super) listeners: HostMap<ListenerRoutes>,
+}
+
+/// One listener.
+#[derive(Clone, Debug)]
+pub struct ListenerRoutes {
+    /// What it does.
+    pub protocol: ListenerProtocol,
+    /// The Secrets that it presents to clients.
+    pub certificates: Vec<ObjectName>,
+    /// Set if it asks its clients for a certificate.
+    pub validation: Option<ClientValidation>,
+    /// False if it cannot work, and only keeps its hosts from wider listeners.
+    pub is_open: bool,
+    pub(super) hosts: HostMap<PrefixMap<Vec<Arc<RouteMatch>>>>,
+}
+
+impl GatewayPort {
+    /// All listeners.
+    pub fn listeners(&self) -> impl Iterator<Item = &ListenerRoutes> {
+        self.listeners.values()
+    }
+
+    /// The listener for a server name. TCP and UDP use the empty one.
+    #[must_use]
+    pub fn listener(&self, name: &str) -> Option<&ListenerRoutes> {
+        self.listeners.matching(name).next()
+    }
+
+    pub(crate) fn breaks_handshakes_of(&self, older: &Self) -> bool {
+        (older.client_certificate.is_some() && self.client_certificate.is_none())
+            || self.listeners.pairs(&older.listeners).any(|(new, old)| {
+                old.is_open && (!new.is_open || new.certificates.len() < old.certificates.len())
+            })
+    }
+
+    /// Finds the backends for a request. A connection reaches only the listener that it shook hands with, and only
+    /// while that demands the same of its clients.
+    pub(crate) fn find(
+        &self,
+        arrival: &Arrival,
+        host: &str,
+        request: &Request<impl Sized>,
+    ) -> Result<Option<&WeightedBackends>, ErrorReason> {
+        let host = normalize_host(host);
+        let Some(listener) = self.listener(&host) else { return Ok(None) };
+        let is_own_connection = match &arrival.server_name {
+            None => listener.protocol == ListenerProtocol::Http,
+            Some(name) => {
+                listener.protocol == ListenerProtocol::Https
+                    && listener.validation == arrival.validation
+                    && self.listener(name).is_some_and(|greeted| std::ptr::eq(greeted, listener))
+            }
+        };
+        if !is_own_connection || !listener.is_open {
+            return Err(MISDIRECTED);
+        }
+        let path = request.uri().path();
+        let mut budget = MatchBudget::default();
+        let mut find_as_spelled = |path: &str| {
+            let path = normalize_path(path);
+            for candidate in listener.candidates(&host, &path) {
+                if candidate.matches(&path, request, &mut budget)? {
+                    return Ok(Some(candidate));
+                }
+            }
+            Ok::<_, ErrorReason>(None)
+        };
+        // An endpoint may read `%2F` as a slash, and so see the path of an invalid rule.
+        if path.contains('%')
+            && let Some(invalid) = find_as_spelled(&decode_fully(path))?.filter(|it| it.is_invalid)
+        {
+            return Ok(Some(&invalid.backends));
+        }
+        Ok(find_as_spelled(path)?.map(|found| &found.backends))
+    }
+}
+
+impl ListenerRoutes {
+    /// The backends for a relayed connection or datagram.
+    #[must_use]
+    pub fn relay_backends(&self, server_name: &str) -> Option<&WeightedBackends> {
+        self.candidates(server_name, "").next().filter(|_| self.is_open).map(|first| &first.backends)
+    }
+
+    pub(crate) fn has_routes_for(&self, host: &str) -> bool {
+        self.hosts.matching(host).next().is_some()
+    }
+
+    pub(crate) fn names_host(&self, host: &str) -> bool {
+        self.hosts.contains(host)
+    }
+
+    fn candidates<'a>(&'a self, host: &str, path: &str) -> impl Iterator<Item = &'a Arc<RouteMatch>> {
+        self.hosts
+            .matching(host)
+            .flat_map(|paths| paths.matching(path, ends_element))
+            .flat_map(|(_, matches)| matches)
+    }
+
+    pub(super) fn add(&mut self, host: &str, matches: &[Arc<RouteMatch>]) {
+        let paths = self.hosts.entry(host).or_default();
+        for route_match in matches {
+            paths.get_or_default(route_match.prefix().to_owned()).push(Arc::clone(route_match));
+        }
+    }
+
+    /// Matches were added by the age of their routes, which then decides ties.
+    pub(super) fn sort(&mut self) {
+        for matches in self.hosts.values_mut().flat_map(PrefixMap::values_mut) {
+            matches.sort_by_key(|it| it.precedence());
+        }
+    }
+}

@@ -1,0 +1,322 @@
+//! Turns what the compiler has found into the statuses that the Gateway API prescribes.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
+
+use serde_json::{Map, Value, json};
+use xebec_api::object::Object;
+use xebec_model::well_known::GATEWAY_GROUP;
+use xebec_service_routes::load_balancer::TransportPort;
+
+use super::compiler::{CompiledGateways, CompiledRoute};
+use super::listeners::{CompiledListener, INSECURE_FALLBACK};
+use super::parents::{CompiledGateway, RouteParent, class_refusal};
+use super::pod_ports::{MAX_PORTS, MAX_PORTS_PER_NAMESPACE};
+use super::references::GatewayProblem;
+use super::spec::{ClassSpec, GATEWAY_CONTROLLER, ObjectReference, read_spec};
+use super::status::{GatewayStatus, MAX_ANCESTORS, StatusCondition};
+
+const MAX_ADDRESSES: usize = 16;
+const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
+
+/// By the names of the conformance suite, which runs the tests of these.
+const FEATURES: &str = "BackendTLSPolicy BackendTLSPolicySANValidation GRPCRoute GRPCRouteNamedRouteRule Gateway
+    GatewayAddressEmpty GatewayBackendClientCertificate GatewayFrontendClientCertificateValidation
+    GatewayFrontendClientCertificateValidationInsecureFallback GatewayHTTPListenerIsolation
+    GatewayHTTPSListenerDetectMisdirectedRequests GatewayInfrastructure GatewayPort8080 GatewayStaticAddresses
+    HTTPRoute HTTPRoute303RedirectStatusCode HTTPRoute307RedirectStatusCode HTTPRoute308RedirectStatusCode
+    HTTPRouteBackendProtocolH2C HTTPRouteBackendProtocolWebSocket HTTPRouteBackendRequestHeaderModification
+    HTTPRouteBackendTimeout HTTPRouteCORS HTTPRouteDestinationPortMatching HTTPRouteHostRewrite
+    HTTPRouteMethodMatching HTTPRouteNamedRouteRule HTTPRouteParentRefPort HTTPRoutePathRedirect
+    HTTPRoutePathRewrite HTTPRoutePortRedirect HTTPRouteQueryParamMatching HTTPRouteRequestMirror
+    HTTPRouteRequestMultipleMirrors HTTPRouteRequestPercentageMirror HTTPRouteRequestTimeout
+    HTTPRouteResponseHeaderModification HTTPRouteRetry HTTPRouteRetryBackendTimeout HTTPRouteRetryConnectionError
+    HTTPRouteSchemeRedirect ListenerSet ReferenceGrant TCPRoute TLSRoute TLSRouteModeMixed TLSRouteModeTerminate
+    UDPRoute";
+
+/// Where clients reach a Gateway.
+#[derive(Default)]
+pub struct GatewayExposure {
+    /// Its addresses.
+    pub addresses: Vec<IpAddr>,
+    /// Each port that has a port of the pods, with the reason if it is not open.
+    pub ports: BTreeMap<TransportPort, Option<GatewayProblem>>,
+}
+
+/// The status of a GatewayClass, if it is one of this controller.
+#[must_use]
+pub fn class_status(class: &Object) -> Option<GatewayStatus> {
+    let spec = read_spec::<ClassSpec>(class).filter(|spec| spec.controller_name == GATEWAY_CONTROLLER)?;
+    let features = FEATURES.split_whitespace().map(|name| json!({"name": name})).collect();
+    let conditions = vec![StatusCondition::unless("Accepted", class_refusal(&spec).as_ref())];
+    Some(GatewayStatus {
+        conditions,
+        details: details([("supportedFeatures", features)]),
+        ..GatewayStatus::default()
+    })
+}
+
+/// The last status of a Gateway that is no longer served.
+#[must_use]
+pub fn abandoned_status() -> GatewayStatus {
+    let problem =
+        GatewayProblem::new("Pending", "no controller has taken this Gateway: check spec.gatewayClassName");
+    GatewayStatus {
+        conditions: ["Accepted", "Programmed"]
+            .map(|kind| StatusCondition::unless(kind, Some(&problem)))
+            .into(),
+        ..GatewayStatus::default()
+    }
+}
+
+impl<'a> CompiledGateways<'a> {
+    /// The statuses by uid. `expose` gets the namespace and the name of a Gateway.
+    pub fn statuses(
+        &self,
+        expose: impl Fn(&str, &str) -> GatewayExposure,
+    ) -> HashMap<&'a str, GatewayStatus> {
+        let mut statuses = HashMap::from_iter(self.policy_statuses());
+        for gateway in &self.gateways {
+            let report = GatewayReport {
+                gateway,
+                overlapping: gateway.overlapping_names(),
+                exposure: expose(&gateway.identity.namespace, &gateway.identity.name),
+            };
+            let Some((own, sets)) = gateway.parents.split_first() else { continue };
+            statuses.insert(&own.identity.uid, report.gateway_status(own, sets));
+            statuses.extend(sets.iter().map(|set| (set.identity.uid.as_str(), report.set_status(set))));
+        }
+        statuses.extend(self.routes.iter().map(|route| (route.identity.uid.as_str(), route_status(route))));
+        statuses
+    }
+
+    /// A policy has an entry for each Gateway whose routes lead to its Services.
+    fn policy_statuses(&self) -> impl Iterator<Item = (&'a str, GatewayStatus)> {
+        let mut users = HashMap::<_, BTreeSet<usize>>::new();
+        for route in &self.routes {
+            for service in &route.rules.services {
+                users
+                    .entry(*service)
+                    .or_default()
+                    .extend(route.parents.iter().flat_map(|(_, gateway)| gateway));
+            }
+        }
+        self.policies.all.iter().filter_map(move |policy| {
+            let targets = policy.spec.target_refs.iter().filter(|it| it.is_core("Service"));
+            let gateways: BTreeSet<_> =
+                targets.filter_map(|it| users.get(&it.target(policy.identity))).flatten().collect();
+            let entries = gateways.iter().take(MAX_ANCESTORS).map(|index| {
+                let gateway = self.gateways[**index].identity;
+                let [group, kind, name] =
+                    [GATEWAY_GROUP, gateway.kind.name(), &gateway.name].map(str::to_owned);
+                let reference = ObjectReference {
+                    group,
+                    kind,
+                    name,
+                    namespace: Some(gateway.namespace.clone()),
+                    ..ObjectReference::default()
+                };
+                GatewayStatus {
+                    ancestor_ref: Some(reference),
+                    ..own_entry(policy.refusal.0.as_ref(), policy.unresolved.0.as_ref())
+                }
+            });
+            let status = GatewayStatus { ancestors: Some(entries.collect()), ..GatewayStatus::default() };
+            (!gateways.is_empty()).then_some((policy.identity.uid.as_str(), status))
+        })
+    }
+}
+
+fn route_status(route: &CompiledRoute<'_>) -> GatewayStatus {
+    let rules = &route.rules;
+    let invalid = route.rules.invalid.0.as_ref();
+    let entries = route.parents.iter().map(|(reference, attached)| {
+        let refusal = attached.as_ref().err().or(invalid.filter(|_| !rules.has_valid_rule));
+        let mut entry = own_entry(refusal, rules.unresolved.0.as_ref());
+        if let Some(GatewayProblem { reason, message }) = invalid.filter(|_| refusal.is_none()) {
+            entry.conditions.push(StatusCondition::new(
+                "PartiallyInvalid",
+                true,
+                reason,
+                &format!("Dropped Rule {message}"),
+            ));
+        }
+        GatewayStatus { parent_ref: Some((*reference).clone()), ..entry }
+    });
+    GatewayStatus { parents: Some(entries.collect()), ..GatewayStatus::default() }
+}
+
+fn own_entry(refusal: Option<&GatewayProblem>, unresolved: Option<&GatewayProblem>) -> GatewayStatus {
+    let conditions = vec![
+        StatusCondition::unless("Accepted", refusal),
+        StatusCondition::unless("ResolvedRefs", unresolved),
+    ];
+    GatewayStatus {
+        conditions,
+        controller_name: Some(GATEWAY_CONTROLLER.to_owned()),
+        ..GatewayStatus::default()
+    }
+}
+
+struct GatewayReport<'b, 'a> {
+    gateway: &'b CompiledGateway<'a>,
+    exposure: GatewayExposure,
+    overlapping: BTreeSet<(u16, &'a str)>,
+}
+
+impl GatewayReport<'_, '_> {
+    fn gateway_status(&self, own: &RouteParent<'_>, sets: &[RouteParent<'_>]) -> GatewayStatus {
+        let CompiledGateway { spec, refusal, unresolved, parents, .. } = self.gateway;
+        let all = || parents.iter().flat_map(|parent| &parent.listeners);
+        let accepted = match own.listeners.iter().find_map(|it| Some((&it.spec.name, it.rejection()?))) {
+            Some((name, problem)) if refusal.is_none() => {
+                let message = format!("listener {name}: {}", problem.message);
+                StatusCondition::new(
+                    "Accepted",
+                    all().any(|it| it.rejection().is_none()),
+                    LISTENERS_NOT_VALID,
+                    &message,
+                )
+            }
+            _ => StatusCondition::unless("Accepted", refusal.as_ref()),
+        };
+        let of_listeners = own
+            .listeners
+            .iter()
+            .find_map(|it| it.unresolved.0.as_ref())
+            .map(|it| GatewayProblem::new("ListenersNotResolved", &it.message));
+        let mut conditions = vec![
+            accepted,
+            StatusCondition::unless("Programmed", self.common_outage(all()).as_ref()),
+            StatusCondition::unless("ResolvedRefs", unresolved.0.as_ref().or(of_listeners.as_ref())),
+        ];
+        if all().filter_map(|it| spec.client_validation(it.spec.port)).any(|it| it.mode == INSECURE_FALLBACK)
+        {
+            conditions.push(StatusCondition::new(
+                "InsecureFrontendValidationMode",
+                true,
+                "ConfigurationChanged",
+                "clients need no valid certificate",
+            ));
+        }
+        if spec.default_scope == "All" {
+            conditions.push(StatusCondition::new(
+                "DefaultGateway",
+                false,
+                "UnsupportedValue",
+                "spec.defaultScope has no effect: give each route parentRefs",
+            ));
+        }
+        let addresses = self
+            .exposure
+            .addresses
+            .iter()
+            .take(MAX_ADDRESSES)
+            .map(|it| json!({"type": "IPAddress", "value": it}));
+        let mut details = details([("addresses", addresses.collect())]);
+        // Older CRDs have neither field.
+        if !sets.is_empty() || !spec.allowed_listeners.namespaces.from.is_empty() {
+            details.insert(
+                "attachedListenerSets".to_owned(),
+                sets.iter().filter(|set| self.set_refusal(set).is_none()).count().into(),
+            );
+        }
+        GatewayStatus {
+            conditions,
+            listeners: self.listener_statuses(own),
+            details,
+            ..GatewayStatus::default()
+        }
+    }
+
+    fn set_status(&self, set: &RouteParent<'_>) -> GatewayStatus {
+        let refusal = self.set_refusal(set);
+        let outage = refusal.clone().or_else(|| self.common_outage(set.listeners.iter()));
+        let conditions = vec![
+            StatusCondition::unless("Accepted", refusal.as_ref()),
+            StatusCondition::unless("Programmed", outage.as_ref()),
+        ];
+        GatewayStatus { conditions, listeners: self.listener_statuses(set), ..GatewayStatus::default() }
+    }
+
+    fn set_refusal(&self, set: &RouteParent<'_>) -> Option<GatewayProblem> {
+        if !set.is_allowed {
+            return Some(GatewayProblem::new(
+                "NotAllowed",
+                "the Gateway does not admit this namespace: see its spec.allowedListeners",
+            ));
+        }
+        if self.gateway.refusal.is_some() {
+            return Some(GatewayProblem::new(
+                "ParentNotAccepted",
+                "the Gateway is not accepted: see its status",
+            ));
+        }
+        (!set.listeners.iter().any(CompiledListener::is_valid))
+            .then(|| GatewayProblem::new(LISTENERS_NOT_VALID, "no listener is valid: see status.listeners"))
+    }
+
+    fn listener_statuses(&self, parent: &RouteParent<'_>) -> Vec<GatewayStatus> {
+        let statuses = parent.listeners.iter().map(|listener| {
+            let mut conditions = vec![
+                StatusCondition::unless("Accepted", listener.rejection()),
+                StatusCondition::unless("Programmed", self.outage(listener).as_ref()),
+                StatusCondition::unless("ResolvedRefs", listener.unresolved.0.as_ref()),
+            ];
+            conditions.extend(
+                listener
+                    .conflict
+                    .iter()
+                    .map(|it| StatusCondition::new("Conflicted", true, it.reason, &it.message)),
+            );
+            if self.overlapping.contains(&(listener.spec.port, &listener.spec.hostname)) {
+                conditions.push(StatusCondition::new(
+                    "OverlappingTLSConfig",
+                    true,
+                    "OverlappingHostnames",
+                    "a client that reuses another listener's connection gets 421",
+                ));
+            }
+            let kinds =
+                listener.kinds.iter().map(|kind| json!({"group": GATEWAY_GROUP, "kind": kind.name()}));
+            let details = details([
+                ("supportedKinds", kinds.collect()),
+                ("attachedRoutes", listener.attached_routes.into()),
+            ]);
+            GatewayStatus {
+                name: Some(listener.spec.name.clone()),
+                conditions,
+                details,
+                ..GatewayStatus::default()
+            }
+        });
+        statuses.collect()
+    }
+
+    /// Why a listener serves nobody.
+    fn outage(&self, listener: &CompiledListener<'_>) -> Option<GatewayProblem> {
+        let unresolved = listener.unresolved.0.as_ref().filter(|_| !listener.is_valid());
+        if let Some(cause) = self.gateway.refusal.as_ref().or(listener.rejection()).or(unresolved) {
+            return listener
+                .conflict
+                .clone()
+                .or_else(|| Some(GatewayProblem::new("Invalid", &cause.message)));
+        }
+        self.exposure.ports.get(&listener.port()?).cloned().unwrap_or_else(|| {
+            let limits = format!("{MAX_PORTS_PER_NAMESPACE} ports in a namespace and {MAX_PORTS} in all");
+            Some(GatewayProblem::new("NoResources", format!("Gateways may have {limits}: remove listeners")))
+        })
+    }
+
+    /// The first outage, if each listener has one.
+    fn common_outage<'l>(
+        &self,
+        listeners: impl Iterator<Item = &'l CompiledListener<'l>>,
+    ) -> Option<GatewayProblem> {
+        listeners.map(|it| self.outage(it)).collect::<Option<Vec<_>>>()?.into_iter().next()
+    }
+}
+
+fn details<const N: usize>(fields: [(&str, Value); N]) -> Map<String, Value> {
+    fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+}

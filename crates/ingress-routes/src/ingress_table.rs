@@ -1,0 +1,199 @@
+//! The table that the ingress looks requests up in.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use http::StatusCode;
+use xebec_model::tls_secret::SecretName;
+use xebec_model::trusted_proxies::TrustedProxies;
+
+use crate::access::CredentialCopies;
+use crate::acme::AcmeChallenge;
+use crate::backend::{IngressBackend, Strictness};
+use crate::gateway::GatewayPort;
+use crate::path_normalization::{decode_fully, normalize_path};
+use crate::pattern::MatchBudget;
+use crate::problem::IngressProblem;
+use crate::route_policy::ErrorReason;
+use crate::rules::HostRules;
+
+const AMBIGUOUS_PATH: ErrorReason =
+    (StatusCode::BAD_REQUEST, "the path may be read as that of two protected rules");
+
+/// The backends by host and path, and the certificates by server name.
+#[derive(Clone, Debug, Default)]
+pub struct IngressTable {
+    pub(crate) hosts: HashMap<String, HostRules>,
+    /// Rules of wildcard hosts, by what follows `*.`. The star stands for one label.
+    pub(crate) wildcards: HashMap<String, HostRules>,
+    /// Rules without a host, and default backends for all hosts.
+    pub(crate) any: HostRules,
+    /// Whether any backend is refused or protected.
+    pub(crate) has_restrictions: bool,
+    pub(crate) has_exclusive_hosts: bool,
+    /// Whether no client from outside can appear with the address of a node.
+    pub has_true_peers: bool,
+    /// Those of the open order. The caller fills them in.
+    pub acme_challenges: Vec<AcmeChallenge>,
+    /// Whether responses are compressed.
+    pub compresses: bool,
+    /// By namespace. The caller fills them in.
+    pub credentials: HashMap<String, Arc<CredentialCopies>>,
+    /// The routes of Gateways, by the port of the pod.
+    pub gateway_ports: BTreeMap<u16, GatewayPort>,
+    /// The backends of all rules.
+    pub backends: Vec<Arc<IngressBackend>>,
+    /// Secrets by host. `*.example.com` covers one more label.
+    pub certificates: BTreeMap<String, SecretName>,
+    /// The load balancers that may name their clients.
+    pub trusted_proxies: TrustedProxies,
+    /// The problems, sorted.
+    pub problems: Vec<IngressProblem>,
+}
+
+impl IngressTable {
+    /// Finds the backend for a request. The most specific host with a matching path wins: the exact
+    /// host, a wildcard, rules without a host; then the default backends in the same order.
+    ///
+    /// A restriction is never passed over: such a default backend comes before the rules of wider hosts, and
+    /// a path gets the restricted rule that its endpoint may read it as.
+    ///
+    /// `host` may have a port and any case. `path` has no query.
+    ///
+    /// # Errors
+    /// If the patterns of the host would take too long.
+    pub fn find(&self, host: &str, path: &str) -> Result<Option<&Arc<IngressBackend>>, ErrorReason> {
+        let host = normalize_host(host);
+        let mut budget = MatchBudget::default();
+        let mut find_as_spelled = |path: &str| {
+            let normalized = normalize_path(path);
+            self.find_in_scopes(&host, |rules| rules.find(path, &normalized, &mut budget))
+        };
+        let as_sent = find_as_spelled(path)?;
+        if !self.has_restrictions || !path.contains('%') {
+            return Ok(as_sent);
+        }
+        let is_restricted = |backend: &&Arc<IngressBackend>| backend.strictness() != Strictness::Open;
+        // Patterns see a decoded path, so this is how they see one whose `%2F` separates nothing.
+        let undecoded = find_as_spelled(&path.replace("%2F", "%252F").replace("%2f", "%252F"))?;
+        match (
+            [undecoded, as_sent].into_iter().flatten().find(is_restricted),
+            find_as_spelled(&decode_fully(path))?.filter(is_restricted),
+        ) {
+            (None, decoded) => Ok(decoded.or(as_sent)),
+            (Some(sent), Some(decoded)) if sent.rank != decoded.rank || decoded.is_refused => {
+                [sent, decoded].into_iter().find(|it| it.is_refused).map(Some).ok_or(AMBIGUOUS_PATH)
+            }
+            (sent, _) => Ok(sent),
+        }
+    }
+
+    /// Tries `find_path` on the rules of each host name that covers `host`, and then takes a default backend.
+    pub(crate) fn find_in_scopes<'a>(
+        &'a self,
+        host: &str,
+        mut find_path: impl FnMut(&'a HostRules) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason>,
+    ) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
+        let scopes = self.scopes(host);
+        let owner = self.exclusive_owner(scopes.clone());
+        let is_allowed =
+            |backend: &&Arc<IngressBackend>| owner.is_none_or(|owner| backend.namespace == *owner);
+        // The default backend of all hosts is the last resort, also if it is refused.
+        let restricted_default = |rules: &HostRules| {
+            !std::ptr::eq(rules, &self.any)
+                && rules.default_backend().is_some_and(|it| it.strictness() != Strictness::Open)
+        };
+        for rules in scopes.clone() {
+            if let Some(backend) = find_path(rules)?
+                .or_else(|| rules.default_backend().filter(|_| restricted_default(rules)))
+                .filter(is_allowed)
+            {
+                return Ok(Some(backend));
+            }
+        }
+        Ok(scopes.filter_map(HostRules::default_backend).find(is_allowed))
+    }
+
+    /// Looks up a TLS server name in a map with keys of [`Self::certificates`]. The exact host takes precedence
+    /// over a wildcard, which does not cover the exclusive host of another namespace.
+    #[must_use]
+    pub fn find_certificate<'a, T>(&self, by_host: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
+        let name = name.to_ascii_lowercase();
+        by_host.get(&name).or_else(|| {
+            let wildcard = format!("*.{}", parent_domain(&name)?);
+            let (namespace, _) = self.certificates.get(&wildcard)?;
+            let owner = self.exclusive_owner(self.scopes(&name));
+            by_host.get(&wildcard).filter(|_| owner.is_none_or(|owner| owner == namespace))
+        })
+    }
+
+    fn exclusive_owner<'a>(&self, mut scopes: impl Iterator<Item = &'a HostRules>) -> Option<&'a String> {
+        scopes.next().map(|rules| &rules.owner).filter(|owner| self.has_exclusive_hosts && !owner.is_empty())
+    }
+
+    /// Who gets a connection with this server name without its TLS being ended.
+    #[must_use]
+    pub fn passthrough(&self, name: &str) -> Option<&Arc<IngressBackend>> {
+        self.narrowest_rules(name).passthrough.as_ref()
+    }
+
+    pub(crate) fn narrowest_rules(&self, host: &str) -> &HostRules {
+        self.scopes(host).next().unwrap_or(&self.any)
+    }
+
+    /// The rules of the exact host, of its wildcard, and of all hosts.
+    pub(crate) fn scopes(&self, host: &str) -> impl Iterator<Item = &HostRules> + Clone {
+        [
+            self.hosts.get(host),
+            parent_domain(host).and_then(|domain| self.wildcards.get(domain)),
+            Some(&self.any),
+        ]
+        .into_iter()
+        .flatten()
+    }
+
+    /// Like [`Self::rules_mut`], without creating them.
+    pub(crate) fn rules_of(&self, host: &str) -> Option<&HostRules> {
+        match host.strip_prefix("*.") {
+            Some(rest) => self.wildcards.get(rest),
+            None if host.is_empty() => Some(&self.any),
+            None => self.hosts.get(host),
+        }
+    }
+
+    /// Whether an Ingress has rules for this host, by its name or by a wildcard.
+    pub(crate) fn names_host(&self, host: &str) -> bool {
+        !std::ptr::eq(self.narrowest_rules(host), &self.any)
+    }
+
+    /// The rules of a host as an Ingress names it, in lower case.
+    pub(crate) fn rules_mut(&mut self, host: &str) -> &mut HostRules {
+        match (host, host.strip_prefix("*.")) {
+            ("", _) => &mut self.any,
+            (_, Some(rest)) => self.wildcards.entry(rest.to_owned()).or_default(),
+            (_, None) => self.hosts.entry(host.to_owned()).or_default(),
+        }
+    }
+}
+
+/// The host without its first label, which a star stands for.
+fn parent_domain(host: &str) -> Option<&str> {
+    let (label, rest) = host.split_once('.')?;
+    (!label.is_empty()).then_some(rest)
+}
+
+/// Normalizes a host: removes the port, which may be empty, and a trailing dot, and converts it to
+/// lower case.
+pub(crate) fn normalize_host(host: &str) -> std::borrow::Cow<'_, str> {
+    let is_port = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    let name = match host.rsplit_once(':') {
+        // The last part of an IPv6 address in brackets is not a port.
+        Some((name, port)) if is_port(port) && (!name.contains(':') || name.ends_with(']')) => name,
+        _ => host,
+    };
+    let name = name.strip_suffix('.').unwrap_or(name);
+    if name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        return name.to_ascii_lowercase().into();
+    }
+    name.into()
+}

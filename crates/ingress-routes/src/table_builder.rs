@@ -1,0 +1,261 @@
+//! Builds the ingress table. Ingresses are added by age, so that the oldest one wins a conflict. Canaries
+//! come last: they get a share of another Ingress's requests, never its place.
+
+mod host_owners;
+mod path_rules;
+mod protection;
+mod refusals;
+mod tls_hosts;
+
+use std::borrow::Borrow;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use xebec_api::object::Object;
+use xebec_model::ingress::spec;
+use xebec_model::ingress_class::is_served;
+use xebec_model::tls_secret::SecretName;
+use xebec_model::well_known::INGRESS_CLASS;
+use xebec_model::{HttpIngressPath, http_ingress_path, ingress_rule, object};
+
+pub use self::host_owners::{HOST_OWNERS, HostOwners, read_host_owners};
+use self::path_rules::RuleKey;
+use self::refusals::find_refusal_by_other;
+use crate::annotations::ForeignAnnotations;
+use crate::backend::{IngressBackend, ServiceIndex, Strictness};
+use crate::ingress_table::IngressTable;
+use crate::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
+use crate::own_service::configured_table;
+use crate::pattern::PatternAllowance;
+use crate::problem::{CONFLICT, INVALID_ANNOTATION, IngressProblem, quoted_part};
+use crate::route_policy::CanaryRule;
+
+/// How many problems of one Ingress are reported. Each becomes an event.
+const MAX_PROBLEMS: usize = 16;
+/// How many seconds an endpoint may be silent before the client gets a 504.
+const READ_TIMEOUT_ANNOTATION: &str = "ingress.xebec.io/read-timeout-seconds";
+/// The largest allowed value: a day.
+const MAX_READ_TIMEOUT_SECONDS: u32 = 86_400;
+
+/// The objects that the table is compiled from.
+pub struct IngressSources<'a, O> {
+    /// Ingresses of all namespaces and classes.
+    pub ingresses: &'a [O],
+    /// IngressClasses.
+    pub classes: &'a [O],
+    /// Services.
+    pub services: &'a [O],
+    /// EndpointSlices. Without them no backend has endpoints, but the problems are the same.
+    pub slices: &'a [O],
+    /// The names of the Secrets that hold a certificate, sorted.
+    pub secrets: &'a [SecretName],
+    /// The leader's record.
+    pub owners: &'a HostOwners,
+}
+
+/// Builds the table from all Ingresses of this controller's classes.
+#[must_use]
+pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -> IngressTable {
+    let ingresses = sources.ingresses.iter().map(Borrow::borrow);
+    let mut served: Vec<(&Object, ForeignAnnotations<'_>)> = ingresses
+        .filter(|ingress| is_served(ingress, sources.classes))
+        .map(|ingress| (ingress, ForeignAnnotations::from_ingress(ingress)))
+        .collect();
+    served.sort_by_key(|&(ingress, ref annotations)| {
+        let created = object::metadata::CREATION_TIMESTAMP.text(ingress);
+        (annotations.canary.is_some(), created, ingress.namespace(), ingress.name())
+    });
+    let mut builder = TableBuilder {
+        table: configured_table(sources.services),
+        services: ServiceIndex::new(sources.services, sources.slices),
+        secrets: sources.secrets,
+        restricted_hosts: HashMap::new(),
+        unlinked: Vec::new(),
+        patterns: HashMap::new(),
+        rules_for_canaries: served
+            .iter()
+            .any(|(_, annotations)| annotations.canary.is_some())
+            .then(HashMap::new),
+    };
+    builder.restore_owners(sources.owners, served.iter().map(|(ingress, _)| *ingress));
+    for (rank, (ingress, annotations)) in served.iter().enumerate() {
+        IngressBuilder::new(&mut builder, ingress, rank).add(annotations);
+    }
+    builder.link_rules();
+    let mut table = builder.table;
+    if table.backends.iter().any(|it| it.is_refused) {
+        for (ingress, _) in served.iter().filter(|(_, annotations)| annotations.restriction.is_none()) {
+            let problem = find_refusal_by_other(&table, ingress);
+            table.problems.extend(problem);
+        }
+    }
+    table.problems.sort();
+    table.problems.dedup();
+    table
+}
+
+/// Short annotations that give the same table as all annotations of the Ingress.
+pub(crate) fn routing_annotations(ingress: &Object) -> impl Iterator<Item = (&str, &str)> {
+    let own = [INGRESS_CLASS, READ_TIMEOUT_ANNOTATION];
+    let own = own.into_iter().filter_map(|key| Some((key, quoted_part(ingress.annotation(key)?))));
+    own.chain(ForeignAnnotations::from_ingress(ingress).equivalents()).chain(implemented_annotations(ingress))
+}
+
+/// The table so far, and what the Ingresses share.
+struct TableBuilder<'a> {
+    table: IngressTable,
+    services: ServiceIndex<'a>,
+    secrets: &'a [SecretName],
+    /// How many refused or protected Ingresses each host has, by their namespace.
+    restricted_hosts: HashMap<(String, String), usize>,
+    /// All rules with their hosts, for the steps that need the others to be added first.
+    unlinked: Vec<(String, Arc<IngressBackend>)>,
+    /// By namespace.
+    patterns: HashMap<&'a str, PatternAllowance>,
+    /// `None` if there is no canary.
+    rules_for_canaries: Option<HashMap<RuleKey<'a>, Arc<IngressBackend>>>,
+}
+
+/// Adds one Ingress to the table.
+struct IngressBuilder<'b, 'a> {
+    shared: &'b mut TableBuilder<'a>,
+    ingress: &'a Object,
+    /// What the backends of this Ingress have in common.
+    template: IngressBackend,
+    path_syntax: PathSyntax<'a>,
+    uses_cluster_ip: bool,
+    /// Whether it is a canary for any controller. Only one for ingress-nginx has a rule.
+    is_canary: bool,
+    canary_rule: Option<Arc<CanaryRule>>,
+    problem_count: usize,
+    /// Those that belong to another namespace.
+    foreign_hosts: BTreeSet<String>,
+}
+
+impl<'b, 'a> IngressBuilder<'b, 'a> {
+    fn new(shared: &'b mut TableBuilder<'a>, ingress: &'a Object, rank: usize) -> Self {
+        let namespace = ingress.namespace().to_owned();
+        let name = ingress.name().to_owned();
+        let template = IngressBackend { rank, ..IngressBackend::new(namespace, name, Arc::default()) };
+        Self {
+            shared,
+            ingress,
+            template,
+            path_syntax: PathSyntax::default(),
+            uses_cluster_ip: false,
+            is_canary: false,
+            canary_rule: None,
+            problem_count: 0,
+            foreign_hosts: BTreeSet::new(),
+        }
+    }
+
+    fn add(mut self, annotations: &ForeignAnnotations<'_>) {
+        self.claim_hosts();
+        if let Some((_, scope)) = annotations.restriction {
+            self.refuse(scope, annotations.patterns.is_some());
+        }
+        self.read_annotations();
+        if self.template.strictness() != Strictness::Open {
+            self.restrict_hosts();
+        }
+        self.is_canary = annotations.canary.is_some();
+        for (host, rule) in self.paths() {
+            // Another controller's canary becomes a rule of its own, without the restrictions that it would inherit there.
+            if self.is_canary
+                && self.canary_rule.is_none()
+                && self.template.strictness() == Strictness::Open
+                && self.shared.restricted_hosts.contains_key(&(host.clone(), self.template.namespace.clone()))
+            {
+                let message =
+                    "another Ingress restricts access to it, so the rules of this canary are not used";
+                self.report_problem(CONFLICT, format!("host {:?}: {message}", host_or_star(&host)));
+            } else {
+                self.add_path(&host, rule);
+            }
+        }
+        if let Some(backend) = spec::DEFAULT_BACKEND.find(self.ingress) {
+            self.add_default(backend);
+        }
+        if self.template.policy.root_redirect.is_some() && !self.is_canary && !self.template.is_refused {
+            self.add_root_redirects();
+        }
+        self.add_certificates();
+    }
+
+    fn read_annotations(&mut self) {
+        let NginxAnnotations { mut policy, path_syntax, canary, uses_cluster_ip, problems } =
+            NginxAnnotations::from_ingress(self.ingress);
+        problems.into_iter().for_each(|message| self.report_problem(INVALID_ANNOTATION, message));
+        if let Some(seconds) = self.read_timeout() {
+            policy.timeouts.read = Duration::from_secs(seconds.into());
+            policy.timeouts.send = policy.timeouts.read;
+        }
+        self.template.policy = Arc::new(policy);
+        self.path_syntax = path_syntax;
+        self.uses_cluster_ip = uses_cluster_ip;
+        self.canary_rule = canary.map(Arc::new);
+    }
+
+    fn register(&mut self, backend: IngressBackend) -> Arc<IngressBackend> {
+        debug_assert!(!backend.is_refused || backend.endpoints.is_empty(), "a refusal has no endpoints");
+        let backend = Arc::new(backend);
+        self.shared.table.backends.push(Arc::clone(&backend));
+        backend
+    }
+
+    fn read_timeout(&mut self) -> Option<u32> {
+        let value = quoted_part(self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?);
+        let seconds = value.parse().ok().filter(|seconds| (1..=MAX_READ_TIMEOUT_SECONDS).contains(seconds));
+        if seconds.is_none() {
+            self.report_problem(INVALID_ANNOTATION, format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
+        }
+        seconds
+    }
+
+    fn report_problem(&mut self, reason: &'static str, message: String) {
+        self.problem_count += 1;
+        let (reason, message) = match self.problem_count.checked_sub(MAX_PROBLEMS) {
+            None | Some(0) => (reason, message),
+            Some(1) => {
+                ("MoreProblems", format!("only {MAX_PROBLEMS} problems are reported: correct these first"))
+            }
+            Some(_) => return,
+        };
+        self.shared.table.problems.push(IngressProblem::new(self.ingress, reason, message));
+    }
+}
+
+/// The hosts of the rules, in lower case. `""` stands for all, also if there are no rules.
+fn hosts(ingress: &Object) -> BTreeSet<String> {
+    let rules = spec::RULES.get(ingress);
+    let hosts: BTreeSet<String> =
+        rules.map(|rule| ingress_rule::HOST.get(rule).to_ascii_lowercase()).collect();
+    if hosts.is_empty() { [String::new()].into() } else { hosts }
+}
+
+/// The entries of `paths` in all rules, each with its host in lower case.
+fn paths(ingress: &Object) -> impl Iterator<Item = (String, &HttpIngressPath)> {
+    spec::RULES.get(ingress).flat_map(|rule| {
+        ingress_rule::http::PATHS
+            .get(rule)
+            .map(move |path| (ingress_rule::HOST.get(rule).to_ascii_lowercase(), path))
+    })
+}
+
+fn path_of(rule: &HttpIngressPath) -> &str {
+    http_ingress_path::PATH.non_empty(rule).unwrap_or("/")
+}
+
+fn describe_rule(host: &str, path: &str) -> String {
+    format!("host {:?} path {:?}", host_or_star(host), quoted_part(path))
+}
+
+fn host_or_star(host: &str) -> &str {
+    if host.is_empty() { "*" } else { host }
+}
+
+fn owner_of(backend: &IngressBackend) -> String {
+    format!("{}/{}", backend.namespace, backend.ingress)
+}

@@ -1,0 +1,154 @@
+//! Keeps other rules from serving what an access rule protects, and connects what depends on the finished rules:
+//! client certificates, `auth-url` and `ssl-passthrough`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use xebec_model::PathType;
+use xebec_model::built_in_ingress::AUTH_NAMESPACES;
+use xebec_service_routes::Protocol;
+use xebec_service_routes::load_balancer::TransportPort;
+
+use super::{IngressBuilder, TableBuilder, describe_rule};
+use crate::access::CheckServer;
+use crate::backend::Strictness;
+use crate::path_guard::is_pattern;
+use crate::pattern::MatchBudget;
+use crate::problem::{INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem};
+use crate::{EndpointProtocol, IngressBackend, RoutePolicy};
+
+impl IngressBuilder<'_, '_> {
+    pub(super) fn restrict_hosts(&mut self) {
+        let demander = self.template.certificate_check().map(|_| Arc::new(self.template.clone()));
+        self.shared.table.has_restrictions = true;
+        for host in self.hosts() {
+            let demanders = &mut self.shared.table.rules_mut(&host).certificate_demanders;
+            if demanders.iter().all(|it| it.namespace != self.template.namespace) {
+                demanders.extend(demander.clone());
+            }
+            *self.shared.restricted_hosts.entry((host, self.template.namespace.clone())).or_default() += 1;
+        }
+    }
+
+    /// For a protected rule that is no pattern here. In ingress-nginx it is one if any Ingress of its host says so.
+    pub(super) fn protect_path(
+        &mut self,
+        host: &str,
+        path: &str,
+        kind: PathType,
+        backend: &Arc<IngressBackend>,
+    ) {
+        if is_pattern(path) {
+            self.close_pattern(host, path);
+            self.report_problem(
+                INVALID_PATTERN,
+                format!(
+                    "{} answers 403: it looks like a pattern, so set use-regex",
+                    describe_rule(host, path)
+                ),
+            );
+        } else {
+            self.shared.table.rules_mut(host).extend_protection(path, kind, backend);
+        }
+    }
+
+    /// For a protected pattern that is not matched as one.
+    pub(super) fn close_pattern(&mut self, host: &str, pattern: &str) {
+        let refusal = self.register(IngressBackend { is_refused: true, ..self.template.clone() });
+        self.shared.table.rules_mut(host).guard_pattern(pattern, refusal);
+    }
+
+    pub(super) fn link_later(&mut self, host: &str, backend: &Arc<IngressBackend>) {
+        if !backend.is_refused {
+            self.shared.unlinked.push((host.to_owned(), Arc::clone(backend)));
+        }
+    }
+}
+
+impl TableBuilder<'_> {
+    pub(super) fn link_rules(&mut self) {
+        // All lookups of a namespace together get the work of one request.
+        let mut budgets = HashMap::<String, MatchBudget>::new();
+        for (host, rule) in std::mem::take(&mut self.unlinked) {
+            // A check never reaches the rules of an older Ingress of another namespace.
+            let demanders =
+                || self.table.rules_of(&host).into_iter().flat_map(|rules| &rules.certificate_demanders);
+            let demander = demanders()
+                .find(|it| it.namespace == rule.namespace)
+                .or_else(|| demanders().find(|it| it.rank < rule.rank));
+            if let Some(access) = demander.and_then(|it| it.policy.access.clone()) {
+                rule.host_access.get_or_init(|| access);
+            }
+            let problems = [
+                self.link_check(&host, &rule, budgets.entry(rule.namespace.clone()).or_default()),
+                self.link_passthrough(&host, &rule),
+            ];
+            self.table.problems.extend(problems.into_iter().flatten().map(|message| IngressProblem {
+                namespace: rule.namespace.clone(),
+                ingress: rule.ingress.clone(),
+                reason: INVALID_ANNOTATION,
+                message,
+            }));
+        }
+    }
+
+    /// Returns the problem.
+    fn link_check(
+        &mut self,
+        own_host: &str,
+        rule: &IngressBackend,
+        budget: &mut MatchBudget,
+    ) -> Option<String> {
+        let found = match &rule.policy.access.as_ref()?.external.as_ref()?.server {
+            CheckServer::Service { namespace, name, port, has_tls } => {
+                let endpoints = self.services.find_for_checks(
+                    namespace,
+                    name,
+                    TransportPort { number: *port, protocol: Protocol::Tcp },
+                    &rule.namespace,
+                );
+                let policy = Arc::new(RoutePolicy {
+                    protocol: EndpointProtocol { is_http2: false, has_tls: *has_tls },
+                    ..RoutePolicy::default()
+                });
+                endpoints.map(|endpoints| Arc::new(IngressBackend { endpoints, ..IngressBackend::new(String::new(), String::new(), policy) })).ok_or_else(|| {
+                    format!("Service {namespace}/{name} must have port {port}, and list any other namespace that uses it in its annotation {AUTH_NAMESPACES}")
+                })
+            }
+            CheckServer::Rule { host, path } => {
+                let rules = self.table.rules_of(host.as_deref().unwrap_or(own_host));
+                let found = rules.and_then(|rules| rules.find(path, path, budget).ok()?);
+                found.filter(|it| it.namespace == rule.namespace && it.strictness() == Strictness::Open).cloned().ok_or_else(|| {
+                    "name an unprotected rule of this namespace, or a Service as in http://SERVICE.NAMESPACE.svc/check".to_owned()
+                })
+            }
+        };
+        found
+            .map(|server| rule.check_server.set(server))
+            .err()
+            .map(|fix| format!("auth-url leads nowhere, so this Ingress answers 503: {fix}"))
+    }
+
+    /// Returns the problem. Nobody sees the requests inside, so the host must have no restriction but the rule's
+    /// own source ranges.
+    fn link_passthrough(&mut self, host: &str, rule: &Arc<IngressBackend>) -> Option<String> {
+        let rules = rule.policy.is_passthrough.then(|| self.table.rules_mut(host))?;
+        let has_only_ranges = rule
+            .policy
+            .access
+            .as_ref()
+            .is_some_and(|it| it.has_source_ranges() && !it.has_login() && it.certificate.is_none());
+        let is_unrestricted = self
+            .restricted_hosts
+            .get(&(host.to_owned(), rule.namespace.clone()))
+            .is_none_or(|count| has_only_ranges && *count == 1);
+
+        let root =
+            rules.root().filter(|it| it.rank == rule.rank && rules.owner == it.namespace && is_unrestricted);
+        let Some(root) = root.cloned() else {
+            return Some("ssl-passthrough has no effect: it needs the path / of a host that this namespace used first, and that has no login".to_owned());
+        };
+        rules.passthrough = Some(root);
+        None
+    }
+}

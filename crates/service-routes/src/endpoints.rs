@@ -1,0 +1,164 @@
+//! Selects the endpoints of a Service from its slices.
+//!
+//! Ready endpoints come first. If there are none, terminating endpoints that still serve are used,
+//! so that the last pods of a Service finish their work. With a traffic policy of `Local` only the
+//! endpoints of this node count: its terminating pod is preferred to a ready pod on another node.
+
+use std::borrow::Borrow;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+use xebec_api::ip::IpFamily;
+use xebec_api::object::Object;
+use xebec_model::endpoint_conditions::{READY, SERVING, TERMINATING};
+use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{EndpointConditions, endpoint, endpoint_port, endpoint_slice, object};
+
+/// The protocol of a port.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Protocol {
+    /// TCP.
+    #[default]
+    Tcp,
+    /// UDP.
+    Udp,
+}
+
+impl Protocol {
+    /// The name in API objects.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "TCP",
+            Self::Udp => "UDP",
+        }
+    }
+
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "" | "TCP" => Some(Self::Tcp),
+            "UDP" => Some(Self::Udp),
+            _ => None,
+        }
+    }
+}
+
+/// An address and port that serves a Service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Endpoint {
+    /// The pod's address and port.
+    pub address: SocketAddr,
+    /// Whether the endpoint is on the proxy's own node.
+    pub local: bool,
+}
+
+/// EndpointSlices of one IP family, by namespace and name of their Service.
+pub struct SlicesByService<'a>(BTreeMap<(&'a str, &'a str), Vec<&'a Object>>);
+
+impl<'a> SlicesByService<'a> {
+    /// Groups the slices of this family, and ignores the others.
+    pub fn new<O: Borrow<Object>>(slices: &'a [O], family: IpFamily) -> Self {
+        let mut by_service: BTreeMap<_, Vec<&Object>> = BTreeMap::new();
+        let slices = slices.iter().map(Borrow::borrow);
+        for slice in
+            slices.filter(|slice: &&Object| endpoint_slice::ADDRESS_TYPE.text(slice) == family.name())
+        {
+            by_service.entry((slice.namespace(), service_name(slice))).or_default().push(slice);
+        }
+        Self(by_service)
+    }
+
+    /// The slices of one Service.
+    pub fn for_service(&self, namespace: &'a str, service: &'a str) -> &[&'a Object] {
+        self.0.get(&(namespace, service)).map(Vec::as_slice).unwrap_or_default()
+    }
+}
+
+/// The name of the Service that a slice belongs to. Empty if there is none.
+pub(crate) fn service_name(slice: &Object) -> &str {
+    object::metadata::LABELS.get(slice).text(SERVICE_NAME)
+}
+
+/// `None` for a number that is not set or is out of range.
+pub fn port_number(number: i64) -> Option<u16> {
+    u16::try_from(number).ok().filter(|number| *number > 0)
+}
+
+/// How usable an endpoint is, from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EndpointState {
+    /// It gets no new connections.
+    Retired,
+    /// It is terminating and still serves.
+    Terminating,
+    /// It serves.
+    Ready,
+}
+
+/// The slices of one Service by the name and protocol of their ports, each with the port's number.
+pub struct SlicesByPort<'a>(BTreeMap<(&'a str, Protocol), Vec<(&'a Object, u16)>>);
+
+impl<'a> SlicesByPort<'a> {
+    /// Groups the slices of one Service.
+    pub fn new(slices: &[&'a Object]) -> Self {
+        let mut by_port: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for &slice in slices {
+            for port in endpoint_slice::PORTS.get(slice) {
+                let protocol = Protocol::from_name(endpoint_port::PROTOCOL.text(port));
+                if let Some((protocol, number)) = protocol.zip(port_number(endpoint_port::PORT.get(port))) {
+                    by_port
+                        .entry((endpoint_port::NAME.get(port), protocol))
+                        .or_default()
+                        .push((slice, number));
+                }
+            }
+        }
+        Self(by_port)
+    }
+
+    /// Collects all endpoints that the slices contain for a port.
+    pub fn collect_endpoints(
+        &self,
+        port_name: &str,
+        protocol: Protocol,
+        node: &str,
+    ) -> BTreeMap<Endpoint, EndpointState> {
+        let mut states = BTreeMap::new();
+        for &(slice, port) in self.0.get(&(port_name, protocol)).into_iter().flatten() {
+            for endpoint in endpoint_slice::ENDPOINTS.get(slice) {
+                let address = endpoint::ADDRESSES.get(endpoint).next();
+                let Some(address) = address.and_then(|text| text.parse().ok()) else { continue };
+                let local = !node.is_empty() && endpoint::NODE_NAME.get(endpoint) == node;
+                let entry = Endpoint { address: SocketAddr::new(address, port), local };
+                // A pod may briefly be in two slices. The order of their updates is unknown, so the
+                // better state counts.
+                let best = states.entry(entry).or_insert(EndpointState::Retired);
+                *best = (*best).max(endpoint_state(endpoint::CONDITIONS.get(endpoint)));
+            }
+        }
+        states
+    }
+}
+
+pub(crate) fn is_ready(conditions: &EndpointConditions) -> bool {
+    READY.find(conditions).unwrap_or(true)
+}
+
+fn endpoint_state(conditions: &EndpointConditions) -> EndpointState {
+    if is_ready(conditions) {
+        EndpointState::Ready
+    } else if TERMINATING.get(conditions) && SERVING.get(conditions) {
+        EndpointState::Terminating
+    } else {
+        EndpointState::Retired
+    }
+}
+
+/// Selects the endpoints for new connections, sorted.
+pub fn select_endpoints(states: &BTreeMap<Endpoint, EndpointState>, local_only: bool) -> Vec<Endpoint> {
+    let candidates = || states.iter().filter(|(endpoint, _)| endpoint.local || !local_only);
+    let Some(best) = candidates().map(|(_, state)| *state).max() else { return Vec::new() };
+    let best = candidates().filter(|(_, state)| **state == best && best != EndpointState::Retired);
+    best.map(|(endpoint, _)| *endpoint).collect()
+}

@@ -1,0 +1,24 @@
+//! Compiles Services and EndpointSlices into the routes of the proxy and the records of DNS.
+//!
+//! Everything here is a pure function of API objects: no I/O, no clock, no randomness.
+
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
+mod address_claims;
+pub mod dns;
+pub mod endpoints;
+mod host_port_routes;
+pub mod load_balancer;
+mod proxy_node;
+pub mod route_budget;
+mod route_table;
+mod service_pods;
+mod source_ranges;
+pub mod trimming;
+
+pub use endpoints::{Endpoint, Protocol};
+pub use host_port_routes::{HOST_PORTS, HostPortRoute};
+pub use proxy_node::{NodeNetwork, ProxyNode};
+pub use route_table::{HealthReport, ServicePort, build_route_table};
+pub use service_pods::ZONE_LABEL;
+pub use source_ranges::SOURCE_RANGES_ANNOTATION;
