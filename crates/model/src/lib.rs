@@ -32,6 +32,7 @@ pub mod field;
 pub mod host_port;
 pub mod ingress_class;
 pub mod json_schema;
+pub mod messages;
 pub mod node_affinity;
 pub mod node_labels;
 pub mod ordinals;

@@ -3,11 +3,13 @@
 use std::io;
 use std::path::Path;
 
+use xebec_model::messages::image_pull::NOT_ON_NODE;
+
 /// An error of the runtime. Its message is suitable for an event.
 #[derive(Debug, thiserror::Error)]
 pub enum RuntimeError {
     /// The image is not in this node's store.
-    #[error("image {image:?} is not on this node; import it with `xebec image import`")]
+    #[error("image {image:?} {NOT_ON_NODE}; import it with `xebec image import`")]
     ImageNotFound {
         /// The requested name.
         image: String,

@@ -2,6 +2,7 @@
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::messages::pod_rejection::missing_account;
 use xebec_model::pod::spec;
 use xebec_state::Key;
 
@@ -41,10 +42,7 @@ fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) ->
     if name == "default" || admission.state.get(&Key::new("serviceaccounts", namespace, name)).is_some() {
         return Ok(());
     }
-    let message = format!(
-        "pods {:?} is forbidden: error looking up service account {namespace}/{name}: serviceaccount {name:?} not found",
-        pod.name()
-    );
+    let message = format!("pods {:?} is forbidden: {}", pod.name(), missing_account(namespace, name));
     Err(ApiError::new(Reason::Forbidden, message))
 }
 

@@ -7,6 +7,7 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::quota::{self, ResourceList};
+use xebec_model::messages::pod_rejection::EXCEEDED_QUOTA;
 use xebec_state::{Key, Precondition};
 
 use super::{AdmissionContext, forbidden};
@@ -43,7 +44,7 @@ pub(crate) fn charge(
         }
         let used = quota::count_usage(&admission.kinds.registry(admission.state), &quota, list);
         let updated = quota::charge(&quota, used.clone(), &before, &after)
-            .map_err(|detail| forbidden(row, new.name(), &format!("exceeded quota: {name}, {detail}")))?;
+            .map_err(|detail| forbidden(row, new.name(), &format!("{EXCEEDED_QUOTA}{name}, {detail}")))?;
         if updated != used {
             let key = Key::new(QUOTAS, namespace, name);
             quota::set_used(&mut quota, &updated);

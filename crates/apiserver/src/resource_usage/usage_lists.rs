@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::time::rfc3339;
+use xebec_model::messages::autoscaler::METRICS_SWITCHED_OFF;
 use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 
 use super::{node_metrics, pod_metrics};
@@ -14,9 +15,7 @@ const WINDOW: &str = "1s";
 
 fn agents(server: &ApiServer) -> Result<&dyn super::NodeUsage, ApiError> {
     if !server.settings().serves_metrics {
-        let message =
-            "the metrics API is switched off: install metrics-server, or remove it from cluster.disable";
-        return Err(ApiError::new(Reason::NotFound, message));
+        return Err(ApiError::new(Reason::NotFound, METRICS_SWITCHED_OFF));
     }
     server.node_usage().ok_or_else(no_agents)
 }

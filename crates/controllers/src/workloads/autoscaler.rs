@@ -21,6 +21,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::messages::autoscaler::CANNOT_GET_SCALE;
 
 use self::decision::{ScalingDecision, ScalingRound};
 pub use self::memory::{
@@ -67,8 +68,7 @@ impl Controller for HorizontalPodAutoscaler {
         match ScaleTarget::find(view, &autoscaler) {
             Ok(target) => sync(view, key, &target, report, &mut plan),
             Err(error) => {
-                let message =
-                    format!("the HPA controller was unable to get the target's current scale: {error}");
+                let message = format!("{CANNOT_GET_SCALE}{error}");
                 report.warn("FailedGetScale", error);
                 report.set(ABLE_TO_SCALE, false, "FailedGetScale", message);
                 report.write(&mut plan);

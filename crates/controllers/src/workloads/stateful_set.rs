@@ -13,6 +13,7 @@ mod volume_claims;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::messages::pod_rejection;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::pod;
 
@@ -154,10 +155,10 @@ fn find_obstacle(view: &dyn ClusterView, set: &Object, pod: &Object) -> Option<S
         return Some(format!("spec.selector does not match the labels of pod {}", pod.name()));
     }
     if view.get(PODS, pod.namespace(), pod.name()).is_some() {
-        return Some(format!("pod {} already exists and does not belong to this StatefulSet", pod.name()));
+        return Some(pod_rejection::name_taken(pod.name()));
     }
     let claim = volume_claims::find_expiring(view, set, pod)?;
-    Some(format!("pod {} waits for the deletion of its old claim {}", pod.name(), claim.name()))
+    Some(pod_rejection::old_claim(pod.name(), claim.name()))
 }
 
 #[cfg(test)]

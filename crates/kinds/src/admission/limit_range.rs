@@ -6,6 +6,7 @@
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Entries, Field, List, Map};
+use xebec_model::messages::pod_rejection::USAGE_PER;
 use xebec_model::resources::sum_containers;
 use xebec_model::{
     Container, LimitRangeItem, ResourceRequirements, container, limit_range, limit_range_item as item,
@@ -162,7 +163,7 @@ impl RequestedAmounts {
         let kind = item::TYPE.get(item);
         for (name, min) in amounts(&item::MIN.get(item)) {
             let why = self.min_violation(&name, min);
-            violations.extend(why.map(|why| format!("minimum {name} usage per {kind} is {min}{why}")));
+            violations.extend(why.map(|why| format!("minimum {name} {USAGE_PER} {kind} is {min}{why}")));
         }
         for (name, max) in amounts(&item::MAX.get(item)) {
             let why = self.max_violation(
@@ -170,7 +171,7 @@ impl RequestedAmounts {
                 max,
                 if kind == "PersistentVolumeClaim" { "request" } else { "limit" },
             );
-            violations.extend(why.map(|why| format!("maximum {name} usage per {kind} is {max}{why}")));
+            violations.extend(why.map(|why| format!("maximum {name} {USAGE_PER} {kind} is {max}{why}")));
         }
         for (name, max) in amounts(&item::MAX_LIMIT_REQUEST_RATIO.get(item)) {
             let why = self.ratio_violation(&name, max);

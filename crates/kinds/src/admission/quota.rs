@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::messages::pod_rejection::MUST_SPECIFY;
 use xebec_model::pod::is_terminal;
 use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};
@@ -286,7 +287,7 @@ pub fn missing_resources(quota: &Object, pod: &Object) -> Option<String> {
             missing.push(format!("{name} for: {}", names.into_iter().collect::<Vec<_>>().join(",")));
         }
     }
-    (!missing.is_empty()).then(|| format!("must specify {}", missing.join("; ")))
+    (!missing.is_empty()).then(|| format!("{MUST_SPECIFY}{}", missing.join("; ")))
 }
 
 /// The usage after replacing `before` by `after`.

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+pub use xebec_model::messages::image_pull::PullErrorKind;
+
 use crate::RuntimeError;
 
 const MAX_MESSAGE_CHARS: usize = 2000;
@@ -14,38 +16,6 @@ pub struct PullError {
     pub kind: PullErrorKind,
     /// The details.
     pub message: String,
-}
-
-/// The cause of a failed pull. `xctl why` recognizes these texts in events.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum PullErrorKind {
-    /// The name is malformed.
-    #[error("invalid name")]
-    InvalidName,
-    /// The registry has no such repository, tag or blob.
-    #[error("not found")]
-    NotFound,
-    /// Credentials are missing or wrong. Many registries also hide unknown repositories this way.
-    #[error("access denied")]
-    Credentials,
-    /// TLS failed, or its files cannot be read.
-    #[error("certificate error")]
-    Certificate,
-    /// The registry is unreachable or failing.
-    #[error("network error")]
-    Network,
-    /// The registry keeps answering 429.
-    #[error("rate limited")]
-    RateLimit,
-    /// The image is for other platforms.
-    #[error("unsupported platform")]
-    Platform,
-    /// Content is malformed or does not match its digest.
-    #[error("corrupt image")]
-    Corrupt,
-    /// The store cannot be written.
-    #[error("disk error")]
-    Disk,
 }
 
 impl PullError {

@@ -2,6 +2,7 @@
 //! relevant, not the exit codes of its containers.
 
 use xebec_api::object::Object;
+use xebec_model::messages::eviction::EvictionCause;
 use xebec_model::pod;
 
 use crate::explanation::Explanation;
@@ -11,22 +12,9 @@ use crate::wording::inline_message;
 pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
     let reason = pod::status::REASON.get(pod);
     let message = inline_message(pod::status::MESSAGE.get(pod));
-    let lower = message.to_lowercase();
     let (outcome, fix) = match reason {
         "" => return None,
-        "Evicted" if lower.contains("memory") => (
-            "was evicted",
-            "Reduce its memory usage, or raise its memory request so that it gets a node with enough memory.",
-        ),
-        "Evicted"
-            if ["ephemeral", "disk", "storage", "emptydir", "inode"].iter().any(|it| lower.contains(it)) =>
-        {
-            (
-                "was evicted",
-                "Reduce its disk usage, raise its ephemeral-storage limit, or free up space on the node.",
-            )
-        }
-        "Evicted" => ("was evicted", "Free up that resource on the node, or add a node."),
+        "Evicted" => ("was evicted", eviction_fix(EvictionCause::parse(&message))),
         "DeadlineExceeded" => {
             ("exceeded its deadline", "Raise activeDeadlineSeconds, or make the pod finish sooner.")
         }
@@ -44,4 +32,16 @@ pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
     };
     let cause = if message.is_empty() { reason } else { &message };
     Some(Explanation::unhealthy(pod, format!("{outcome}: {cause}.")).fix(fix))
+}
+
+fn eviction_fix(cause: EvictionCause) -> &'static str {
+    match cause {
+        EvictionCause::Memory => {
+            "Reduce its memory usage, or raise its memory request so that it gets a node with enough memory."
+        }
+        EvictionCause::Disk => {
+            "Reduce its disk usage, raise its ephemeral-storage limit, or free up space on the node."
+        }
+        EvictionCause::Other => "Free up that resource on the node, or add a node.",
+    }
 }

@@ -1,7 +1,7 @@
-//! Explains a container whose image is not available. The message of a failed pull starts with the kind of
-//! the failure, such as `access denied: `.
+//! Explains a container whose image is not available.
 
 use xebec_api::object::Object;
+use xebec_model::messages::image_pull::{self, ImageProblem, PullErrorKind};
 use xebec_model::{event, local_object_reference, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -15,17 +15,16 @@ const NAME_FIX: &str = "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, i
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let image = container.image();
     let node = pod::spec::NODE_NAME.get(pod);
-    let message = container.waiting_message();
-    // A back-off message contains the image and the reason before the cause.
-    let cause = inline_message(message.split_once("ErrImagePull: ").map_or(message, |(_, cause)| cause));
+    let cause = inline_message(image_pull::cause(container.waiting_message()));
+    let image_problem = ImageProblem::parse(&cause);
     // Each node has its own image store in its data directory.
     let import = format!(
         "on {node} with `xebec image import ARCHIVE --data-dir DIR` (ARCHIVE comes from `docker save`; DIR \
          is the agent's data_dir, which is /var/lib/xebec/node for `xebec up`)"
     );
-    let (problem, fix) = if let Some(fix) = pull_fix(facts, pod, image, &cause) {
-        (format!("cannot be pulled ({cause})"), fix)
-    } else if let Some(reason) = reason_for_not_pulling(container, &cause) {
+    let (problem, fix) = if let ImageProblem::PullFailed(kind) = image_problem {
+        (format!("cannot be pulled ({cause})"), pull_fix(facts, pod, image, kind))
+    } else if let Some(reason) = reason_for_not_pulling(container, image_problem) {
         let fix = format!("Correct the name if it is misspelled, or import the image {import}.");
         (format!("is not on node {node}, and {reason}"), fix)
     } else if container.waiting_reason() == "InvalidImageName" {
@@ -36,11 +35,14 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     };
     let container = container.description();
     let summary = format!("cannot start its {container}: the image {image} {problem}.");
-    let secret_warning = facts
-        .latest_event(pod, "FailedToRetrieveImagePullSecret")
-        .filter(|_| cause.starts_with("access denied"))
-        .map(|event| format!("The node has reported: {}.", inline_message(event::MESSAGE.get(event))));
-    Explanation::unhealthy(pod, summary).fix(fix).reason_if_some(secret_warning)
+    let explanation = Explanation::unhealthy(pod, summary).fix(fix);
+    if image_problem == ImageProblem::PullFailed(PullErrorKind::Credentials)
+        && let Some(event) = facts.latest_event(pod, "FailedToRetrieveImagePullSecret")
+    {
+        return explanation
+            .reason(format!("The node has reported: {}.", inline_message(event::MESSAGE.get(event))));
+    }
+    explanation
 }
 
 /// Explains a container that waits for the first pull of its image.
@@ -51,12 +53,14 @@ pub(crate) fn explain_running_pull(
 ) -> Option<Explanation> {
     let image = container.image();
     let node = pod::spec::NODE_NAME.get(pod);
-    let quoted_image = format!("{image:?}");
     let find_event = |reason: &str| {
         let mut events = facts.events(pod).filter(|event| event::REASON.get(event) == reason);
-        events.find(|event| event::MESSAGE.get(event).contains(&quoted_image))
+        events.find(|event| image_pull::image_of_event(event::MESSAGE.get(event)) == Some(image))
     };
-    let pulling = find_event("Pulling").filter(|_| find_event("Pulled").is_none())?;
+    if find_event("Pulled").is_some() {
+        return None;
+    }
+    let pulling = find_event("Pulling")?;
     let since = since(event::LAST_TIMESTAMP.text(pulling), facts.now);
     let summary = format!("is waiting for the image {image}, which node {node} has been pulling{since}.");
     let fix =
@@ -65,10 +69,10 @@ pub(crate) fn explain_running_pull(
 }
 
 /// Why the node does not try to pull a missing image.
-fn reason_for_not_pulling(container: &ContainerInfo<'_>, cause: &str) -> Option<&'static str> {
+fn reason_for_not_pulling(container: &ContainerInfo<'_>, problem: ImageProblem) -> Option<&'static str> {
     if container.waiting_reason() == "ErrImageNeverPull" {
         Some("the imagePullPolicy is Never")
-    } else if !cause.contains("is not on this node") {
+    } else if problem != ImageProblem::NotOnNode {
         None
     } else if registry_host(container.image()) == "xebec.local" {
         Some("names under xebec.local are never pulled")
@@ -77,34 +81,33 @@ fn reason_for_not_pulling(container: &ContainerInfo<'_>, cause: &str) -> Option<
     }
 }
 
-/// The fix for a failed pull. `None` if the cause is not a pull's.
-fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, cause: &str) -> Option<String> {
+/// The fix for a failed pull.
+fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, kind: PullErrorKind) -> String {
     let registry = registry_host(image);
     let node = pod::spec::NODE_NAME.get(pod);
     let settings = format!("in /etc/xebec/registries.yaml on {node} and restart its agent");
-    Some(match cause.split_once(": ")?.0 {
-        "invalid name" => NAME_FIX.to_owned(),
-        "not found" => format!("Correct the name or the tag, or push the image to {registry}."),
-        "access denied" => credentials_fix(facts, pod, registry),
-        "certificate error" => format!(
+    match kind {
+        PullErrorKind::InvalidName => NAME_FIX.to_owned(),
+        PullErrorKind::NotFound => format!("Correct the name or the tag, or push the image to {registry}."),
+        PullErrorKind::Credentials => credentials_fix(facts, pod, registry),
+        PullErrorKind::Certificate => format!(
             "Correct what the error names in the certificate of {registry}. If a private CA signed it, \
              set configs.\"{registry}\".tls.ca_file {settings}."
         ),
-        "network error" => format!(
+        PullErrorKind::Network => format!(
             "Check that {node} can resolve and reach {registry}. Behind a proxy, set HTTPS_PROXY for the agent. \
              For a mirror or plain HTTP, set mirrors.\"{registry}\".endpoint {settings}. Without a network, \
              use `xebec image import`."
         ),
-        "rate limited" => {
+        PullErrorKind::RateLimit => {
             format!("Wait for the next attempt, log in with imagePullSecrets, or set a mirror {settings}.")
         }
-        "unsupported platform" => "Use an image that is built for the node's architecture.".to_owned(),
-        "corrupt image" => format!("Push the image to {registry} again."),
-        "disk error" => {
+        PullErrorKind::Platform => "Use an image that is built for the node's architecture.".to_owned(),
+        PullErrorKind::Corrupt => format!("Push the image to {registry} again."),
+        PullErrorKind::Disk => {
             format!("Check the disk of the data_dir on {node}, and free up space with `xebec image prune`.")
         }
-        _ => return None,
-    })
+    }
 }
 
 /// Registries also deny access to repositories that do not exist, so the name may be the mistake.

@@ -3,6 +3,7 @@
 
 use xebec_api::object::Object;
 use xebec_model::event;
+use xebec_model::messages::container_start::StartProblem;
 
 use super::unbound_claim;
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -15,12 +16,14 @@ use crate::wording::{inline_message, list};
 /// Explains a container whose environment refers to a missing object or key.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let message = inline_message(container.waiting_message());
-    let fix = if message.contains("runAsNonRoot") || message.contains("non-root") {
-        "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root user."
-    } else if message.contains("the image's USER") {
-        "Set securityContext.runAsUser and runAsGroup, or build the image with another USER."
-    } else {
-        "Correct the pod's manifest."
+    let fix = match StartProblem::parse(&message) {
+        Some(StartProblem::RunsAsRoot) => {
+            "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root user."
+        }
+        Some(StartProblem::InvalidImageUser) => {
+            "Set securityContext.runAsUser and runAsGroup, or build the image with another USER."
+        }
+        _ => "Correct the pod's manifest.",
     };
     explain_missing_or(facts, pod, container, message, fix)
 }

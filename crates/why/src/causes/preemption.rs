@@ -2,6 +2,7 @@
 
 use xebec_api::object::Object;
 use xebec_model::event::involved_object;
+use xebec_model::messages::preemption::preemptor_uid;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::{ConditionStatus, condition, event, pod};
 
@@ -53,8 +54,7 @@ pub(crate) fn describe_removed_victim(
 
 /// The Event names the preemptor only by its uid.
 fn victim_summary(facts: &ClusterFacts, event: Option<&Object>) -> String {
-    let uid = event
-        .and_then(|event| event::MESSAGE.get(event).strip_prefix("Preempted by pod ")?.split(' ').next());
+    let uid = event.and_then(|event| preemptor_uid(event::MESSAGE.get(event)));
     let preemptor = facts.objects("Pod").find(|pod| Some(pod.uid()) == uid);
     let name = preemptor.map(|pod| format!(", {}/{}", pod.namespace(), pod.name())).unwrap_or_default();
     format!("was preempted to make room for a pod of higher priority{name}.")

@@ -4,7 +4,8 @@
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_model::field::IntOrString;
-use xebec_model::{Probe, container, event, probe};
+use xebec_model::messages::probe::{ProbeKind, ProbeResult, output};
+use xebec_model::{Probe, event, probe};
 
 use super::{log_clue, service_dependency};
 use crate::evidence::cluster_facts::{ClusterFacts, occurrences};
@@ -16,91 +17,20 @@ use crate::wording::{ago, alternatives, count, inline_message, since};
 /// The time after its start in which a container may not listen yet.
 const STARTING_SECONDS: i64 = 30;
 
-/// One of the three probes of a container.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProbeKind {
-    Startup,
-    Readiness,
-    Liveness,
-}
-
-impl ProbeKind {
-    /// The word in front of `probe` within a sentence.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Startup => "startup",
-            Self::Readiness => "readiness",
-            Self::Liveness => "liveness",
-        }
-    }
-
-    /// The container's probe of this kind.
-    pub(crate) fn find<'a>(self, container: &ContainerInfo<'a>) -> Option<&'a Probe> {
-        let field = match self {
-            Self::Startup => container::STARTUP_PROBE,
-            Self::Readiness => container::READINESS_PROBE,
-            Self::Liveness => container::LIVENESS_PROBE,
-        };
-        field.find(container.spec)
-    }
-
-    /// How the message of a failure event starts.
-    fn failure_prefix(self) -> &'static str {
-        match self {
-            Self::Startup => "Startup probe failed",
-            Self::Readiness => "Readiness probe failed",
-            Self::Liveness => "Liveness probe failed",
-        }
-    }
-}
-
-/// The result of a failed probe.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ProbeResult {
-    /// There is no event about the probe.
-    Unknown,
-    /// The connection was refused.
-    Refused,
-    /// The application answered with this HTTP status.
-    Status(u16),
-    /// There was no answer in time.
-    Timeout,
-    /// Any other result, such as the output of a command.
-    Other(String),
-}
-
-impl ProbeResult {
-    pub(crate) fn from_event(event: &Object) -> Self {
-        let output = failure_text(event);
-        let lower = output.to_ascii_lowercase();
-        let after = lower.split_once("statuscode: ").or_else(|| lower.split_once("status code: "));
-        let code = after.and_then(|(_, code)| code.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok());
-        if let Some(code) = code {
-            return Self::Status(code);
-        }
-        if lower.contains("refused") {
-            return Self::Refused;
-        }
-        if ["no answer within", "timed out", "timeout", "deadline exceeded"]
-            .iter()
-            .any(|it| lower.contains(it))
-        {
-            return Self::Timeout;
-        }
-        Self::Other(output)
-    }
+/// The result that an event about a failed probe reports.
+pub(crate) fn result_of(event: &Object) -> ProbeResult {
+    ProbeResult::parse(failure_text(event))
 }
 
 /// The message of a probe event, without the common prefix.
 fn failure_text(event: &Object) -> String {
-    let message = event::MESSAGE.get(event);
-    inline_message(message.split_once("probe failed: ").map_or(message, |(_, detail)| detail))
+    inline_message(output(event::MESSAGE.get(event)))
 }
 
 /// Explains why a running container is not ready.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let starting = ProbeKind::Startup.find(container).filter(|_| !container.is_started());
-    let (kind, probe) = match (starting, ProbeKind::Readiness.find(container)) {
+    let starting = ProbeKind::Startup.find(container.spec).filter(|_| !container.is_started());
+    let (kind, probe) = match (starting, ProbeKind::Readiness.find(container.spec)) {
         (Some(probe), _) => (ProbeKind::Startup, probe),
         (None, Some(probe)) => (ProbeKind::Readiness, probe),
         (None, None) => return explain_just_started(facts, pod, container),
@@ -117,10 +47,15 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
         return Explanation::unhealthy(pod, summary)
             .fix("Check again in a few seconds, since nothing has failed so far.");
     };
-    let result = ProbeResult::from_event(event);
+    let result = result_of(event);
     // An application that answers with an error or not at all often waits for another service.
-    let may_wait =
-        matches!(result, ProbeResult::Status(500..=599) | ProbeResult::Timeout | ProbeResult::Other(_));
+    let may_wait = matches!(
+        result,
+        ProbeResult::Status(500..=599)
+            | ProbeResult::Timeout
+            | ProbeResult::NoSuchPort(_)
+            | ProbeResult::Other(_)
+    );
     let dependency =
         may_wait.then(|| service_dependency::explain(facts, pod, container, &log.lines)).flatten();
     let explanation = match dependency {
@@ -199,11 +134,11 @@ fn cause_and_fix(
                 format!("Run {logs} to see what delays it, or raise the probe's timeoutSeconds."),
             )
         }
-        ProbeResult::Other(output) if probe::EXEC.is_set(probe) => (
+        ProbeResult::NoSuchPort(output) | ProbeResult::Other(output) if probe::EXEC.is_set(probe) => (
             format!("fails its exec probe: {output}"),
             format!("Fix the reported problem, or correct the probe's command (see {logs})."),
         ),
-        ProbeResult::Other(output) => (
+        ProbeResult::NoSuchPort(output) | ProbeResult::Other(output) => (
             format!("fails its probe: {output}"),
             format!("Correct the probe, or check the container's log with {logs}."),
         ),
@@ -239,7 +174,7 @@ pub(crate) fn latest_failure<'a>(
 ) -> Option<&'a Object> {
     let events = facts.events(pod).filter(|event| {
         event::REASON.get(event) == "Unhealthy"
-            && event::MESSAGE.get(event).starts_with(kind.failure_prefix())
+            && ProbeKind::of_failure(event::MESSAGE.get(event)) == Some(kind)
             && is_about(event, container)
     });
     events.max_by_key(|event| event_time::last_observed_at(event))
@@ -294,9 +229,10 @@ pub(crate) fn undeclared_port_fix(
     };
     // An answer shows that the port is open, declared or not.
     let is_unanswered = match result {
-        ProbeResult::Status(_) => false,
-        ProbeResult::Other(output) => output.contains("there is no port"),
-        ProbeResult::Refused | ProbeResult::Timeout | ProbeResult::Unknown => true,
+        ProbeResult::Status(_) | ProbeResult::Other(_) => false,
+        ProbeResult::NoSuchPort(_) | ProbeResult::Refused | ProbeResult::Timeout | ProbeResult::Unknown => {
+            true
+        }
     };
     (is_unanswered && !is_declared && !declared.is_empty()).then(|| {
         format!(

@@ -7,11 +7,11 @@
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, REASON, STARTED_AT};
+use xebec_model::messages::probe::{ProbeKind, ProbeResult};
 use xebec_model::{Probe, event, pod, probe};
 
 use super::probe::{
-    ProbeKind, ProbeResult, describe_failures, describe_request, is_about, latest_failure,
-    undeclared_port_fix,
+    describe_failures, describe_request, is_about, latest_failure, result_of, undeclared_port_fix,
 };
 use super::service_dependency;
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -95,7 +95,7 @@ pub(crate) fn explain(
     let kill = last_kill(facts, pod, container)?;
     let log = log_tail::for_last_run(facts, pod, container);
     let failure_event = latest_failure(facts, pod, container, kill.kind);
-    let result = failure_event.map_or(ProbeResult::Unknown, ProbeResult::from_event);
+    let result = failure_event.map_or(ProbeResult::Unknown, result_of);
     let probe = kill.description();
     let (cause, fixes) = if let Some(fix) = undeclared_port_fix(container, kill.probe, &result) {
         (format!("is killed by its {probe}, which checks a port where nothing is listening"), vec![fix])
@@ -157,10 +157,8 @@ fn kill_from_event<'a>(
     let killing =
         facts.events(pod).filter(|event| event::REASON.get(event) == "Killing" && is_about(event, container));
     let killing = killing.max_by_key(|event| event_time::last_observed_at(event))?;
-    let kind = [ProbeKind::Liveness, ProbeKind::Startup]
-        .into_iter()
-        .find(|kind| event::MESSAGE.get(killing).contains(&format!("failed {} probe", kind.name())))?;
-    let probe = kind.find(container)?;
+    let kind = ProbeKind::of_kill(event::MESSAGE.get(killing))?;
+    let probe = kind.find(container.spec)?;
     let run_seconds =
         time::parse(event_time::last_observed_at(killing))?.as_second() - last_start_time(container)?;
     // An event before the start belongs to an earlier run.
@@ -187,7 +185,7 @@ fn kill_from_timing<'a>(
         code == 0 && (events_expired || latest_failure(facts, pod, container, kind).is_some())
     };
     let probes = [ProbeKind::Startup, ProbeKind::Liveness];
-    let mut probes = probes.into_iter().filter_map(|kind| Some((kind, kind.find(container)?)));
+    let mut probes = probes.into_iter().filter_map(|kind| Some((kind, kind.find(container.spec)?)));
     let grace = pod::spec::TERMINATION_GRACE_PERIOD_SECONDS.find(pod);
     probes.find_map(|(kind, probe)| {
         let timing = ProbeTiming::from_probe(probe);

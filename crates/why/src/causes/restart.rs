@@ -2,10 +2,10 @@
 //! and when the next run starts. The pod's status is sufficient, so this also works after its
 //! events have expired.
 
-use jiff::SignedDuration;
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, MESSAGE, REASON, SIGNAL, STARTED_AT};
+use xebec_model::messages::container_start::{StartProblem, crash_loop_pause};
 use xebec_model::pod::phase;
 use xebec_model::{ContainerStateTerminated, PodPhase, RestartPolicy, pod};
 
@@ -175,9 +175,7 @@ fn describe_history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Opti
 
 /// When the next restart is due, from the back-off in the container's status.
 fn describe_next_restart(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
-    let message = container.waiting_message();
-    let back_off = message.strip_prefix("back-off ")?.split_whitespace().next()?;
-    let back_off = back_off.parse::<SignedDuration>().ok()?.as_secs();
+    let back_off = crash_loop_pause(container.waiting_message())?.as_secs();
     let finished = FINISHED_AT.find(container.last_termination()?)?.as_second();
     let remaining = finished + back_off - facts.now;
     Some(match remaining {
@@ -218,7 +216,7 @@ fn cause_and_fix(
             "was lost when its node or its agent went down".to_owned(),
             "Wait for it to restart automatically.".to_owned(),
         ),
-        ("StartError", ..) if message.to_lowercase().contains("exec format error") => (
+        ("StartError", ..) if StartProblem::parse(&message) == Some(StartProblem::WrongArchitecture) => (
             format!("failed to start ({message}) because its image is for a different CPU architecture"),
             "Use an image that is built for the node's architecture.".to_owned(),
         ),

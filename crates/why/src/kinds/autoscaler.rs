@@ -3,13 +3,12 @@
 use xebec_api::object::Object;
 use xebec_model::horizontal_pod_autoscaler::spec::scale_target_ref;
 use xebec_model::horizontal_pod_autoscaler::status;
+use xebec_model::messages::autoscaler::{self, MetricProblem};
 use xebec_model::{ConditionStatus, condition};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::{count, inline_message};
-
-const METRIC_FAILURE_PREFIX: &str = "the HPA was unable to compute the replica count: ";
 
 /// Explains the state of a HorizontalPodAutoscaler.
 pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation {
@@ -19,9 +18,7 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
     let command = |words: String| facts.command(autoscaler.namespace(), words);
     let failed = |kind| condition::find_with(autoscaler, kind, ConditionStatus::False);
     if let Some(failure) = failed("AbleToScale").or_else(|| failed("ScalingActive")) {
-        let message = condition::MESSAGE.get(failure).trim_start_matches(METRIC_FAILURE_PREFIX);
-        let cause = message.strip_prefix("the HPA controller was").and_then(|rest| rest.split_once(": "));
-        let cause = inline_message(cause.map_or(message, |(_, cause)| cause));
+        let cause = inline_message(autoscaler::cause(condition::MESSAGE.get(failure)));
         let fix = match condition::REASON.get(failure) {
             "FailedGetScale" => "Create the target, or correct spec.scaleTargetRef.".to_owned(),
             "FailedUpdateScale" => "Change the policy or webhook that rejects the new size.".to_owned(),
@@ -30,13 +27,7 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
             }
             "AmbiguousSelector" => "Delete one of the two, and put all metrics into the other.".to_owned(),
             "InvalidSelector" => "Set labelSelectorPath in the definition of the target's kind.".to_owned(),
-            _ if cause.contains("missing request for") => {
-                "Add this request to the target's pod template.".to_owned()
-            }
-            _ if cause.contains("cluster.disable") => "Install metrics-server.".to_owned(),
-            _ if cause.contains("APIService") => {
-                "Check the metrics adapter with `xctl get apiservices`.".to_owned()
-            }
+            _ if let Some(problem) = MetricProblem::parse(&cause) => metric_fix(problem).to_owned(),
             "FailedGetResourceMetric" => {
                 let why = command(format!("why {argument}"));
                 format!("If this lasts more than a minute, check its pods with {why}.")
@@ -67,4 +58,12 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
         _ => "its metrics ask for that",
     };
     Explanation::healthy(autoscaler, format!("is healthy: it {holds}, because {why}."))
+}
+
+fn metric_fix(problem: MetricProblem) -> &'static str {
+    match problem {
+        MetricProblem::MissingRequest => "Add this request to the target's pod template.",
+        MetricProblem::SwitchedOff => "Install metrics-server.",
+        MetricProblem::Adapter => "Check the metrics adapter with `xctl get apiservices`.",
+    }
 }

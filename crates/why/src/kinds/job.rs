@@ -4,6 +4,7 @@ use xebec_api::object::Object;
 use xebec_kinds::batch::external_controller;
 use xebec_model::field::{Field, Integer};
 use xebec_model::job::{spec, status};
+use xebec_model::messages::failure_policy::matched_pod;
 use xebec_model::pod::{is_terminal, phase};
 use xebec_model::{Condition, ConditionStatus, PodPhase, RestartPolicy, condition, event, object};
 
@@ -44,7 +45,7 @@ pub(crate) fn explain(facts: &ClusterFacts, job: &Object) -> Explanation {
 fn explain_failure(facts: &ClusterFacts, job: &Object, failed: &Condition) -> Explanation {
     let failure = Explanation::unhealthy(job, format!("{}.", outcome(job, failed)));
     // A failure policy names the pod that matched it.
-    let is_named = |pod: &&Object| condition::MESSAGE.get(failed).contains(&format!("/{} ", pod.name()));
+    let is_named = |pod: &&Object| matched_pod(condition::MESSAGE.get(failed)) == Some(pod.name());
     let pod = facts.owned("Pod", job).into_iter().find(is_named).or_else(|| newest_failed_pod(facts, job));
     // The Job itself has stopped the pods that are being deleted.
     if let Some(pod) = pod.filter(|pod| !pod.is_terminating()) {

@@ -1,6 +1,7 @@
 //! Explains the external addresses of a Service. Clients inside the cluster do not depend on them.
 
 use xebec_api::object::Object;
+use xebec_model::messages::port_conflict::PortConflict;
 use xebec_model::service::{spec, status};
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{ConditionStatus, condition, event, load_balancer_ingress};
@@ -24,9 +25,13 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
 fn port_problem(service: &Object) -> Option<Explanation> {
     let error = condition::find_with(service, LOAD_BALANCER_PORTS_ERROR, ConditionStatus::True)?;
     let message = inline_message(condition::MESSAGE.get(error));
-    let (cause, fix) = message.split_once(": choose ").unwrap_or((&message, "another port in spec.ports"));
-    let summary = format!("lacks an external port: {cause}.");
-    Some(Explanation::unhealthy(service, summary).fix(format!("Choose {fix}.")))
+    let PortConflict { cause, is_with_ingress } = PortConflict::parse(&message);
+    let fix = if is_with_ingress {
+        "Choose another port in spec.ports, or expose the Service with an Ingress."
+    } else {
+        "Choose another port in spec.ports."
+    };
+    Some(Explanation::unhealthy(service, format!("lacks an external port: {cause}.")).fix(fix))
 }
 
 fn address_problem(facts: &ClusterFacts, service: &Object) -> Option<Explanation> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use xebec_model::field::IntOrString;
+use xebec_model::messages::probe::NO_SUCH_PORT;
 use xebec_model::{
     Container, ExecAction, HttpGetAction, Probe, container, container_port, exec_action, grpc_action,
     http_get_action, probe,
@@ -107,7 +108,6 @@ async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> R
     }
 }
 
-/// `xctl why` recognizes the errors by the words "there is no port".
 fn resolve_port(container: &Container, port: Option<IntOrString<'_>>) -> Result<u16, String> {
     let number = match port {
         None => 0,
@@ -115,11 +115,10 @@ fn resolve_port(container: &Container, port: Option<IntOrString<'_>>) -> Result<
         Some(IntOrString::String(name)) => {
             let named =
                 container::PORTS.get(container).find(|port| container_port::NAME.find(port) == Some(name));
-            container_port::CONTAINER_PORT
-                .get(named.ok_or_else(|| format!("there is no port named {name:?}"))?)
+            container_port::CONTAINER_PORT.get(named.ok_or_else(|| format!("{NO_SUCH_PORT} named {name:?}"))?)
         }
     };
-    u16::try_from(number).map_err(|_| format!("there is no port {number}"))
+    u16::try_from(number).map_err(|_| format!("{NO_SUCH_PORT} {number}"))
 }
 
 pub(super) fn seconds(value: Option<i64>, default: u64) -> Duration {

@@ -10,6 +10,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use url::{Position, Url};
+use xebec_model::messages::probe::bad_status;
 use xebec_model::{HttpGetAction, UriScheme, http_get_action, http_header};
 
 use super::attempt::ProbeSuccess;
@@ -177,7 +178,7 @@ async fn read_response(response: Response<Incoming>) -> Result<ProbeResponse, St
                 .to_bytes();
             Ok(ProbeResponse::Redirect { location, body: String::from_utf8_lossy(&body).into_owned() })
         }
-        code => Err(format!("HTTP probe failed with statuscode: {code}")),
+        code => Err(bad_status(code)),
     }
 }
 

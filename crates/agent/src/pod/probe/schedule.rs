@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
+use xebec_model::messages::probe::PROBE_FAILED;
 use xebec_model::{Container, Probe, container, probe};
 
 use xebec_api::excerpt::shorten;
@@ -177,7 +178,7 @@ impl ContainerProber {
     }
 
     async fn report_probe_failure(&self, kind: &str, message: &str) {
-        let message = shorten(format!("{kind} probe failed: {message}"), MAX_MESSAGE_BYTES);
+        let message = shorten(format!("{kind} {PROBE_FAILED}{message}"), MAX_MESSAGE_BYTES);
         self.send(WorkerMessage::ProbeFailed { run: self.target.run.clone(), message }).await;
     }
 

@@ -1,5 +1,6 @@
 //! Why a container did not start, with the reasons and event messages of Kubernetes.
 
+use xebec_model::messages::image_pull;
 use xebec_model::{Container, container};
 use xebec_runtime::RuntimeError;
 use xebec_runtime::image::NameError;
@@ -50,7 +51,7 @@ impl StartError {
     }
 
     pub(crate) fn pull_backoff(image: &str, cause: &str) -> Self {
-        let message = format!("Back-off pulling image {image:?}: ErrImagePull: {cause}");
+        let message = image_pull::back_off(image, cause);
         Self { cause: StartFailure::PullBackOff { image: image.to_owned() }, message }
     }
 

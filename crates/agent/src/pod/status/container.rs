@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
 use xebec_model::container_status::{self, last_state, state};
+use xebec_model::messages::container_start::crash_loop;
 use xebec_model::{
     Container, ContainerStateTerminated, ContainerStatus, VolumeMount, VolumeMountStatus, container,
     container_state, container_state_terminated, pod, volume_mount, volume_mount_status,
@@ -328,10 +329,7 @@ fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedS
 
 fn crash_loop_state(input: &StatusInput<'_>, container: &Container, backoff_count: u32) -> Value {
     let pause = backoff(backoff_count).as_secs();
-    let pause = if pause < 60 { format!("{pause}s") } else { format!("{}m{}s", pause / 60, pause % 60) };
-    let container = container::NAME.get(container);
-    let pod = full_name(input.pod);
-    let message = format!("back-off {pause} restarting failed container={container} pod={pod}");
+    let message = crash_loop(pause, container::NAME.get(container), &full_name(input.pod));
     json!({"waiting": {"reason": "CrashLoopBackOff", "message": message}})
 }
 

@@ -3,6 +3,7 @@
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::messages::pod_rejection::missing_priority_class;
 use xebec_model::pod::{SYSTEM_PRIORITIES, spec};
 use xebec_model::{PreemptionPolicy, priority_class};
 
@@ -29,7 +30,7 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
         "" => default_class(admission),
         name => {
             let found = find_class(admission, name);
-            Some(found.ok_or_else(|| refused(format!("no PriorityClass with name {name} was found")))?)
+            Some(found.ok_or_else(|| refused(missing_priority_class(name)))?)
         }
     };
     let (value, policy) =

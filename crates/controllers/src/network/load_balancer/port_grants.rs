@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 
 use xebec_api::object::Object;
 use xebec_model::built_in_ingress::is_ingress_service;
+use xebec_model::messages::port_conflict::PortConflict;
 use xebec_service_routes::Protocol;
 use xebec_service_routes::load_balancer::{IN_USE_SINCE, TransportPort, declared_ports, granted_ports};
 
@@ -86,10 +87,7 @@ impl<'a> PortOwners<'a> {
     }
 
     fn conflict_message(&self, port: TransportPort, owner: &str) -> String {
-        let alternative = match self.0.get(&port) {
-            Some(PortOwner::Ingress) => ", or expose the Service with an Ingress",
-            _ => "",
-        };
-        format!("port {port} belongs to {owner}: choose another port in spec.ports{alternative}")
+        let is_with_ingress = matches!(self.0.get(&port), Some(PortOwner::Ingress));
+        PortConflict { cause: &format!("port {port} belongs to {owner}"), is_with_ingress }.to_string()
     }
 }

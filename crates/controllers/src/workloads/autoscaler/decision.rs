@@ -4,6 +4,7 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::messages::autoscaler::CANNOT_COMPUTE;
 use xebec_model::pod::is_terminal;
 use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 
@@ -123,10 +124,7 @@ impl ScalingRound<'_> {
                     statuses.push(json!({"type": ""}).into());
                     let reason = format!("FailedGet{}Metric", metric.kind);
                     report.warn(&reason, error.clone());
-                    failure.get_or_insert((
-                        reason,
-                        format!("the HPA was unable to compute the replica count: {error}"),
-                    ));
+                    failure.get_or_insert((reason, format!("{CANNOT_COMPUTE}{error}")));
                 }
             }
         }

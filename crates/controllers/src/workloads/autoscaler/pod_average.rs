@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::metric_query::{MetricQuery, MetricSample, MetricSubject};
 use xebec_model::ConditionStatus::False;
+use xebec_model::messages::autoscaler::MISSING_REQUEST;
 use xebec_model::{PodPhase, condition, container, pod};
 
 use super::memory::is_within;
@@ -92,7 +93,7 @@ pub(super) fn propose(
         return Err("did not receive metrics for targeted pods (pods might be unready)".to_owned());
     }
     if needs_requests && measured.requests <= 0 {
-        return Err(format!("missing request for {}: the pods request 0", query.metric));
+        return Err(format!("{MISSING_REQUEST} {}: the pods request 0", query.metric));
     }
     let direction_of = |ratio: UsageRatio| ratio.value.cmp(&ratio.target);
     let direction = direction_of(measured.ratio(target));
@@ -167,7 +168,7 @@ fn request_millis(pod: &Object, resource: &str, only: Option<&str>) -> Result<i1
         let name = container::NAME.get(container);
         if only.is_none_or(|only| only == name) {
             let missing =
-                || format!("missing request for {resource} in container {name} of Pod {}", pod.name());
+                || format!("{MISSING_REQUEST} {resource} in container {name} of Pod {}", pod.name());
             let request = container::resources::REQUESTS.get(container).get(resource).ok_or_else(missing)?;
             total = Some(request.millis().saturating_add(total.unwrap_or_default()));
         }

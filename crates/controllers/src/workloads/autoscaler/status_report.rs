@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::messages::autoscaler::CANNOT_UPDATE_SCALE;
 use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 
 use crate::conditions::{self, NewCondition};
@@ -58,7 +59,7 @@ impl<'a> StatusReport<'a> {
     pub(super) fn rescale_failed(&mut self, error: &str) {
         let replicas = hpa::status::DESIRED_REPLICAS.get(self.autoscaler);
         self.warn("FailedRescale", format!("New size: {replicas}; error: {error}"));
-        let message = format!("the HPA controller was unable to update the target scale: {error}");
+        let message = format!("{CANNOT_UPDATE_SCALE}{error}");
         self.set(ABLE_TO_SCALE, false, "FailedUpdateScale", message);
     }
 

@@ -2,6 +2,7 @@
 
 use xebec_api::object::Object;
 use xebec_model::job::spec;
+use xebec_model::messages::failure_policy::{matched_condition, matched_exit_code};
 use xebec_model::{
     ConditionStatus, PodFailureAction, PodFailurePolicyRule, condition, container_status, pod,
     pod_failure_policy_on_pod_conditions_pattern as pattern, pod_failure_policy_rule as rule,
@@ -39,13 +40,7 @@ fn match_exit_code(rule: &PodFailurePolicyRule, pod: &Object) -> Option<String> 
         let matches = code != 0
             && rule::on_exit_codes::OPERATOR.get(rule) == operator
             && rule::on_exit_codes::CONTAINER_NAME.find(rule).is_none_or(|only| only == name);
-        matches.then(|| {
-            format!(
-                "Container {name} for pod {}/{} failed with exit code {code}",
-                pod.namespace(),
-                pod.name()
-            )
-        })
+        matches.then(|| matched_exit_code(pod, name, code))
     })
 }
 
@@ -54,7 +49,6 @@ fn match_condition(rule: &PodFailurePolicyRule, pod: &Object) -> Option<String> 
         let kind = pattern::TYPE.get(pattern);
         // An earlier release did not set this default.
         let status = pattern::STATUS.non_empty(pattern).unwrap_or(ConditionStatus::True.as_str());
-        (condition::STATUS.text(condition::get(pod, kind)) == status)
-            .then(|| format!("Pod {}/{} has condition {kind}", pod.namespace(), pod.name()))
+        (condition::STATUS.text(condition::get(pod, kind)) == status).then(|| matched_condition(pod, kind))
     })
 }

@@ -8,6 +8,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
 use xebec_controllers::{EventRecord, EventType};
+use xebec_model::messages::preemption::preempted_by;
 use xebec_model::{ConditionStatus, condition};
 use xebec_scheduler::{Nomination, PodReference};
 use xebec_state::Key;
@@ -22,7 +23,7 @@ const MAX_CONCURRENT_DELETES: usize = 16;
 impl DecisionWriter {
     /// Returns false if this has to be tried again.
     pub(super) async fn delete_victims(&self, preemptor: &Object, nomination: &Nomination) -> bool {
-        let message = format!("Preempted by pod {} on node {}", preemptor.uid(), nomination.node);
+        let message = preempted_by(preemptor.uid(), &nomination.node);
         for chunk in nomination.victims.chunks(MAX_CONCURRENT_DELETES) {
             let results = join_all(chunk.iter().map(|victim| self.delete_victim(victim, &message))).await;
             let error =

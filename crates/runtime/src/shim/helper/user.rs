@@ -5,20 +5,21 @@
 use std::io::Read;
 use std::path::Path;
 
+use xebec_model::messages::container_start::{IMAGE_USER, RUNS_AS_ROOT};
+
 use crate::image::RootedDir;
 use crate::{ContainerSecurity, MAX_ID};
 
 /// The maximum size of a passwd or group file.
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
-const IMAGE_USER: &str = "the image's USER";
 const PASSWD_FILE: &str = "the image's /etc/passwd";
 const GROUP_FILE: &str = "the image's /etc/group";
 
 /// Why a container has no user.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum UserError {
-    #[error("container has runAsNonRoot and image will run as root: set runAsUser")]
+    #[error("{RUNS_AS_ROOT}")]
     Root,
     #[error("the image has no user {0:?} in /etc/passwd")]
     UnknownUser(String),
