@@ -20,7 +20,7 @@ use xebec_service_routes::route_budget::services_over_budget;
 
 use crate::access::AccessPolicy;
 use crate::pattern::BoundedRegex;
-use crate::problem::UNSUPPORTED_BACKEND;
+use crate::problem::ProblemReason;
 use crate::route_policy::{CanaryBackend, RoutePolicy};
 
 /// How many ports of a Service a message lists.
@@ -115,11 +115,11 @@ pub(crate) enum BackendError<'a> {
 
 impl BackendError<'_> {
     /// The reason of the event that reports it.
-    pub(crate) fn reason(&self) -> &'static str {
+    pub(crate) fn reason(&self) -> ProblemReason {
         match self {
-            Self::NotAService | Self::ExternalName(_) => UNSUPPORTED_BACKEND,
-            Self::ServiceNotFound { .. } => "ServiceNotFound",
-            Self::PortNotFound { .. } => "PortNotFound",
+            Self::NotAService | Self::ExternalName(_) => ProblemReason::UnsupportedBackend,
+            Self::ServiceNotFound { .. } => ProblemReason::ServiceNotFound,
+            Self::PortNotFound { .. } => ProblemReason::PortNotFound,
         }
     }
 }

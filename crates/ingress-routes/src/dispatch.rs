@@ -52,6 +52,6 @@ impl IngressTable {
             None if is_shared_port(arrival.pod_port) => self.find(host, request.uri().path())?,
             None => None,
         };
-        backend.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))
+        backend.ok_or(ErrorReason::new(StatusCode::NOT_FOUND, "no rule for this host and path"))
     }
 }

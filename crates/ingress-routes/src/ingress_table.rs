@@ -18,7 +18,7 @@ use crate::route_policy::ErrorReason;
 use crate::rules::HostRules;
 
 const AMBIGUOUS_PATH: ErrorReason =
-    (StatusCode::BAD_REQUEST, "the path may be read as that of two protected rules");
+    ErrorReason::new(StatusCode::BAD_REQUEST, "the path may be read as that of two protected rules");
 
 /// The backends by host and path, and the certificates by server name.
 #[derive(Clone, Debug, Default)]

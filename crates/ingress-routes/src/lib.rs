@@ -39,10 +39,7 @@ pub use backend::IngressBackend;
 pub use ingress_table::IngressTable;
 pub use nginx_annotations::{access_policy, is_passthrough, only_redirects};
 pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY};
-pub use problem::{
-    CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem, REFUSED_BY_OTHER,
-    UNSUPPORTED_BACKEND,
-};
+pub use problem::{IngressProblem, ProblemReason};
 pub use route_policy::{
     BODY_TOO_LARGE, EndpointProtocol, EndpointTimeouts, EndpointVerification, ErrorReason, ForwardingPlan,
     RequestMirror, RetryPolicy, RouteDecision, RoutePolicy, RoutedRequest,

@@ -42,7 +42,8 @@ const CORS_METHODS: &str = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
 const CORS_HEADERS: &str = "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization";
 const CORS_MAX_AGE_SECONDS: u32 = 1_728_000;
 const TOTAL_WEIGHT: NonZeroU32 = NonZeroU32::new(100).expect("not zero");
-const UNUSABLE: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "an annotation of the Ingress is invalid");
+const UNUSABLE: ErrorReason =
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "an annotation of the Ingress is invalid");
 
 pub(crate) fn is_implemented(key: &str) -> bool {
     key.strip_prefix(PREFIX).is_some_and(|name| NAMES.split_whitespace().any(|known| known == name))

@@ -17,7 +17,7 @@ const MAX_NAMESPACE_BYTES: usize = 4 << 20;
 const MAX_WORK: usize = 128 << 20;
 const SCAN_WORK_PER_BYTE: usize = 32;
 const TOO_MUCH_WORK: ErrorReason =
-    (StatusCode::URI_TOO_LONG, "the request is too long for the patterns of this host");
+    ErrorReason::new(StatusCode::URI_TOO_LONG, "the request is too long for the patterns of this host");
 
 /// Why a pattern is not used.
 #[derive(Debug, thiserror::Error)]

@@ -1,21 +1,43 @@
 //! Problems in Ingress rules, described for the user.
 
+use std::fmt;
+
 use xebec_api::object::Object;
 
-/// The reason of a rule or certificate that an older Ingress has too.
-pub const CONFLICT: &str = "Conflict";
-/// The reason of a rule that answers 403 because of the annotations of another Ingress.
-pub const REFUSED_BY_OTHER: &str = "RestrictedByOtherIngress";
-/// The reason of a rule whose backend is not a Service with endpoints.
-pub const UNSUPPORTED_BACKEND: &str = "UnsupportedBackend";
-/// The reason of an annotation whose value cannot be read.
-pub const INVALID_ANNOTATION: &str = "InvalidAnnotation";
-/// The reason of a path that is not a usable regular expression.
-pub const INVALID_PATTERN: &str = "InvalidPattern";
-/// The reason of a canary's rule that no other Ingress has.
-pub const CANARY_WITHOUT_RULE: &str = "CanaryWithoutRule";
-
 const MAX_QUOTED_BYTES: usize = 128;
+
+/// What is wrong with an Ingress. The name of a variant is the reason of its event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ProblemReason {
+    /// A canary has a rule that no other Ingress has.
+    CanaryWithoutRule,
+    /// An older Ingress has the same rule or certificate.
+    Conflict,
+    /// An annotation's value cannot be read.
+    InvalidAnnotation,
+    /// A path is not a usable regular expression.
+    InvalidPattern,
+    /// Further problems are not reported.
+    MoreProblems,
+    /// A backend's Service lacks the port.
+    PortNotFound,
+    /// A rule answers 403 because of the annotations of another Ingress.
+    RestrictedByOtherIngress,
+    /// The Ingress answers 403 because of its own annotations.
+    RestrictionNotEnforced,
+    /// A certificate's Secret does not exist.
+    SecretNotFound,
+    /// A backend's Service does not exist.
+    ServiceNotFound,
+    /// A backend is not a Service with endpoints.
+    UnsupportedBackend,
+}
+
+impl fmt::Display for ProblemReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
 
 /// A rule of an Ingress that cannot work.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,14 +46,14 @@ pub struct IngressProblem {
     pub namespace: String,
     /// The name of the Ingress.
     pub ingress: String,
-    /// The reason in CamelCase, such as `ServiceNotFound`.
-    pub reason: &'static str,
+    /// The kind of the problem.
+    pub reason: ProblemReason,
     /// A sentence that names the rule and what to do.
     pub message: String,
 }
 
 impl IngressProblem {
-    pub(crate) fn new(ingress: &Object, reason: &'static str, message: String) -> Self {
+    pub(crate) fn new(ingress: &Object, reason: ProblemReason, message: String) -> Self {
         let namespace = ingress.namespace().to_owned();
         let name = ingress.name().to_owned();
         Self { namespace, ingress: name, reason, message }

@@ -28,7 +28,7 @@ use crate::ingress_table::IngressTable;
 use crate::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
 use crate::own_service::configured_table;
 use crate::pattern::PatternAllowance;
-use crate::problem::{CONFLICT, INVALID_ANNOTATION, IngressProblem, quoted_part};
+use crate::problem::{IngressProblem, ProblemReason, quoted_part};
 use crate::route_policy::CanaryRule;
 
 /// How many problems of one Ingress are reported. Each becomes an event.
@@ -170,7 +170,10 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
             {
                 let message =
                     "another Ingress restricts access to it, so the rules of this canary are not used";
-                self.report_problem(CONFLICT, format!("host {:?}: {message}", host_or_star(&host)));
+                self.report_problem(
+                    ProblemReason::Conflict,
+                    format!("host {:?}: {message}", host_or_star(&host)),
+                );
             } else {
                 self.add_path(&host, rule);
             }
@@ -187,7 +190,9 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
     fn read_annotations(&mut self) {
         let NginxAnnotations { mut policy, path_syntax, canary, uses_cluster_ip, problems } =
             NginxAnnotations::from_ingress(self.ingress);
-        problems.into_iter().for_each(|message| self.report_problem(INVALID_ANNOTATION, message));
+        problems
+            .into_iter()
+            .for_each(|message| self.report_problem(ProblemReason::InvalidAnnotation, message));
         if let Some(seconds) = self.read_timeout() {
             policy.timeouts.read = Duration::from_secs(seconds.into());
             policy.timeouts.send = policy.timeouts.read;
@@ -209,18 +214,19 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         let value = quoted_part(self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?);
         let seconds = value.parse().ok().filter(|seconds| (1..=MAX_READ_TIMEOUT_SECONDS).contains(seconds));
         if seconds.is_none() {
-            self.report_problem(INVALID_ANNOTATION, format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
+            self.report_problem(ProblemReason::InvalidAnnotation, format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
         }
         seconds
     }
 
-    fn report_problem(&mut self, reason: &'static str, message: String) {
+    fn report_problem(&mut self, reason: ProblemReason, message: String) {
         self.problem_count += 1;
         let (reason, message) = match self.problem_count.checked_sub(MAX_PROBLEMS) {
             None | Some(0) => (reason, message),
-            Some(1) => {
-                ("MoreProblems", format!("only {MAX_PROBLEMS} problems are reported: correct these first"))
-            }
+            Some(1) => (
+                ProblemReason::MoreProblems,
+                format!("only {MAX_PROBLEMS} problems are reported: correct these first"),
+            ),
             Some(_) => return,
         };
         self.shared.table.problems.push(IngressProblem::new(self.ingress, reason, message));

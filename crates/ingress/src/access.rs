@@ -18,12 +18,13 @@ use self::limits::ConcurrencySlot;
 use crate::downstream::client_info::ClientInfo;
 use crate::request_handler::RequestHandler;
 
-const ADDRESS_DENIED: ErrorReason = (StatusCode::FORBIDDEN, "the client's address is not allowed");
+const ADDRESS_DENIED: ErrorReason =
+    ErrorReason::new(StatusCode::FORBIDDEN, "the client's address is not allowed");
 const ADDRESS_UNCERTAIN: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the nodes do not keep the addresses of clients yet");
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "the nodes do not keep the addresses of clients yet");
 const UNUSABLE_SECRET: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "a Secret of the Ingress is missing or unusable");
-const LOGIN_NEEDED: ErrorReason = (StatusCode::UNAUTHORIZED, "log in first");
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "a Secret of the Ingress is missing or unusable");
+const LOGIN_NEEDED: ErrorReason = ErrorReason::new(StatusCode::UNAUTHORIZED, "log in first");
 
 /// What the checks leave for the response, whether they pass or not.
 #[derive(Default)]
@@ -93,10 +94,10 @@ impl AccessCheck<'_> {
     }
 
     /// Turns an error into a redirect, if there is somewhere to go.
-    fn redirect(&mut self, location: Option<HeaderValue>, (status, reason): ErrorReason) -> ErrorReason {
-        let Some(location) = location else { return (status, reason) };
+    fn redirect(&mut self, location: Option<HeaderValue>, error: ErrorReason) -> ErrorReason {
+        let Some(location) = location else { return error };
         self.effects.fields.push((header::LOCATION, location));
-        (StatusCode::FOUND, reason)
+        ErrorReason { status: StatusCode::FOUND, ..error }
     }
 }
 

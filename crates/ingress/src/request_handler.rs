@@ -89,7 +89,7 @@ impl RequestHandler {
         }
         let mut response = match self.find_rule(&request, &client.arrival) {
             Ok(rule) => self.respond(&rule, request, &client, record, upgrade_slot).await,
-            Err((status, reason)) => error_response(status, reason, is_head, record),
+            Err(error) => error_response(error.status, error.text, is_head, record),
         };
         *response.version_mut() = version;
         // HTTP/2 announces the end of a connection with a GOAWAY frame.
@@ -134,10 +134,10 @@ impl RequestHandler {
         arrival: &Arrival,
     ) -> Result<Arc<IngressBackend>, ErrorReason> {
         if request.method() == Method::CONNECT {
-            return Err((StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
+            return Err(ErrorReason::new(StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
         }
         if !has_valid_host(request) {
-            return Err((StatusCode::BAD_REQUEST, "invalid host"));
+            return Err(ErrorReason::new(StatusCode::BAD_REQUEST, "invalid host"));
         }
         self.table.load().route(arrival, host(request), request, rand::random()).cloned()
     }
@@ -173,7 +173,7 @@ impl RequestHandler {
                 *response.headers_mut() = fields;
                 response
             }
-            Err((status, reason)) => error_response(status, reason, is_head, record),
+            Err(error) => error_response(error.status, error.text, is_head, record),
         };
         if !effects.fields.is_empty() {
             response.headers_mut().extend(effects.fields);

@@ -105,7 +105,7 @@ impl Controller for Ingress {
         for problem in table.problems {
             // All problems are found again in each reconcile.
             if let Some(ingress) = view.get(INGRESSES, &problem.namespace, &problem.ingress) {
-                plan.warn_once(view, COMPONENT, &ingress, problem.reason, problem.message);
+                plan.warn_once(view, COMPONENT, &ingress, &problem.reason.to_string(), problem.message);
             }
         }
         plan

@@ -16,7 +16,8 @@ use crate::path_normalization::{decode_fully, normalize_path};
 use crate::pattern::MatchBudget;
 use crate::prefix_map::{PrefixMap, ends_element};
 
-const MISDIRECTED: ErrorReason = (StatusCode::MISDIRECTED_REQUEST, "this host needs a new connection");
+const MISDIRECTED: ErrorReason =
+    ErrorReason::new(StatusCode::MISDIRECTED_REQUEST, "this host needs a new connection");
 
 /// What a client sends first. Listeners share a port only if they agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

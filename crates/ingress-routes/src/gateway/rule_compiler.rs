@@ -17,7 +17,7 @@ use super::spec::{FilterSpec, GatewayKind, MatchSpec, ObjectReference, ResourceI
 use crate::backend::ServiceIndex;
 use crate::pattern::PatternAllowance;
 use crate::route_policy::RequestMirror;
-use crate::{EndpointProtocol, EndpointTimeouts, IngressBackend, RoutePolicy};
+use crate::{EndpointProtocol, EndpointTimeouts, ErrorReason, IngressBackend, RoutePolicy};
 
 /// How long a stream of gRPC may be quiet. A GRPCRoute has no field for it.
 const GRPC_PAUSE: Duration = Duration::from_secs(3600);
@@ -206,7 +206,7 @@ impl<'a> RuleCompiler<'_, 'a> {
             } else {
                 StatusCode::INTERNAL_SERVER_ERROR
             };
-            Arc::make_mut(&mut policy).error = Some((status, reason));
+            Arc::make_mut(&mut policy).error = Some(ErrorReason::new(status, reason));
         }
         Arc::new(self.without_service(policy))
     }

@@ -126,7 +126,7 @@ impl Outcome {
                 format!("{} {}", status.as_str(), url.to_str().expect("text"))
             }
             Ok(RouteDecision::Preflight(_)) => "204".to_owned(),
-            Err((status, _)) => status.as_str().to_owned(),
+            Err(error) => error.status.as_str().to_owned(),
         }
     }
 

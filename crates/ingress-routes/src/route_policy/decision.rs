@@ -13,15 +13,31 @@ use crate::pattern::BoundedRegex;
 use crate::{IngressBackend, IngressTable};
 
 /// The status and reason of an error response.
-pub type ErrorReason = (StatusCode, &'static str);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ErrorReason {
+    /// The status of the response.
+    pub status: StatusCode,
+    /// The cause, for the body of the response and the access log.
+    pub text: &'static str,
+}
+
+impl ErrorReason {
+    /// An error with this status and cause.
+    #[must_use]
+    pub const fn new(status: StatusCode, text: &'static str) -> Self {
+        Self { status, text }
+    }
+}
 
 /// The answer to a body beyond the rule's limit.
 pub const BODY_TOO_LARGE: ErrorReason =
-    (StatusCode::PAYLOAD_TOO_LARGE, "the request body is larger than the Ingress allows");
-const RESTRICTION_NOT_ENFORCED: ErrorReason =
-    (StatusCode::FORBIDDEN, "the Ingress asks for an access restriction that is not enforced");
+    ErrorReason::new(StatusCode::PAYLOAD_TOO_LARGE, "the request body is larger than the Ingress allows");
+const RESTRICTION_NOT_ENFORCED: ErrorReason = ErrorReason::new(
+    StatusCode::FORBIDDEN,
+    "the Ingress asks for an access restriction that is not enforced",
+);
 const INVALID_TARGET: ErrorReason =
-    (StatusCode::BAD_REQUEST, "the rewritten path is invalid or contains \"..\"");
+    ErrorReason::new(StatusCode::BAD_REQUEST, "the rewritten path is invalid or contains \"..\"");
 
 /// What a decision depends on.
 pub struct RoutedRequest<'a> {

@@ -10,7 +10,7 @@ use xebec_model::{HttpIngressPath, config_map, ingress, ingress_tls};
 
 use super::{IngressBuilder, TableBuilder, hosts, paths};
 use crate::IngressTable;
-use crate::problem::CONFLICT;
+use crate::problem::ProblemReason;
 
 /// The name of the leader's ConfigMap with the [`HostOwners`] in JSON, and its key.
 pub const HOST_OWNERS: &str = "ingress-host-owners";
@@ -60,7 +60,7 @@ impl<'a> IngressBuilder<'_, 'a> {
         let owner = &table.narrowest_rules(host).owner;
         if table.has_exclusive_hosts && !owner.is_empty() && owner != namespace {
             let message = format!("host {host:?} belongs to namespace {owner}: use another host");
-            self.report_problem(CONFLICT, message);
+            self.report_problem(ProblemReason::Conflict, message);
             return false;
         }
         let owner = &mut table.rules_mut(host).owner;

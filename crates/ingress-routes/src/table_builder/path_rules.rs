@@ -10,13 +10,14 @@ use crate::acme::CHALLENGE_PATH;
 use crate::backend::{IngressBackend, Strictness};
 use crate::nginx_annotations::parse_cookie_path;
 use crate::path_guard::{certain_start, is_pattern};
+use crate::problem::ProblemReason;
 
-use crate::problem::{CANARY_WITHOUT_RULE, CONFLICT, INVALID_PATTERN};
 use crate::route_policy::{CanaryBackend, ErrorReason, RoutePolicy};
 
 /// Begins the names of the Services with which cert-manager answers challenges.
 const SOLVER_PREFIX: &str = "cm-acme-http-solver-";
-const UNUSABLE_PATTERN: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "a path of the Ingress is invalid");
+const UNUSABLE_PATTERN: ErrorReason =
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "a path of the Ingress is invalid");
 
 /// What a canary has in common with its rule.
 #[derive(PartialEq, Eq, Hash)]
@@ -131,7 +132,10 @@ impl<'a> IngressBuilder<'_, 'a> {
                 backend.policy =
                     Arc::new(RoutePolicy { error: Some(UNUSABLE_PATTERN), ..RoutePolicy::default() });
                 let status = if self.template.strictness() == Strictness::Open { 503 } else { 403 };
-                self.report_problem(INVALID_PATTERN, format!("{rule} answers {status}: {error}"));
+                self.report_problem(
+                    ProblemReason::InvalidPattern,
+                    format!("{rule} answers {status}: {error}"),
+                );
             }
         }
     }
@@ -153,7 +157,10 @@ impl<'a> IngressBuilder<'_, 'a> {
         match rules.get(&key).cloned() {
             Some(main) if backend.strictness() > main.strictness() => {
                 let problem = "only the access rules of the main Ingress apply, and it has none, so this canary gets no requests";
-                self.report_problem(CONFLICT, format!("{}: {problem}", describe_rule(host, path)));
+                self.report_problem(
+                    ProblemReason::Conflict,
+                    format!("{}: {problem}", describe_rule(host, path)),
+                );
             }
             Some(main) => {
                 let first =
@@ -165,7 +172,10 @@ impl<'a> IngressBuilder<'_, 'a> {
             None => {
                 let problem =
                     "no Ingress of this namespace has the same rule, so this canary gets no requests";
-                self.report_problem(CANARY_WITHOUT_RULE, format!("{}: {problem}", describe_rule(host, path)));
+                self.report_problem(
+                    ProblemReason::CanaryWithoutRule,
+                    format!("{}: {problem}", describe_rule(host, path)),
+                );
             }
         }
         true
@@ -175,7 +185,7 @@ impl<'a> IngressBuilder<'_, 'a> {
         let precedence = if self.is_canary { "comes before this canary" } else { "is older" };
         let first = owner_of(first);
         let message = format!("{subject}: ingress {first} has {what} and {precedence}; this one is not used");
-        self.report_problem(CONFLICT, message);
+        self.report_problem(ProblemReason::Conflict, message);
     }
 }
 

@@ -14,7 +14,7 @@ use crate::access::CheckServer;
 use crate::backend::Strictness;
 use crate::path_guard::is_pattern;
 use crate::pattern::MatchBudget;
-use crate::problem::{INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem};
+use crate::problem::{IngressProblem, ProblemReason};
 use crate::{EndpointProtocol, IngressBackend, RoutePolicy};
 
 impl IngressBuilder<'_, '_> {
@@ -41,7 +41,7 @@ impl IngressBuilder<'_, '_> {
         if is_pattern(path) {
             self.close_pattern(host, path);
             self.report_problem(
-                INVALID_PATTERN,
+                ProblemReason::InvalidPattern,
                 format!(
                     "{} answers 403: it looks like a pattern, so set use-regex",
                     describe_rule(host, path)
@@ -86,7 +86,7 @@ impl TableBuilder<'_> {
             self.table.problems.extend(problems.into_iter().flatten().map(|message| IngressProblem {
                 namespace: rule.namespace.clone(),
                 ingress: rule.ingress.clone(),
-                reason: INVALID_ANNOTATION,
+                reason: ProblemReason::InvalidAnnotation,
                 message,
             }));
         }

@@ -11,13 +11,13 @@ use crate::annotations::{RestrictionScope, describe_restriction, unenforced_rest
 use crate::nginx_annotations::NginxAnnotations;
 use crate::path_guard::is_pattern;
 use crate::path_normalization::normalize_path;
-use crate::{IngressBackend, IngressProblem, IngressTable, REFUSED_BY_OTHER};
+use crate::{IngressBackend, IngressProblem, IngressTable, ProblemReason};
 
 impl IngressBuilder<'_, '_> {
     /// Makes every backend of the Ingress a refusal, and guards what its rules alone do not cover.
     pub(super) fn refuse(&mut self, scope: RestrictionScope, has_patterns: bool) {
         for key in unenforced_restrictions(self.ingress) {
-            self.report_problem("RestrictionNotEnforced", describe_restriction(key));
+            self.report_problem(ProblemReason::RestrictionNotEnforced, describe_restriction(key));
         }
         self.template.is_refused = true;
         let refusal = self.register(self.template.clone());
@@ -75,5 +75,5 @@ pub(super) fn find_refusal_by_other(table: &IngressTable, ingress: &Object) -> O
     let message = format!(
         "{rule} answers 403: ingress {other} asks for a restriction that covers it and is not enforced"
     );
-    Some(IngressProblem::new(ingress, REFUSED_BY_OTHER, message))
+    Some(IngressProblem::new(ingress, ProblemReason::RestrictedByOtherIngress, message))
 }

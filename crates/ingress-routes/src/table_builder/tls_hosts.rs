@@ -7,7 +7,7 @@ use xebec_model::ingress_tls;
 use xebec_model::tls_secret::SecretName;
 
 use super::IngressBuilder;
-use crate::problem::CONFLICT;
+use crate::problem::ProblemReason;
 
 impl IngressBuilder<'_, '_> {
     /// Adds each certificate for the hosts in its entry, or else for those in the rules.
@@ -28,7 +28,7 @@ impl IngressBuilder<'_, '_> {
                         secret.0
                     );
                     self.report_problem(
-                        "SecretNotFound",
+                        ProblemReason::SecretNotFound,
                         format!("tls: {missing}; its hosts get the default certificate"),
                     );
                 }
@@ -60,7 +60,7 @@ impl IngressBuilder<'_, '_> {
                 let message = format!(
                     "tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"
                 );
-                self.report_problem(CONFLICT, message);
+                self.report_problem(ProblemReason::Conflict, message);
             }
         }
     }

@@ -40,7 +40,7 @@ fn no_spelling_of_a_protected_path_reaches_an_open_rule() {
     assert_eq!(answers(&[root, guarded("unmarked", "x.com/(a|b)", "Prefix")], &["x.com/a"]), ["403"]);
     let table =
         TestCluster::new(vec![guarded("a", "x.com/a", "Prefix"), guarded("b", "x.com/b", "Prefix")]).table();
-    assert_eq!(table.find("x.com", "/a/..%2Fb").expect_err("two readings").0, 400);
+    assert_eq!(table.find("x.com", "/a/..%2Fb").expect_err("two readings").status, 400);
 }
 
 #[test]

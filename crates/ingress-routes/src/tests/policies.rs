@@ -36,11 +36,11 @@ fn outcome(table: &IngressTable, request: request::Builder, random: u32) -> Stri
     let rule = match table.find("x.com", head.uri.path()) {
         Ok(Some(rule)) => rule,
         Ok(None) => return "404".to_owned(),
-        Err((status, _)) => return status.as_str().to_owned(),
+        Err(error) => return error.status.as_str().to_owned(),
     };
     let is_https = head.uri.scheme_str() == Some("https");
     match rule.decide(&RoutedRequest { head: &head, is_https, body_bytes: 0, random }, table) {
-        Err((status, _)) => status.as_str().to_owned(),
+        Err(error) => error.status.as_str().to_owned(),
         Ok(RouteDecision::Preflight(_)) => "204".to_owned(),
         Ok(RouteDecision::Redirect(status, url)) => {
             format!("{} {}", status.as_str(), url.to_str().expect("text"))
@@ -171,7 +171,7 @@ fn a_canary_needs_endpoints_and_a_rule_of_its_namespace() {
     let main = annotated("/", "");
     let canary = canary("/", "canary-weight=100");
     let foreign = table(&[in_other_namespace(main.clone()), canary.clone()]);
-    assert_eq!(foreign.problems[0].reason, "CanaryWithoutRule");
+    assert_eq!(foreign.problems[0].reason.to_string(), "CanaryWithoutRule");
     assert!(foreign.find("x.com", "/").ok().flatten().expect("a rule").canary.get().is_none());
     let mut cluster = TestCluster::new(vec![main, canary]);
     cluster.slices.remove(1);

@@ -14,7 +14,8 @@ use crate::downstream::handshake::client_verifier;
 
 const FIELDS: [&str; 4] =
     ["ssl-client-verify", "ssl-client-subject-dn", "ssl-client-issuer-dn", "ssl-client-cert"];
-const NOT_VALID: ErrorReason = (StatusCode::BAD_REQUEST, "this host needs a valid client certificate");
+const NOT_VALID: ErrorReason =
+    ErrorReason::new(StatusCode::BAD_REQUEST, "this host needs a valid client certificate");
 
 /// A certificate whose key the client has.
 #[derive(Debug)]
@@ -58,7 +59,7 @@ impl PresentedChain {
 impl AccessCheck<'_> {
     pub(super) fn check_certificate(&mut self, check: &CertificateCheck) -> Result<(), ErrorReason> {
         if self.client.has_tls() && self.client.arrival.validation.is_none() {
-            return Err((
+            return Err(ErrorReason::new(
                 StatusCode::MISDIRECTED_REQUEST,
                 "the handshake did not ask for a client certificate",
             ));
@@ -74,7 +75,10 @@ impl AccessCheck<'_> {
         };
         let (subject, issuer) = chain.and_then(|chain| distinguished_names(&chain.certificate)).unzip();
         if !check.allows_subject(subject.as_deref().filter(|_| is_valid == Some(true))) {
-            return Err((StatusCode::FORBIDDEN, "the client certificate's subject is not allowed"));
+            return Err(ErrorReason::new(
+                StatusCode::FORBIDDEN,
+                "the client certificate's subject is not allowed",
+            ));
         }
         let names = FIELDS.map(HeaderName::from_static);
         remove_fields(&mut self.head.headers, &names);

@@ -12,8 +12,9 @@ use super::{AccessCheck, LOGIN_NEEDED, remove_fields};
 use crate::message::request_body::RequestBody;
 use crate::upstream::exchange::EndpointExchange;
 
-const NO_SERVER: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "auth-url leads nowhere");
-const CHECK_FAILED: ErrorReason = (StatusCode::INTERNAL_SERVER_ERROR, "auth-url gave no verdict");
+const NO_SERVER: ErrorReason = ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "auth-url leads nowhere");
+const CHECK_FAILED: ErrorReason =
+    ErrorReason::new(StatusCode::INTERNAL_SERVER_ERROR, "auth-url gave no verdict");
 /// How long to read an answer's body, so that its connection can be used again.
 const BODY_TIME: Duration = Duration::from_millis(20);
 
@@ -49,7 +50,9 @@ impl AccessCheck<'_> {
             StatusCode::UNAUTHORIZED => {
                 Err(self.redirect(check.sign_in_location(&self.request()), LOGIN_NEEDED))
             }
-            StatusCode::FORBIDDEN => Err((StatusCode::FORBIDDEN, "auth-url refused the request")),
+            StatusCode::FORBIDDEN => {
+                Err(ErrorReason::new(StatusCode::FORBIDDEN, "auth-url refused the request"))
+            }
             _ => Err(CHECK_FAILED),
         }
     }

@@ -14,7 +14,8 @@ use xebec_ingress_routes::{ErrorReason, IngressBackend};
 
 /// Beyond these, the client that was quiet the longest starts afresh.
 const MAX_RATES: usize = 65_536;
-const TOO_MANY: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "too many requests from this address");
+const TOO_MANY: ErrorReason =
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "too many requests from this address");
 
 /// A hash of the Ingress, and the client.
 type ClientKey = (u64, IpAddr);

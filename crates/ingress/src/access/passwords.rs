@@ -22,7 +22,8 @@ const MAX_REMEMBERED: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
 const LANES: usize = 32;
 const MAX_FIELD_BYTES: usize = 1024;
 const MAX_WAIT: Duration = Duration::from_secs(10);
-const BUSY: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "too many passwords are being checked");
+const BUSY: ErrorReason =
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "too many passwords are being checked");
 
 pub(crate) struct PasswordVerifier {
     key: hmac::Key,

@@ -20,7 +20,10 @@ pub(crate) fn prepare_for_client(
     let accepted = headers.remove(header::UPGRADE);
     strip_hop_by_hop(headers);
     if is_upgraded {
-        let unasked = (StatusCode::BAD_GATEWAY, "the endpoint switched protocols without an upgrade request");
+        let unasked = ErrorReason::new(
+            StatusCode::BAD_GATEWAY,
+            "the endpoint switched protocols without an upgrade request",
+        );
         set_upgrade(headers, accepted.unwrap_or(requested_upgrade.ok_or(unasked)?));
     }
     Ok(())

@@ -43,7 +43,8 @@ pub(crate) fn frame_request(
     protocol: EndpointProtocol,
 ) -> Result<(), ErrorReason> {
     if protocol.is_http2 {
-        return convert_to_http2(head, protocol.has_tls).ok_or((StatusCode::BAD_REQUEST, "invalid host"));
+        return convert_to_http2(head, protocol.has_tls)
+            .ok_or(ErrorReason::new(StatusCode::BAD_REQUEST, "invalid host"));
     }
     if !body.is_end_stream() && body.size_hint().exact().is_none() {
         // Without this, hyper would drop the body of a GET.

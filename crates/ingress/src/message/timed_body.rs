@@ -30,9 +30,11 @@ impl BodyError {
     pub(super) fn reason_for_client(&self) -> ErrorReason {
         match self {
             Self::Http(_) | Self::Encoding(_) => {
-                (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed")
+                ErrorReason::new(StatusCode::BAD_REQUEST, "the request body is incomplete or malformed")
             }
-            Self::TimedOut(_) => (StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"),
+            Self::TimedOut(_) => {
+                ErrorReason::new(StatusCode::REQUEST_TIMEOUT, "timed out reading the request body")
+            }
             Self::TooLarge => BODY_TOO_LARGE,
         }
     }

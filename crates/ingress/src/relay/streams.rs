@@ -19,9 +19,11 @@ use crate::upstream::endpoint_tls::EndpointTls;
 
 /// How long a client may go on sending after the endpoint has ended.
 const HALF_CLOSED_TIME: Duration = Duration::from_secs(60);
-const TOO_MANY: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of relayed connections");
-const INTERRUPTED: ErrorReason = (StatusCode::BAD_GATEWAY, "the connection was interrupted");
+const TOO_MANY: ErrorReason = ErrorReason::new(
+    StatusCode::SERVICE_UNAVAILABLE,
+    "the ingress has reached its limit of relayed connections",
+);
+const INTERRUPTED: ErrorReason = ErrorReason::new(StatusCode::BAD_GATEWAY, "the connection was interrupted");
 
 pub(crate) struct StreamRelay {
     pub(crate) backend: Arc<IngressBackend>,
@@ -36,10 +38,9 @@ impl StreamRelay {
         let line = RequestLine { client: client.text(), method: "-", scheme, host, path: "", version: "-" };
         let mut record = AccessRecord::new(&handler.log, &line);
         record.set_metrics(handler.metrics.of_backend(&self.backend));
-        let (status, reason) =
-            self.relay(handler, transport, client, &mut record).await.err().unwrap_or((StatusCode::OK, ""));
-        record.set_status(status.as_u16());
-        record.set_reason(reason);
+        let error = self.relay(handler, transport, client, &mut record).await.err();
+        record.set_status(error.map_or(StatusCode::OK, |error| error.status).as_u16());
+        record.set_reason(error.map_or("", |error| error.text));
     }
 
     async fn relay(

@@ -62,7 +62,7 @@ async fn send_repeatedly(
     for _ in 0..retry.retries {
         let has_failed = match &outcome {
             Ok((response, _)) => retry.statuses.contains(&response.status().as_u16()),
-            Err((status, _)) => status.is_server_error(),
+            Err(error) => error.status.is_server_error(),
         };
         if !has_failed || end.is_some_and(|end| Instant::now() + retry.backoff >= end) {
             break;

@@ -22,11 +22,14 @@ const MAX_SUSPECTS: usize = 1024;
 /// The maximum number of endpoints to try for one request.
 const MAX_ATTEMPTS: usize = 4;
 
-const CONNECTION_LIMIT_REACHED: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
-const HANDSHAKE_FAILED: ErrorReason = (StatusCode::BAD_GATEWAY, "the TLS handshake with the endpoint failed");
+const CONNECTION_LIMIT_REACHED: ErrorReason = ErrorReason::new(
+    StatusCode::SERVICE_UNAVAILABLE,
+    "the ingress has reached its limit of connections to endpoints",
+);
+const HANDSHAKE_FAILED: ErrorReason =
+    ErrorReason::new(StatusCode::BAD_GATEWAY, "the TLS handshake with the endpoint failed");
 const NO_READY_ENDPOINTS: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
+    ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
 
 /// Calls `connect` with an endpoint and a time limit, until one succeeds.
 pub(crate) async fn try_endpoints<T, F: Future<Output = Result<T, ConnectError>>>(
@@ -45,7 +48,7 @@ pub(crate) async fn try_endpoints<T, F: Future<Output = Result<T, ConnectError>>
             Err(ConnectError::Timeout(_)) => ENDPOINT_TIMEOUT,
             // The rule is more likely wrong than the endpoint, which other rules may use.
             Err(ConnectError::Tls(_)) => return Err(HANDSHAKE_FAILED),
-            Err(_) => (StatusCode::BAD_GATEWAY, "cannot connect to the endpoint"),
+            Err(_) => ErrorReason::new(StatusCode::BAD_GATEWAY, "cannot connect to the endpoint"),
         };
         suspects.add(endpoint, Instant::now());
     }

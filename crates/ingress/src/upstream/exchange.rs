@@ -20,10 +20,12 @@ use crate::message::request_body::RequestBody;
 use crate::message::upload_progress::{UploadProgress, UploadState};
 use crate::request_handler::RequestHandler;
 
-const ENDPOINT_FAILED: ErrorReason =
-    (StatusCode::BAD_GATEWAY, "the endpoint closed the connection or sent an invalid response");
+const ENDPOINT_FAILED: ErrorReason = ErrorReason::new(
+    StatusCode::BAD_GATEWAY,
+    "the endpoint closed the connection or sent an invalid response",
+);
 pub(super) const ENDPOINT_TIMEOUT: ErrorReason =
-    (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
+    ErrorReason::new(StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
 
 /// One request's attempts.
 pub(crate) struct EndpointExchange<'a> {

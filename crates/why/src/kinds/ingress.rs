@@ -4,8 +4,7 @@
 use xebec_api::object::Object;
 use xebec_ingress_routes::acme::asks_for_certificates;
 use xebec_ingress_routes::{
-    CANARY_WITHOUT_RULE, CONFLICT, DISABLED_MESSAGE, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources,
-    REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_passthrough,
+    DISABLED_MESSAGE, IngressSources, ProblemReason, access_policy, build_ingress_table, is_passthrough,
     only_redirects, read_host_owners, unenforced_restrictions,
 };
 use xebec_model::built_in_ingress::{is_disabled, is_ingress_service};
@@ -147,17 +146,23 @@ fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> O
     let own =
         || problems.iter().filter(|it| it.namespace == ingress.namespace() && it.ingress == ingress.name());
     let fixes = [
-        (REFUSED_BY_OTHER, "Remove the restriction from that Ingress, or use another host."),
-        (CONFLICT, "Remove the rule from one of the Ingresses."),
-        (UNSUPPORTED_BACKEND, "Correct the backend of the rule."),
-        (INVALID_PATTERN, "Correct the path of the rule."),
-        (CANARY_WITHOUT_RULE, "Give the canary the host and path of its main Ingress."),
-        (INVALID_ANNOTATION, "Correct the annotation, or remove it."),
+        (
+            ProblemReason::RestrictedByOtherIngress,
+            "Remove the restriction from that Ingress, or use another host.",
+        ),
+        (ProblemReason::Conflict, "Remove the rule from one of the Ingresses."),
+        (ProblemReason::UnsupportedBackend, "Correct the backend of the rule."),
+        (ProblemReason::InvalidPattern, "Correct the path of the rule."),
+        (ProblemReason::CanaryWithoutRule, "Give the canary the host and path of its main Ingress."),
+        (ProblemReason::InvalidAnnotation, "Correct the annotation, or remove it."),
     ];
     fixes.into_iter().find_map(|(reason, fix)| {
         let message = &own().find(|problem| problem.reason == reason)?.message;
-        let subject =
-            if reason == INVALID_ANNOTATION { "an invalid annotation" } else { "a rule without effect" };
+        let subject = if reason == ProblemReason::InvalidAnnotation {
+            "an invalid annotation"
+        } else {
+            "a rule without effect"
+        };
         let summary = format!("has {subject}: {message}.");
         Some(Explanation::unhealthy(ingress, summary).fix(fix))
     })
