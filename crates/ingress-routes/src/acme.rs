@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::{ingress, ingress_rule, ingress_tls, object};
 
-use crate::gateway::{GatewaySpec, admitting_namespace};
+use crate::gateway::{GatewaySpec, NamedHost, admitting_namespace};
 
 /// The annotation with which an Ingress, a Gateway or a ListenerSet asks.
 pub const ACME: &str = "ingress.xebec.io/acme";
@@ -19,9 +19,9 @@ pub const CHALLENGES: &str = "acme-challenges";
 pub const ORDER_FAILED: &str = "CertificateOrderFailed";
 /// The reason of the event about one that was.
 pub const ISSUED: &str = "CertificateIssued";
-/// A CA asks below this path before the host has a valid certificate.
+/// The path below which a CA asks for the answer to a challenge, before the host has a valid certificate.
 pub const CHALLENGE_PATH: &str = "/.well-known/acme-challenge/";
-/// The limit of Let's Encrypt.
+/// The most hosts of one certificate, as at Let's Encrypt.
 const MAX_HOSTS: usize = 100;
 const MAX_PROBLEMS: usize = 16;
 
@@ -56,6 +56,15 @@ pub struct CertificateWishes {
     pub problems: Vec<(Object, String)>,
 }
 
+/// A namespace's claim to a host. The least one wins.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct HostClaim {
+    /// Whether the namespace neither has the host's certificate yet, nor has the host exclusively.
+    is_new: bool,
+    created_at: String,
+    namespace: String,
+}
+
 /// Whether an object asks for certificates.
 #[must_use]
 pub fn asks_for_certificates(object: &Object) -> bool {
@@ -75,32 +84,37 @@ impl CertificateWishes {
         let mut owners = HashMap::new();
         let mut asking = Vec::new();
         for object in objects {
-            let age = (
-                object::metadata::CREATION_TIMESTAMP.text(&object).to_owned(),
-                object.namespace().to_owned(),
-            );
             let hosts = named_hosts(&object);
-            for (host, _) in &hosts {
-                let claim = (!is_held(object.namespace(), host), age.clone());
+            for NamedHost { host, .. } in &hosts {
+                let claim = HostClaim {
+                    is_new: !is_held(object.namespace(), host),
+                    created_at: created_at(&object).to_owned(),
+                    namespace: object.namespace().to_owned(),
+                };
                 let best = owners.entry(host.clone()).or_insert_with(|| claim.clone());
                 *best = claim.min(best.clone());
             }
-            asking.extend(asks_for_certificates(&object).then_some((age, object, hosts)));
+            if asks_for_certificates(&object) {
+                asking.push((object, hosts));
+            }
         }
-        asking.sort_by(|(one, ..), (other, ..)| one.cmp(other));
+        asking.sort_by(|(one, _), (other, _)| {
+            created_at(one).cmp(created_at(other)).then(one.namespace().cmp(other.namespace()))
+        });
         let mut wishes = Self::default();
-        for (_, object, hosts) in asking {
+        for (object, hosts) in asking {
             let mut problems = BTreeSet::new();
             let admitter = admitting_namespace(&object);
-            for (host, secret) in hosts.iter().filter_map(|(host, secret)| Some((host, secret.as_ref()?))) {
+            for NamedHost { host, secret } in &hosts {
+                let Some(secret) = secret else { continue };
                 // A Gateway lends the names below its wildcards to its ListenerSets.
                 let wildcards =
                     host.match_indices('.').filter_map(|(dot, _)| owners.get(&format!("*{}", &host[dot..])));
-                let rivals = wildcards.filter(|(_, (_, namespace))| Some(namespace) != admitter.as_ref());
-                let owner = rivals.chain(owners.get(host)).min().map_or("", |(_, (_, namespace))| namespace);
+                let rivals = wildcards.filter(|claim| Some(&claim.namespace) != admitter.as_ref());
+                let owner = rivals.chain(owners.get(host)).min().map_or("", |claim| &claim.namespace);
                 problems.extend(wishes.add(&object, secret, host, owner));
             }
-            if hosts.iter().all(|(_, secret)| secret.is_none()) {
+            if hosts.iter().all(|it| it.secret.is_none()) {
                 problems.insert(
                     "there is nothing to order: name hosts and a Secret of this namespace for TLS".to_owned(),
                 );
@@ -112,7 +126,7 @@ impl CertificateWishes {
         wishes
     }
 
-    /// Returns the problem.
+    /// Adds a host to the certificate in `secret`, or returns why it cannot be ordered.
     fn add(&mut self, object: &Object, secret: &str, host: &str, host_owner: &str) -> Option<String> {
         if belongs_to_cert_manager(object) {
             return Some(format!("it also has annotations for cert-manager: remove those, or {ACME}"));
@@ -134,8 +148,11 @@ impl CertificateWishes {
     }
 }
 
-/// Each host, with the Secret for it if that is in the object's namespace.
-fn named_hosts(object: &Object) -> Vec<(String, Option<String>)> {
+fn created_at(object: &Object) -> &str {
+    object::metadata::CREATION_TIMESTAMP.text(object)
+}
+
+fn named_hosts(object: &Object) -> Vec<NamedHost> {
     if object.kind() != "Ingress" {
         return GatewaySpec::from_object(object).into_hosts(object.namespace());
     }
@@ -145,7 +162,10 @@ fn named_hosts(object: &Object) -> Vec<(String, Option<String>)> {
     });
     of_rules
         .chain(of_tls)
-        .map(|(host, secret)| (host.to_ascii_lowercase(), secret.map(str::to_owned)))
+        .map(|(host, secret)| NamedHost {
+            host: host.to_ascii_lowercase(),
+            secret: secret.map(str::to_owned),
+        })
         .collect()
 }
 

@@ -8,7 +8,7 @@
 //! Both run the same compiler, so a status says what is served, and a route never waits for the leader. Only the
 //! leader decides which port of the ingress pods stands for a port of a Gateway ([`PodPorts`]).
 //!
-//! A listener or a rule that cannot work keeps its place and refuses its requests. They never fall to a wider one.
+//! An invalid listener or rule still matches its requests, and refuses them. Otherwise a wider one would serve them.
 
 mod attachment;
 mod backend_policies;
@@ -30,8 +30,8 @@ pub use compiler::{CompiledGateways, GatewayObjects};
 pub(crate) use parents::admitting_namespace;
 pub(crate) use pod_ports::digest;
 pub use pod_ports::{
-    BUNDLE_KEY, HTTP_POD_PORT, HTTPS_POD_PORT, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY,
-    SERVICE_PREFIX, bundle_copy_name, gateway_service_name, is_shared_port,
+    BUNDLE_KEY, HTTP_POD_PORT, HTTPS_POD_PORT, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, PortMapping,
+    RESOURCES_KEY, SERVICE_PREFIX, bundle_copy_name, gateway_service_name, is_shared_port,
 };
 pub use port_routes::{
     Arrival, ClientValidation, GatewayPort, ListenerProtocol, ListenerRoutes, PortProtocol,
@@ -39,6 +39,7 @@ pub use port_routes::{
 pub use references::{GatewayProblem, ObjectName, ReferenceLookup};
 pub use report::{GatewayExposure, abandoned_status, class_status};
 pub use route_match::WeightedBackends;
+pub(crate) use spec::NamedHost;
 pub use spec::{GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec};
 pub use status::GatewayStatus;
 

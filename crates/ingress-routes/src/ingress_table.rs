@@ -31,13 +31,13 @@ pub struct IngressTable {
     /// Whether any backend is refused or protected.
     pub(crate) has_restrictions: bool,
     pub(crate) has_exclusive_hosts: bool,
-    /// Whether no client from outside can appear with the address of a node.
+    /// Whether the nodes keep the addresses of outside clients, so that none appears with that of a node.
     pub has_true_peers: bool,
-    /// Those of the open order. The caller fills them in.
+    /// The challenges of the open ACME order. The caller fills them in.
     pub acme_challenges: Vec<AcmeChallenge>,
     /// Whether responses are compressed.
     pub compresses: bool,
-    /// By namespace. The caller fills them in.
+    /// The copies of password hashes and CAs, by namespace. The caller fills them in.
     pub credentials: HashMap<String, Arc<CredentialCopies>>,
     /// The routes of Gateways, by the port of the pod.
     pub gateway_ports: BTreeMap<u16, GatewayPort>,

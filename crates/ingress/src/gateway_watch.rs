@@ -1,7 +1,7 @@
 //! Watches the Gateway API while the leader says that a Gateway is served.
 //!
-//! Routes change only while every installed kind is listed. With a part of them, a backend could get plain text
-//! that has a BackendTLSPolicy.
+//! Routes change only while every installed kind is listed. Otherwise a backend whose BackendTLSPolicy is not
+//! known yet would get plain text.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub(crate) struct GatewayWatch {
 }
 
 impl GatewayWatch {
-    /// Returns when everything is listed.
+    /// Starts the watches, and waits for their first lists, at most for [`FIRST_LISTS`].
     pub(crate) async fn start(
         group: &CacheGroup,
         client: Client,
@@ -72,8 +72,12 @@ impl GatewayWatch {
                 group.start_unowned(&self.client, selection(), |it| GatewayResource::from_object(&it))
             });
         }
-        let start = || group.start_unowned(&self.client, CacheSelection::all(namespace::KIND), keep_labels);
-        self.namespaces = (!self.kinds.is_empty()).then(|| self.namespaces.clone().unwrap_or_else(start));
+        if self.kinds.is_empty() {
+            self.namespaces = None;
+        } else if self.namespaces.is_none() {
+            let selection = CacheSelection::all(namespace::KIND);
+            self.namespaces = Some(group.start_unowned(&self.client, selection, keep_labels));
+        }
         self.is_behind =
             self.kinds.values().any(|it| !it.is_synced()) || self.namespaces.iter().any(|it| !it.is_synced());
         if !self.is_behind {
@@ -81,7 +85,7 @@ impl GatewayWatch {
         }
     }
 
-    /// Waits for the first lists. An empty one is no change, so the group does not report it.
+    /// Waits for the first lists. Waiting for the group would miss an empty list, which is no change.
     pub(crate) async fn listed(&self) {
         for cache in self.kinds.values() {
             cache.synced().await;
@@ -107,7 +111,7 @@ impl GatewayWatch {
 }
 
 impl ReferenceLookup for GatewayWatch {
-    /// A Secret that exists and is unusable fails its handshakes.
+    /// Checks only that the Secret exists. If it is unusable, the handshakes of its listener fail.
     fn certificate_problem(&self, (namespace, name): &ObjectName) -> Option<String> {
         self.secrets.get(namespace, name).is_none().then(|| "not found".to_owned())
     }

@@ -1,7 +1,7 @@
 //! Writes the statuses of the Gateway API, and what the ingress pods need from the leader to serve it.
 //!
-//! Routes of all namespaces meet in a Gateway, so a single key stands for all objects. Writes that a namespace may
-//! refuse, or that must not wait for a pass over every route, belong to [`services`].
+//! Routes of all namespaces meet in a Gateway, so a single key stands for all objects. The Gateways' Services have a
+//! controller of their own, [`services`]: a quota may refuse them, and their endpoints must not wait for this pass.
 
 pub(crate) mod classes;
 mod exposure;
@@ -78,14 +78,11 @@ impl Controller for Gateway {
                 .map(|gateway| exposure::find(view, &gateway, &ports))
                 .unwrap_or_default()
         });
-        ingress_inputs::write(
-            view,
-            Some(&ports).filter(|_| !statuses.is_empty()),
-            references.used_bundles(),
-            &mut plan,
-        );
+        let is_any_served = !statuses.is_empty();
+        ingress_inputs::write(view, is_any_served.then_some(&ports), references.used_bundles(), &mut plan);
 
         for (kind, object) in stored() {
+            // An object that is not served loses the status that this controller gave it earlier.
             let withdrawal = || match held.of_gateway(object.uid()) {
                 [] => kind.has_shared_status().then(GatewayStatus::default),
                 _ => Some(abandoned_status()),

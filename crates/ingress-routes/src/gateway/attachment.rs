@@ -14,7 +14,7 @@ use super::route_match::RouteMatch;
 use super::spec::{ObjectReference, ResourceIdentity};
 
 const MAX_ENTRIES_PER_NAMESPACE: usize = 100_000;
-/// A longer path counts several times.
+/// A match counts one more entry for each time that its path has this length.
 const PATH_BYTES_PER_ENTRY: usize = 128;
 
 pub(super) struct RouteAttachment<'b, 'a> {
@@ -23,8 +23,14 @@ pub(super) struct RouteAttachment<'b, 'a> {
     pub(super) matches: &'b [Arc<RouteMatch>],
     pub(super) references: &'b ReferenceResolver<'a>,
     pub(super) namespace_entries: &'b mut usize,
-    /// The parent's uid and the listener's name. Two references may select the same listener.
-    pub(super) attached: BTreeSet<(&'a str, &'a str)>,
+    /// The listeners that have the route. Two references may select the same one, which gets it only once.
+    pub(super) attached: BTreeSet<ListenerKey<'a>>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ListenerKey<'a> {
+    parent_uid: &'a str,
+    name: &'a str,
 }
 
 impl<'a> RouteAttachment<'_, 'a> {
@@ -35,7 +41,7 @@ impl<'a> RouteAttachment<'_, 'a> {
     ) -> Result<(), GatewayProblem> {
         let listeners = self.select_listeners(reference, &mut parent.listeners)?;
         let size: usize = self.matches.iter().map(|it| 1 + it.prefix().len() / PATH_BYTES_PER_ENTRY).sum();
-        // Charged before the names are compared, which is a product too.
+        // The budget is charged first, because comparing each host name with each listener is costly too.
         let entries = *self.namespace_entries + listeners.len() * self.hostnames.len().max(1) * size.max(1);
         if entries > MAX_ENTRIES_PER_NAMESPACE {
             let fix = "remove routes, or name one listener in sectionName";
@@ -49,20 +55,38 @@ impl<'a> RouteAttachment<'_, 'a> {
         *self.namespace_entries = entries;
         let mut is_attached = false;
         for listener in listeners {
-            let names =
-                self.hostnames.iter().map(String::as_str).chain(self.hostnames.is_empty().then_some(""));
-            let hosts: BTreeSet<_> =
-                names.filter_map(|name| intersect(name, &listener.spec.hostname)).collect();
-            let Some(routes) = listener.routes.as_mut().filter(|_| !hosts.is_empty()) else { continue };
+            let hosts = self.common_hosts(&listener.spec.hostname);
+            if hosts.is_empty() {
+                continue;
+            }
+            let Some(routes) = &mut listener.routes else { continue };
             is_attached = true;
-            if self.attached.insert((&parent.identity.uid, &listener.spec.name)) {
-                listener.attached_routes +=
-                    usize::from(self.matches.iter().any(|it| !it.is_invalid) || self.matches.is_empty());
-                hosts.into_iter().for_each(|host| routes.add(host, self.matches));
+            if !self
+                .attached
+                .insert(ListenerKey { parent_uid: &parent.identity.uid, name: &listener.spec.name })
+            {
+                continue;
+            }
+            if self.matches.is_empty() || self.matches.iter().any(|it| !it.is_invalid) {
+                listener.attached_routes += 1;
+            }
+            for host in hosts {
+                routes.add(host, self.matches);
             }
         }
-        let message = "no listener's hostname covers one of spec.hostnames: change either";
-        is_attached.then_some(()).ok_or_else(|| GatewayProblem::new("NoMatchingListenerHostname", message))
+        if !is_attached {
+            let message = "no listener's hostname covers one of spec.hostnames: change either";
+            return Err(GatewayProblem::new("NoMatchingListenerHostname", message));
+        }
+        Ok(())
+    }
+
+    /// The hosts that both the route and a listener serve. A route without names takes that of the listener.
+    fn common_hosts(&self, of_listener: &'a str) -> BTreeSet<&'a str> {
+        if self.hostnames.is_empty() {
+            return BTreeSet::from([of_listener]);
+        }
+        self.hostnames.iter().filter_map(|name| intersect(name, of_listener)).collect()
     }
 
     fn select_listeners<'l>(

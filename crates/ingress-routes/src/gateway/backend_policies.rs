@@ -1,5 +1,7 @@
-//! BackendTLSPolicies. One for a port comes before one for the whole Service, and the oldest wins a target. A
-//! winner that cannot work closes its target, which would otherwise get plain text.
+//! Finds the BackendTLSPolicy for a port of a Service.
+//!
+//! A policy for the port comes before one for the whole Service. Of several with the same target, the oldest applies.
+//! If that one is invalid, requests to its target fail, because they would otherwise be sent as plain text.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,15 +16,23 @@ pub(super) struct CompiledPolicy<'a> {
     pub(super) spec: &'a PolicySpec,
     pub(super) refusal: FirstProblem,
     pub(super) unresolved: FirstProblem,
-    /// `None` if it cannot work.
+    /// What it demands of endpoints. `None` if the policy is invalid.
     pub(super) verification: Option<Arc<EndpointVerification>>,
 }
 
 #[derive(Default)]
 pub(super) struct BackendPolicies<'a> {
     pub(super) all: Vec<CompiledPolicy<'a>>,
-    /// Indexes by namespace, Service and the port's name.
-    winners: HashMap<(&'a str, &'a str, Option<&'a str>), usize>,
+    /// For each target, the index in `all` of the policy that applies.
+    winners: HashMap<PolicyTarget<'a>, usize>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct PolicyTarget<'a> {
+    namespace: &'a str,
+    service: &'a str,
+    /// The name of a port. `None` stands for the whole Service.
+    port: Option<&'a str>,
 }
 
 impl<'a> BackendPolicies<'a> {
@@ -33,13 +43,18 @@ impl<'a> BackendPolicies<'a> {
         references: &ReferenceResolver<'a>,
         services: &mut ServiceIndex<'a>,
     ) {
-        let (mut refusal, mut unresolved) = <(FirstProblem, FirstProblem)>::default();
+        let mut refusal = FirstProblem::default();
+        let mut unresolved = FirstProblem::default();
         let verification =
             refusal.check(read_verification(identity, spec, references, &mut unresolved)).map(Arc::new);
         for target in spec.target_refs.iter().filter(|target| target.is_core("Service")) {
-            let key @ (namespace, service, port) =
-                (identity.namespace.as_str(), target.name.as_str(), target.section_name.as_deref());
-            if let Some(winner) = self.all.get(*self.winners.entry(key).or_insert(self.all.len())) {
+            let namespace = identity.namespace.as_str();
+            let service = target.name.as_str();
+            let port = target.section_name.as_deref();
+            let index =
+                *self.winners.entry(PolicyTarget { namespace, service, port }).or_insert(self.all.len());
+            // This policy is not in `all` yet, so only an older one is found.
+            if let Some(winner) = self.all.get(index) {
                 let message = format!(
                     "the older policy {} has the target {service:?}: remove one",
                     winner.identity.name
@@ -60,8 +75,8 @@ impl<'a> BackendPolicies<'a> {
         service: &'a str,
         port: &'a str,
     ) -> Option<&CompiledPolicy<'a>> {
-        let index =
-            [Some(port), None].into_iter().find_map(|port| self.winners.get(&(namespace, service, port)))?;
+        let winner = |port| self.winners.get(&PolicyTarget { namespace, service, port });
+        let index = winner(Some(port)).or_else(|| winner(None))?;
         self.all.get(*index)
     }
 }

@@ -28,7 +28,7 @@ type Specs<'a, S> = Vec<(&'a ResourceIdentity, &'a S)>;
 /// The objects of the Gateway API, by kind and age.
 #[derive(Default)]
 pub struct GatewayObjects<'a> {
-    /// Only those of this controller.
+    /// The classes of this controller, by name.
     classes: HashMap<&'a str, &'a ClassSpec>,
     gateways: Specs<'a, GatewaySpec>,
     sets: Specs<'a, ListenerSetSpec>,
@@ -46,9 +46,10 @@ impl<'a> GatewayObjects<'a> {
         resources.sort_by_key(|resource| &resource.identity);
         for GatewayResource { identity, spec } in resources {
             match spec {
-                ResourceSpec::Class(spec) => objects.classes.extend(
-                    (spec.controller_name == GATEWAY_CONTROLLER).then_some((&*identity.name, &**spec)),
-                ),
+                ResourceSpec::Class(spec) if spec.controller_name == GATEWAY_CONTROLLER => {
+                    objects.classes.insert(&identity.name, spec);
+                }
+                ResourceSpec::Class(_) => {}
                 ResourceSpec::Gateway(spec) => objects.gateways.push((identity, spec)),
                 ResourceSpec::ListenerSet(spec) => objects.sets.push((identity, spec)),
                 ResourceSpec::Route(spec) => objects.routes.push((identity, spec)),
@@ -67,20 +68,13 @@ impl<'a> GatewayObjects<'a> {
             for rule in &spec.rules {
                 let filters = rule.filters.iter().chain(rule.backend_refs.iter().flat_map(|it| &it.filters));
                 let mirrors = filters.filter_map(|filter| Some(&filter.request_mirror.as_ref()?.backend_ref));
-                names.extend(
-                    rule.backend_refs
-                        .iter()
-                        .map(|it| &it.reference)
-                        .chain(mirrors)
-                        .map(|it| it.target(route)),
-                );
+                let backends = rule.backend_refs.iter().map(|it| &it.reference);
+                names.extend(backends.chain(mirrors).map(|it| it.target(route)));
             }
         }
-        names.extend(
-            self.policies
-                .iter()
-                .flat_map(|&(policy, spec)| spec.target_refs.iter().map(|it| it.target(policy))),
-        );
+        for &(policy, spec) in &self.policies {
+            names.extend(spec.target_refs.iter().map(|it| it.target(policy)));
+        }
         names
     }
 
@@ -102,20 +96,21 @@ impl<'a> GatewayObjects<'a> {
         if compiled.gateways.is_empty() {
             return compiled;
         }
-        for &(identity, spec) in self.sets.iter().filter(|(_, spec)| spec.parent_ref.is(GatewayKind::Gateway))
-        {
-            if let Some((gateway, _)) = compiled.find_parent(identity, &spec.parent_ref) {
+        for &(identity, spec) in &self.sets {
+            if spec.parent_ref.is(GatewayKind::Gateway)
+                && let Some(ParentIndex { gateway, .. }) = compiled.find_parent(identity, &spec.parent_ref)
+            {
                 compiled.gateways[gateway].add_set(identity, spec, &references);
                 compiled.index_last_parent(identity, gateway);
             }
         }
         let mut services = ServiceIndex::new(services, slices);
-        self.policies
-            .iter()
-            .for_each(|(identity, spec)| compiled.policies.add(identity, spec, &references, &mut services));
-        self.routes
-            .iter()
-            .for_each(|(identity, spec)| compiled.add_route(identity, spec, &references, &mut services));
+        for (identity, spec) in &self.policies {
+            compiled.policies.add(identity, spec, &references, &mut services);
+        }
+        for (identity, spec) in &self.routes {
+            compiled.add_route(identity, spec, &references, &mut services);
+        }
         compiled
     }
 }
@@ -127,33 +122,59 @@ pub struct CompiledGateways<'a> {
     pub(super) routes: Vec<CompiledRoute<'a>>,
     pub(super) policies: BackendPolicies<'a>,
     backends: Vec<Arc<IngressBackend>>,
-    /// The indexes of a Gateway and of the parent in it, by kind, namespace and name.
-    parents: HashMap<[&'a str; 3], (usize, usize)>,
-    /// The patterns and the entries of each namespace so far.
-    budgets: HashMap<&'a str, (PatternAllowance, usize)>,
+    parents: HashMap<ParentKey<'a>, ParentIndex>,
+    usage_by_namespace: HashMap<&'a str, NamespaceUsage>,
+}
+
+/// How a reference names a Gateway or a ListenerSet.
+#[derive(PartialEq, Eq, Hash)]
+struct ParentKey<'a> {
+    kind: &'a str,
+    namespace: &'a str,
+    name: &'a str,
+}
+
+/// Where a parent is: at `gateways[gateway].parents[parent]`.
+#[derive(Clone, Copy)]
+struct ParentIndex {
+    gateway: usize,
+    parent: usize,
+}
+
+/// What the routes of a namespace have used of its limits so far.
+#[derive(Default)]
+struct NamespaceUsage {
+    patterns: PatternAllowance,
+    entries: usize,
 }
 
 pub(super) struct CompiledRoute<'a> {
     pub(super) identity: &'a ResourceIdentity,
     pub(super) rules: CompiledRules<'a>,
-    /// Each reference to a served parent, with the index of the Gateway if the route is attached.
-    pub(super) parents: Vec<(&'a ObjectReference, Result<usize, GatewayProblem>)>,
+    pub(super) parents: Vec<ParentOutcome<'a>>,
+}
+
+/// What became of a route's reference to a served parent.
+pub(super) struct ParentOutcome<'a> {
+    pub(super) reference: &'a ObjectReference,
+    /// The index of the Gateway to which the route is attached, or why it is not.
+    pub(super) gateway: Result<usize, GatewayProblem>,
 }
 
 impl<'a> CompiledGateways<'a> {
     fn index_last_parent(&mut self, identity: &'a ResourceIdentity, gateway: usize) {
-        self.parents.insert(
-            [identity.kind.name(), &identity.namespace, &identity.name],
-            (gateway, self.gateways[gateway].parents.len() - 1),
-        );
+        let key =
+            ParentKey { kind: identity.kind.name(), namespace: &identity.namespace, name: &identity.name };
+        let parent = self.gateways[gateway].parents.len() - 1;
+        self.parents.insert(key, ParentIndex { gateway, parent });
     }
 
-    fn find_parent(&self, from: &ResourceIdentity, reference: &ObjectReference) -> Option<(usize, usize)> {
+    fn find_parent(&self, from: &ResourceIdentity, reference: &ObjectReference) -> Option<ParentIndex> {
+        if reference.group != GATEWAY_GROUP {
+            return None;
+        }
         let (namespace, name) = reference.target(from);
-        self.parents
-            .get(&[&reference.kind, namespace, name])
-            .copied()
-            .filter(|_| reference.group == GATEWAY_GROUP)
+        self.parents.get(&ParentKey { kind: &reference.kind, namespace, name }).copied()
     }
 
     fn add_route(
@@ -168,36 +189,34 @@ impl<'a> CompiledGateways<'a> {
         if served.is_empty() {
             return;
         }
-        let (patterns, namespace_entries) = self.budgets.entry(&route.namespace).or_default();
+        let usage = self.usage_by_namespace.entry(&route.namespace).or_default();
         let compiler = RuleCompiler {
             route,
             references,
             policies: &self.policies,
             services,
-            patterns,
+            patterns: &mut usage.patterns,
             output: CompiledRules::default(),
         };
         let mut rules = compiler.compile(&spec.rules);
-        let hostnames = &spec.hostnames;
-        let matches = &std::mem::take(&mut rules.matches);
+        let matches = std::mem::take(&mut rules.matches);
+        let backends = std::mem::take(&mut rules.backends);
         let mut attachment = RouteAttachment {
             route,
-            hostnames,
-            matches,
+            hostnames: &spec.hostnames,
+            matches: &matches,
             references,
-            namespace_entries,
+            namespace_entries: &mut usage.entries,
             attached: BTreeSet::new(),
         };
-        let attach = |(reference, (gateway, parent)): (_, (usize, usize))| {
-            (
-                reference,
-                attachment.attach(reference, &mut self.gateways[gateway].parents[parent]).map(|()| gateway),
-            )
-        };
-        let parents = served.into_iter().map(attach).collect();
-        self.backends.extend(
-            std::mem::take(&mut rules.backends).into_iter().filter(|_| !attachment.attached.is_empty()),
-        );
+        let mut parents = Vec::with_capacity(served.len());
+        for (reference, ParentIndex { gateway, parent }) in served {
+            let attached = attachment.attach(reference, &mut self.gateways[gateway].parents[parent]);
+            parents.push(ParentOutcome { reference, gateway: attached.map(|()| gateway) });
+        }
+        if !attachment.attached.is_empty() {
+            self.backends.extend(backends);
+        }
         self.routes.push(CompiledRoute { identity: route, rules, parents });
     }
 

@@ -35,9 +35,12 @@ pub(super) fn apply_filter(
         }
         FilterSpec { cors: Some(spec), .. } => policy.cors = Some(Arc::new(read_cors(spec)?)),
         FilterSpec { url_rewrite: Some(spec), .. } => {
-            policy.endpoint_host =
-                spec.hostname.as_deref().map(read_value).transpose()?.or(policy.endpoint_host.take());
-            policy.path_change = read_path_change(&spec.path, rule)?.or(policy.path_change.take());
+            if let Some(host) = &spec.hostname {
+                policy.endpoint_host = Some(read_value(host)?);
+            }
+            if let Some(change) = read_path_change(&spec.path, rule)? {
+                policy.path_change = Some(change);
+            }
         }
         FilterSpec { request_redirect: Some(spec), .. } => {
             policy.url_redirect = Some(Arc::new(UrlRedirect {
@@ -57,7 +60,8 @@ pub(super) fn apply_filter(
     Ok(())
 }
 
-/// A written timeout replaces the default ones. Zero means none.
+/// Sets the timeouts of a rule, where zero means none. Either one switches off the default limits for sending
+/// and reading.
 pub(super) fn apply_timeouts(
     timeouts: &mut EndpointTimeouts,
     spec: &TimeoutsSpec,
@@ -85,14 +89,18 @@ pub(super) fn read_retry(spec: &RetrySpec) -> Result<RetryPolicy, GatewayProblem
     })
 }
 
-/// Such as `1m30s`. Units may repeat, in any order.
+/// Parses a duration such as `1m30s`. Units may repeat, in any order.
 fn read_duration(text: &str) -> Result<Duration, GatewayProblem> {
     let numbers = text.split(char::is_alphabetic).filter(|it| !it.is_empty());
     let units = text.split(char::is_numeric).filter(|it| !it.is_empty());
     let parts = numbers.zip(units).map(|(number, unit)| {
-        let (_, milliseconds) = [("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)]
-            .into_iter()
-            .find(|(name, _)| *name == unit)?;
+        let milliseconds = match unit {
+            "h" => 3_600_000,
+            "m" => 60_000,
+            "s" => 1000,
+            "ms" => 1,
+            _ => return None,
+        };
         Some(Duration::from_millis(milliseconds) * number.parse().ok()?)
     });
     let sum = parts.sum::<Option<Duration>>().map(|sum| sum.min(EndpointTimeouts::MAX));
@@ -118,7 +126,7 @@ fn read_name(text: &str) -> Result<HeaderName, GatewayProblem> {
     })
 }
 
-/// A block of YAML ends in a line break.
+/// Parses the value of a header. It is trimmed, because a block of YAML ends in a line break.
 fn read_value(text: &str) -> Result<HeaderValue, GatewayProblem> {
     text.trim().parse().map_err(|_| {
         GatewayProblem::unsupported("a header's value has a control character: write it on one line")
@@ -141,8 +149,10 @@ fn read_path_change(spec: &PathChangeSpec, rule: &RuleSpec) -> Result<Option<Pat
     }
     // The CRD demands that the rule has one match, of a prefix.
     let old = rule.matches.first().and_then(|it| it.path.as_ref()).map_or("", |path| &path.value);
-    let [old, new] = [&*normalize_path(old), &new].map(|path| path.trim_end_matches('/').to_owned());
-    Ok(Some(PathChange::Prefix { old, new }))
+    Ok(Some(PathChange::Prefix {
+        old: normalize_path(old).trim_end_matches('/').to_owned(),
+        new: new.trim_end_matches('/').to_owned(),
+    }))
 }
 
 fn read_cors(spec: &CorsSpec) -> Result<CorsPolicy, GatewayProblem> {

@@ -6,7 +6,8 @@ use std::collections::hash_map::Entry;
 /// The longest name of DNS. It bounds the work for a host with many dots.
 const MAX_NAME_BYTES: usize = 253;
 
-/// A wildcard is stored without its star.
+/// A map whose keys may be wildcards. One is stored without its star, so that each suffix of a host can be
+/// looked up.
 #[derive(Clone, Debug)]
 pub(super) struct HostMap<T>(HashMap<String, T>);
 

@@ -5,12 +5,13 @@ use xebec_service_routes::load_balancer::TransportPort;
 use super::host_map::HostMap;
 use super::port_routes::{ClientValidation, ListenerProtocol, ListenerRoutes};
 use super::references::{FirstProblem, GatewayProblem, NamespaceRule, ReferenceResolver};
-use super::spec::{GatewayKind, GatewaySpec, ListenerSpec, ResourceIdentity};
+use super::spec::{ClientValidationSpec, GatewayKind, ListenerSpec, ResourceIdentity};
 
 pub(super) const INSECURE_FALLBACK: &str = "AllowInsecureFallback";
 
 pub(super) struct CompiledListener<'a> {
     pub(super) spec: &'a ListenerSpec,
+    /// The kinds of routes that may attach.
     pub(super) kinds: Vec<GatewayKind>,
     pub(super) namespaces: NamespaceRule<'a>,
     /// Why it is not accepted, other than by a conflict.
@@ -18,28 +19,29 @@ pub(super) struct CompiledListener<'a> {
     pub(super) conflict: Option<GatewayProblem>,
     pub(super) unresolved: FirstProblem,
     pub(super) attached_routes: usize,
-    /// `None` if its protocol is unknown.
+    /// What it serves. `None` if its protocol is unknown.
     pub(super) routes: Option<ListenerRoutes>,
 }
 
 impl<'a> CompiledListener<'a> {
-    /// `owner` is the Gateway itself, or one of its ListenerSets.
+    /// Checks a listener of `owner`, which is `gateway` or one of its ListenerSets. `validation` is what the
+    /// Gateway demands of clients at this port.
     pub(super) fn new(
         spec: &'a ListenerSpec,
         owner: &'a ResourceIdentity,
-        gateway: (&'a ResourceIdentity, &'a GatewaySpec),
+        gateway: &'a ResourceIdentity,
+        validation: Option<&'a ClientValidationSpec>,
         references: &ReferenceResolver<'a>,
     ) -> Self {
-        let namespaces = NamespaceRule::new(&spec.allowed_routes.namespaces, owner);
         let mut listener = Self {
             spec,
-            kinds: Default::default(),
-            namespaces,
-            refusal: Default::default(),
-            conflict: Default::default(),
-            unresolved: Default::default(),
-            attached_routes: Default::default(),
-            routes: Default::default(),
+            kinds: Vec::new(),
+            namespaces: NamespaceRule::new(&spec.allowed_routes.namespaces, owner),
+            refusal: FirstProblem::default(),
+            conflict: None,
+            unresolved: FirstProblem::default(),
+            attached_routes: 0,
+            routes: None,
         };
         let Some((protocol, kinds)) = listener.refusal.check(read_protocol(spec)) else { return listener };
         if let Some(option) = spec.tls.options.keys().next() {
@@ -57,11 +59,11 @@ impl<'a> CompiledListener<'a> {
         if matches!(protocol, ListenerProtocol::Https | ListenerProtocol::TlsTerminate) {
             listener.read_certificates(&mut routes, owner, references);
         }
-        if let Some(validation) =
-            gateway.1.client_validation(spec.port).filter(|_| protocol == ListenerProtocol::Https)
+        if protocol == ListenerProtocol::Https
+            && let Some(validation) = validation
         {
             let bundles = references.ca_bundles(
-                gateway.0,
+                gateway,
                 &validation.ca_certificate_refs,
                 "InvalidCACertificateKind",
                 &mut listener.unresolved,
@@ -73,7 +75,7 @@ impl<'a> CompiledListener<'a> {
                 });
         }
         listener.read_kinds(kinds);
-        routes.is_open &= listener.refusal.0.is_none();
+        routes.is_open &= listener.refusal.get().is_none();
         listener.routes = Some(routes);
         listener
     }
@@ -115,7 +117,7 @@ impl<'a> CompiledListener<'a> {
     }
 
     pub(super) fn rejection(&self) -> Option<&GatewayProblem> {
-        self.conflict.as_ref().or(self.refusal.0.as_ref())
+        self.conflict.as_ref().or(self.refusal.get())
     }
 
     pub(super) fn is_valid(&self) -> bool {

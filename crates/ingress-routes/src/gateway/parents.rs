@@ -18,7 +18,7 @@ use super::status::GatewayStatus;
 pub(super) struct CompiledGateway<'a> {
     pub(super) identity: &'a ResourceIdentity,
     pub(super) spec: &'a GatewaySpec,
-    /// With one, nothing of it is served.
+    /// Why the Gateway is not accepted. Nothing of it is served then.
     pub(super) refusal: Option<GatewayProblem>,
     pub(super) unresolved: FirstProblem,
     pub(super) client_certificate: Option<ObjectName>,
@@ -28,13 +28,24 @@ pub(super) struct CompiledGateway<'a> {
     set_namespaces: NamespaceRule<'a>,
 }
 
+/// What the listeners without a conflict have taken of one port.
 pub(super) struct PortUse<'a> {
     pub(super) protocol: PortProtocol,
     pub(super) hosts: BTreeSet<&'a str>,
-    /// That of the first listener, against whose limit the port counts.
+    /// The namespace of the port's first listener. The port counts against its limit.
     pub(super) namespace: &'a str,
 }
 
+/// What one listener asks of a port.
+struct PortClaim<'a> {
+    /// The listener's index in its object.
+    listener: usize,
+    port: TransportPort,
+    protocol: PortProtocol,
+    host: &'a str,
+}
+
+/// A Gateway or a ListenerSet, with its own listeners.
 pub(super) struct RouteParent<'a> {
     pub(super) identity: &'a ResourceIdentity,
     /// False for a ListenerSet that the Gateway does not admit. It then has no listeners.
@@ -105,9 +116,13 @@ impl<'a> CompiledGateway<'a> {
         specs: &'a [ListenerSpec],
         references: &ReferenceResolver<'a>,
     ) {
-        let compile = |spec| CompiledListener::new(spec, identity, (self.identity, self.spec), references);
+        let compile = |spec: &'a ListenerSpec| {
+            let validation = self.spec.client_validation(spec.port);
+            CompiledListener::new(spec, identity, self.identity, validation, references)
+        };
         let mut listeners: Vec<_> = specs.iter().map(compile).collect();
         let mut claims = Vec::new();
+        // Conflicts with the listeners of earlier objects.
         for (index, listener) in listeners.iter_mut().enumerate() {
             let Some(routes) = &listener.routes else { continue };
             let protocol = routes.protocol.of_port();
@@ -116,14 +131,15 @@ impl<'a> CompiledGateway<'a> {
             listener.conflict = self.ports.get(&port).and_then(|first| {
                 find_conflict(port, first.protocol == protocol, first.hosts.contains(host))
             });
-            claims.extend(listener.conflict.is_none().then_some((index, port, protocol, host)));
+            if listener.conflict.is_none() {
+                claims.push(PortClaim { listener: index, port, protocol, host });
+            }
         }
-        for &(index, port, protocol, host) in &claims {
-            let mut rivals =
-                claims.iter().filter(|(other, other_port, ..)| *other != index && *other_port == port);
-            listeners[index].conflict = rivals.find_map(|&(.., other_protocol, other_host)| {
-                find_conflict(port, other_protocol == protocol, other_host == host)
-            });
+        // Conflicts among the remaining listeners of this object.
+        for &PortClaim { listener: index, port, protocol, host } in &claims {
+            let mut rivals = claims.iter().filter(|other| other.listener != index && other.port == port);
+            listeners[index].conflict =
+                rivals.find_map(|rival| find_conflict(port, rival.protocol == protocol, rival.host == host));
             if listeners[index].conflict.is_none() {
                 let unused = PortUse { protocol, hosts: BTreeSet::new(), namespace: &identity.namespace };
                 self.ports.entry(port).or_insert(unused).hosts.insert(host);
@@ -170,8 +186,7 @@ fn find_refusal(spec: &GatewaySpec) -> Option<GatewayProblem> {
 
 /// The namespace of the Gateway that has admitted a ListenerSet, by the set's status.
 pub(crate) fn admitting_namespace(set: &Object) -> Option<String> {
-    read_spec::<ListenerSetSpec>(set)?
-        .parent_ref
-        .namespace
-        .filter(|_| GatewayStatus::from_object(set).has_listeners_of(set.generation()))
+    let namespace = read_spec::<ListenerSetSpec>(set)?.parent_ref.namespace?;
+    let is_admitted = GatewayStatus::from_object(set).has_listeners_of(set.generation());
+    is_admitted.then_some(namespace)
 }

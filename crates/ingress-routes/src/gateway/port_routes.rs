@@ -33,7 +33,9 @@ pub enum PortProtocol {
 }
 
 impl PortProtocol {
-    pub(super) fn port(self, number: u16) -> TransportPort {
+    /// The TCP or UDP port with this number.
+    #[must_use]
+    pub fn port(self, number: u16) -> TransportPort {
         TransportPort { number, protocol: if self == Self::Udp { Protocol::Udp } else { Protocol::Tcp } }
     }
 }
@@ -105,7 +107,7 @@ pub struct ListenerRoutes {
     pub certificates: Vec<ObjectName>,
     /// Set if it asks its clients for a certificate.
     pub validation: Option<ClientValidation>,
-    /// False if it cannot work, and only keeps its hosts from wider listeners.
+    /// Whether it serves clients. An invalid listener refuses them, so that no wider listener gets its hosts.
     pub is_open: bool,
     pub(super) hosts: HostMap<PrefixMap<Vec<Arc<RouteMatch>>>>,
 }
@@ -129,8 +131,8 @@ impl GatewayPort {
             })
     }
 
-    /// Finds the backends for a request. A connection reaches only the listener that it shook hands with, and only
-    /// while that demands the same of its clients.
+    /// Finds the backends for a request. A TLS connection reaches only the listener that its handshake has
+    /// selected, and only while that listener's demand for client certificates is the one that it has passed.
     pub(crate) fn find(
         &self,
         arrival: &Arrival,
@@ -175,7 +177,10 @@ impl ListenerRoutes {
     /// The backends for a relayed connection or datagram.
     #[must_use]
     pub fn relay_backends(&self, server_name: &str) -> Option<&WeightedBackends> {
-        self.candidates(server_name, "").next().filter(|_| self.is_open).map(|first| &first.backends)
+        if !self.is_open {
+            return None;
+        }
+        self.candidates(server_name, "").next().map(|first| &first.backends)
     }
 
     pub(crate) fn has_routes_for(&self, host: &str) -> bool {
@@ -200,7 +205,7 @@ impl ListenerRoutes {
         }
     }
 
-    /// Matches were added by the age of their routes, which then decides ties.
+    /// Orders the matches of each prefix by precedence. The sort is stable, so the older route wins a tie.
     pub(super) fn sort(&mut self) {
         for matches in self.hosts.values_mut().flat_map(PrefixMap::values_mut) {
             matches.sort_by_key(|it| it.precedence());

@@ -21,7 +21,8 @@ pub struct GatewayProblem {
 }
 
 impl GatewayProblem {
-    /// `reason` is one that the Gateway API defines, if one fits. `message` says what to do.
+    /// Creates a problem. `reason` is one that the Gateway API defines, if one fits. `message` says what to
+    /// do.
     pub fn new(reason: &'static str, message: impl Into<String>) -> Self {
         Self { reason, message: message.into() }
     }
@@ -33,13 +34,18 @@ impl GatewayProblem {
 
 /// Remembers the first problem of several steps, which all run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct FirstProblem(pub(super) Option<GatewayProblem>);
+pub(super) struct FirstProblem(Option<GatewayProblem>);
 
 impl FirstProblem {
+    pub(super) fn get(&self) -> Option<&GatewayProblem> {
+        self.0.as_ref()
+    }
+
     pub(super) fn add(&mut self, problem: GatewayProblem) {
         self.0.get_or_insert(problem);
     }
 
+    /// Returns the value of a step, or records its problem.
     pub(super) fn check<T>(&mut self, result: Result<T, GatewayProblem>) -> Option<T> {
         result.map_err(|problem| self.add(problem)).ok()
     }
@@ -57,8 +63,18 @@ pub trait ReferenceLookup {
 
 pub(super) struct ReferenceResolver<'a> {
     lookup: &'a dyn ReferenceLookup,
-    /// From a kind and a namespace, to a kind, a namespace and a name. The empty name stands for all.
-    grants: HashSet<[&'a str; 5]>,
+    grants: HashSet<GrantedReference<'a>>,
+}
+
+/// One combination of `from` and `to` in a ReferenceGrant.
+#[derive(PartialEq, Eq, Hash)]
+struct GrantedReference<'a> {
+    from_kind: &'a str,
+    from_namespace: &'a str,
+    to_kind: &'a str,
+    to_namespace: &'a str,
+    /// The name of the target. The empty name stands for all.
+    to_name: &'a str,
 }
 
 impl<'a> ReferenceResolver<'a> {
@@ -69,11 +85,16 @@ impl<'a> ReferenceResolver<'a> {
         let mut grants = HashSet::new();
         for (grant, spec) in specs {
             for from in spec.from.iter().filter(|from| from.group == GATEWAY_GROUP) {
-                let targets = spec.to.iter().filter(|to| to.group.is_empty());
-                grants.extend(
-                    targets
-                        .map(|to| [&from.kind, from.target(grant).0, &to.kind, &grant.namespace, &to.name]),
-                );
+                let (from_namespace, _) = from.target(grant);
+                for to in spec.to.iter().filter(|to| to.group.is_empty()) {
+                    grants.insert(GrantedReference {
+                        from_kind: &from.kind,
+                        from_namespace,
+                        to_kind: &to.kind,
+                        to_namespace: &grant.namespace,
+                        to_name: &to.name,
+                    });
+                }
             }
         }
         Self { lookup, grants }
@@ -97,7 +118,15 @@ impl<'a> ReferenceResolver<'a> {
         }
         let own_kind = from.kind.name();
         let own_namespace = from.namespace.as_str();
-        let is_granted = |name| self.grants.contains(&[own_kind, own_namespace, kind, namespace, name]);
+        let is_granted = |to_name| {
+            self.grants.contains(&GrantedReference {
+                from_kind: own_kind,
+                from_namespace: own_namespace,
+                to_kind: kind,
+                to_namespace: namespace,
+                to_name,
+            })
+        };
         if namespace == own_namespace || is_granted(name) || is_granted("") {
             return Ok((namespace, name));
         }
@@ -123,7 +152,7 @@ impl<'a> ReferenceResolver<'a> {
         }
     }
 
-    /// The usable bundles, of which there must be one.
+    /// Reads the usable bundles of CAs, and reports the others in `unresolved`. Fails if none is usable.
     pub(super) fn ca_bundles(
         &self,
         from: &'a ResourceIdentity,

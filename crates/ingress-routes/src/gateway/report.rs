@@ -19,7 +19,7 @@ use super::status::{GatewayStatus, MAX_ANCESTORS, StatusCondition};
 const MAX_ADDRESSES: usize = 16;
 const LISTENERS_NOT_VALID: &str = "ListenersNotValid";
 
-/// By the names of the conformance suite, which runs the tests of these.
+/// The supported features, by their names in the conformance suite. The suite runs the tests of these.
 const FEATURES: &str = "BackendTLSPolicy BackendTLSPolicySANValidation GRPCRoute GRPCRouteNamedRouteRule Gateway
     GatewayAddressEmpty GatewayBackendClientCertificate GatewayFrontendClientCertificateValidation
     GatewayFrontendClientCertificateValidationInsecureFallback GatewayHTTPListenerIsolation
@@ -90,7 +90,8 @@ impl<'a> CompiledGateways<'a> {
         statuses
     }
 
-    /// A policy has an entry for each Gateway whose routes lead to its Services.
+    /// The statuses of BackendTLSPolicies by uid. Each has an entry for every Gateway whose routes lead to
+    /// its Services.
     fn policy_statuses(&self) -> impl Iterator<Item = (&'a str, GatewayStatus)> {
         let mut users = HashMap::<_, BTreeSet<usize>>::new();
         for route in &self.routes {
@@ -98,7 +99,7 @@ impl<'a> CompiledGateways<'a> {
                 users
                     .entry(*service)
                     .or_default()
-                    .extend(route.parents.iter().flat_map(|(_, gateway)| gateway));
+                    .extend(route.parents.iter().flat_map(|parent| &parent.gateway));
             }
         }
         self.policies.all.iter().filter_map(move |policy| {
@@ -107,18 +108,16 @@ impl<'a> CompiledGateways<'a> {
                 targets.filter_map(|it| users.get(&it.target(policy.identity))).flatten().collect();
             let entries = gateways.iter().take(MAX_ANCESTORS).map(|index| {
                 let gateway = self.gateways[**index].identity;
-                let [group, kind, name] =
-                    [GATEWAY_GROUP, gateway.kind.name(), &gateway.name].map(str::to_owned);
                 let reference = ObjectReference {
-                    group,
-                    kind,
-                    name,
+                    group: GATEWAY_GROUP.to_owned(),
+                    kind: gateway.kind.name().to_owned(),
+                    name: gateway.name.clone(),
                     namespace: Some(gateway.namespace.clone()),
                     ..ObjectReference::default()
                 };
                 GatewayStatus {
                     ancestor_ref: Some(reference),
-                    ..own_entry(policy.refusal.0.as_ref(), policy.unresolved.0.as_ref())
+                    ..own_entry(policy.refusal.get(), policy.unresolved.get())
                 }
             });
             let status = GatewayStatus { ancestors: Some(entries.collect()), ..GatewayStatus::default() };
@@ -129,11 +128,17 @@ impl<'a> CompiledGateways<'a> {
 
 fn route_status(route: &CompiledRoute<'_>) -> GatewayStatus {
     let rules = &route.rules;
-    let invalid = route.rules.invalid.0.as_ref();
-    let entries = route.parents.iter().map(|(reference, attached)| {
-        let refusal = attached.as_ref().err().or(invalid.filter(|_| !rules.has_valid_rule));
-        let mut entry = own_entry(refusal, rules.unresolved.0.as_ref());
-        if let Some(GatewayProblem { reason, message }) = invalid.filter(|_| refusal.is_none()) {
+    let invalid = rules.invalid.get();
+    let entries = route.parents.iter().map(|parent| {
+        let refusal = match &parent.gateway {
+            Err(problem) => Some(problem),
+            Ok(_) if rules.has_valid_rule => None,
+            Ok(_) => invalid,
+        };
+        let mut entry = own_entry(refusal, rules.unresolved.get());
+        if refusal.is_none()
+            && let Some(GatewayProblem { reason, message }) = invalid
+        {
             entry.conditions.push(StatusCondition::new(
                 "PartiallyInvalid",
                 true,
@@ -141,11 +146,12 @@ fn route_status(route: &CompiledRoute<'_>) -> GatewayStatus {
                 &format!("Dropped Rule {message}"),
             ));
         }
-        GatewayStatus { parent_ref: Some((*reference).clone()), ..entry }
+        GatewayStatus { parent_ref: Some(parent.reference.clone()), ..entry }
     });
     GatewayStatus { parents: Some(entries.collect()), ..GatewayStatus::default() }
 }
 
+/// This controller's entry in the status of a route or a policy.
 fn own_entry(refusal: Option<&GatewayProblem>, unresolved: Option<&GatewayProblem>) -> GatewayStatus {
     let conditions = vec![
         StatusCondition::unless("Accepted", refusal),
@@ -183,12 +189,12 @@ impl GatewayReport<'_, '_> {
         let of_listeners = own
             .listeners
             .iter()
-            .find_map(|it| it.unresolved.0.as_ref())
+            .find_map(|it| it.unresolved.get())
             .map(|it| GatewayProblem::new("ListenersNotResolved", &it.message));
         let mut conditions = vec![
             accepted,
             StatusCondition::unless("Programmed", self.common_outage(all()).as_ref()),
-            StatusCondition::unless("ResolvedRefs", unresolved.0.as_ref().or(of_listeners.as_ref())),
+            StatusCondition::unless("ResolvedRefs", unresolved.get().or(of_listeners.as_ref())),
         ];
         if all().filter_map(|it| spec.client_validation(it.spec.port)).any(|it| it.mode == INSECURE_FALLBACK)
         {
@@ -214,7 +220,7 @@ impl GatewayReport<'_, '_> {
             .take(MAX_ADDRESSES)
             .map(|it| json!({"type": "IPAddress", "value": it}));
         let mut details = details([("addresses", addresses.collect())]);
-        // Older CRDs have neither field.
+        // The count is written only where ListenerSets are in use, because older CRDs lack its field.
         if !sets.is_empty() || !spec.allowed_listeners.namespaces.from.is_empty() {
             details.insert(
                 "attachedListenerSets".to_owned(),
@@ -261,14 +267,11 @@ impl GatewayReport<'_, '_> {
             let mut conditions = vec![
                 StatusCondition::unless("Accepted", listener.rejection()),
                 StatusCondition::unless("Programmed", self.outage(listener).as_ref()),
-                StatusCondition::unless("ResolvedRefs", listener.unresolved.0.as_ref()),
+                StatusCondition::unless("ResolvedRefs", listener.unresolved.get()),
             ];
-            conditions.extend(
-                listener
-                    .conflict
-                    .iter()
-                    .map(|it| StatusCondition::new("Conflicted", true, it.reason, &it.message)),
-            );
+            if let Some(conflict) = &listener.conflict {
+                conditions.push(StatusCondition::new("Conflicted", true, conflict.reason, &conflict.message));
+            }
             if self.overlapping.contains(&(listener.spec.port, &listener.spec.hostname)) {
                 conditions.push(StatusCondition::new(
                     "OverlappingTLSConfig",
@@ -295,12 +298,12 @@ impl GatewayReport<'_, '_> {
 
     /// Why a listener serves nobody.
     fn outage(&self, listener: &CompiledListener<'_>) -> Option<GatewayProblem> {
-        let unresolved = listener.unresolved.0.as_ref().filter(|_| !listener.is_valid());
-        if let Some(cause) = self.gateway.refusal.as_ref().or(listener.rejection()).or(unresolved) {
-            return listener
-                .conflict
-                .clone()
-                .or_else(|| Some(GatewayProblem::new("Invalid", &cause.message)));
+        if let Some(conflict) = &listener.conflict {
+            return Some(conflict.clone());
+        }
+        let unresolved = if listener.is_valid() { None } else { listener.unresolved.get() };
+        if let Some(cause) = self.gateway.refusal.as_ref().or(listener.refusal.get()).or(unresolved) {
+            return Some(GatewayProblem::new("Invalid", &cause.message));
         }
         self.exposure.ports.get(&listener.port()?).cloned().unwrap_or_else(|| {
             let limits = format!("{MAX_PORTS_PER_NAMESPACE} ports in a namespace and {MAX_PORTS} in all");
@@ -308,7 +311,7 @@ impl GatewayReport<'_, '_> {
         })
     }
 
-    /// The first outage, if each listener has one.
+    /// Why the first listener serves nobody. `None` if any of them serves.
     fn common_outage<'l>(
         &self,
         listeners: impl Iterator<Item = &'l CompiledListener<'l>>,

@@ -16,14 +16,20 @@ use crate::{ErrorReason, IngressBackend};
 
 /// The backends of a rule, each with a weight above zero.
 #[derive(Clone, Debug)]
-pub struct WeightedBackends(pub(super) Arc<[(u32, Arc<IngressBackend>)]>);
+pub struct WeightedBackends(pub(super) Arc<[WeightedBackend]>);
+
+#[derive(Debug)]
+pub(super) struct WeightedBackend {
+    pub(super) weight: u32,
+    pub(super) backend: Arc<IngressBackend>,
+}
 
 impl WeightedBackends {
     /// Picks one by a random number.
     #[must_use]
     pub fn choose(&self, random: u64) -> Option<&Arc<IngressBackend>> {
-        let mut rest = random.checked_rem(self.0.iter().map(|(weight, _)| u64::from(*weight)).sum())?;
-        for (weight, backend) in self.0.iter() {
+        let mut rest = random.checked_rem(self.0.iter().map(|it| u64::from(it.weight)).sum())?;
+        for WeightedBackend { weight, backend } in self.0.iter() {
             match rest.checked_sub((*weight).into()) {
                 Some(less) => rest = less,
                 None => return Some(backend),
@@ -35,21 +41,21 @@ impl WeightedBackends {
     /// Whether one of them has this endpoint.
     #[must_use]
     pub fn has_endpoint(&self, endpoint: SocketAddr) -> bool {
-        self.0.iter().any(|(_, backend)| backend.endpoints.binary_search(&endpoint).is_ok())
+        self.0.iter().any(|it| it.backend.endpoints.binary_search(&endpoint).is_ok())
     }
 }
 
 #[derive(Debug)]
 pub(super) struct RouteMatch {
     path_type: MatchType,
-    /// For a pattern, the whole elements that it starts with.
+    /// The normalized path. For a pattern, the whole path elements with which every match starts.
     path: String,
     path_pattern: Option<Box<ValueCondition>>,
     method: Option<String>,
     headers: Vec<(HeaderName, ValueCondition)>,
     parameters: Vec<(String, ValueCondition)>,
     pub(super) backends: WeightedBackends,
-    /// Whether it only keeps its requests from other rules.
+    /// Whether the match or its rule is invalid. It then fails its requests, so that no other rule gets them.
     pub(super) is_invalid: bool,
 }
 
@@ -60,7 +66,8 @@ enum ValueCondition {
 }
 
 impl RouteMatch {
-    /// A condition that is invalid is left out, so the match has all requests that may be meant.
+    /// Compiles a match. An invalid condition is reported and left out, so the match catches every request
+    /// that its author may have meant.
     pub(super) fn new(
         spec: &MatchSpec,
         backends: WeightedBackends,
@@ -91,7 +98,7 @@ impl RouteMatch {
             headers,
             parameters,
             backends,
-            is_invalid: invalid.0.is_some(),
+            is_invalid: invalid.get().is_some(),
         }
     }
 
@@ -105,7 +112,7 @@ impl RouteMatch {
         (self.path_type, Reverse((self.method.is_some(), self.headers.len(), self.parameters.len())))
     }
 
-    /// `path` is normalized, and has the prefix.
+    /// Whether a request meets all conditions. `path` is normalized, and starts with [`Self::prefix`].
     pub(super) fn matches(
         &self,
         path: &str,
@@ -161,7 +168,7 @@ impl ValueCondition {
     }
 }
 
-/// Of two conditions on one name, only the first counts.
+/// Compiles the conditions on headers or query parameters. Of two with the same name, only the first counts.
 fn read_conditions<N: std::str::FromStr + PartialEq>(
     specs: &[ValueMatchSpec],
     allowance: &mut PatternAllowance,
@@ -171,18 +178,24 @@ fn read_conditions<N: std::str::FromStr + PartialEq>(
     for ValueMatchSpec { kind, name, value } in specs {
         let name =
             name.parse().map_err(|_| GatewayProblem::unsupported(format!("{name:?} is not a header's name")));
-        let name = invalid.check(name).filter(|name| conditions.iter().all(|(known, _)| known != name));
-        conditions.extend(name.zip(invalid.check(ValueCondition::new(*kind, value, allowance))));
+        let name = invalid.check(name);
+        let condition = invalid.check(ValueCondition::new(*kind, value, allowance));
+        if let Some(name) = name
+            && let Some(condition) = condition
+            && conditions.iter().all(|(known, _)| *known != name)
+        {
+            conditions.push((name, condition));
+        }
     }
     conditions
 }
 
-/// A call of gRPC has the path `/SERVICE/METHOD`.
+/// Turns a match of gRPC into one of the path, which is `/SERVICE/METHOD` for a call.
 fn grpc_path(spec: &GrpcMethodSpec) -> (MatchType, String) {
     match (spec.kind, spec.service.as_deref(), spec.method.as_deref()) {
         (MatchType::Exact, Some(service), Some(method)) => (MatchType::Exact, format!("/{service}/{method}")),
         (MatchType::Exact, Some(service), None) => (MatchType::PathPrefix, format!("/{service}")),
-        // The name of a method has no special characters.
+        // An exact method without a service becomes a pattern too. Its name has nothing to escape.
         (_, service, method) => {
             let [service, method] = [service, method]
                 .map(|it| it.unwrap_or("[^/]+").trim_start_matches('^').trim_end_matches('$'));
@@ -191,6 +204,7 @@ fn grpc_path(spec: &GrpcMethodSpec) -> (MatchType, String) {
     }
 }
 
+/// The whole path elements with which every match of a pattern starts.
 fn literal_elements(pattern: &str) -> &str {
     let pattern = pattern.trim_start_matches('^');
     pattern[..certain_start(pattern).len()].rsplit_once('/').map_or("", |(elements, _)| elements)

@@ -12,7 +12,7 @@ use super::backend_policies::BackendPolicies;
 use super::filters::{apply_filter, apply_timeouts, read_retry};
 use super::pod_ports::SERVICE_PREFIX;
 use super::references::{FirstProblem, GatewayProblem, ReferenceResolver};
-use super::route_match::{RouteMatch, WeightedBackends};
+use super::route_match::{RouteMatch, WeightedBackend, WeightedBackends};
 use super::spec::{FilterSpec, GatewayKind, MatchSpec, ObjectReference, ResourceIdentity, RuleSpec};
 use crate::backend::ServiceIndex;
 use crate::pattern::PatternAllowance;
@@ -64,25 +64,27 @@ impl<'a> RuleCompiler<'_, 'a> {
         self.output
     }
 
-    /// Returns the first thing that is invalid. The matches that it concerns fail their requests.
+    /// Compiles a rule, and returns its first problem. The matches that a problem concerns fail their
+    /// requests.
     fn add_rule(&mut self, rule: &'a RuleSpec) -> Option<GatewayProblem> {
         let mut of_rule = FirstProblem::default();
         let mut first = None;
         let everything = [MatchSpec::default()];
-        let backends =
-            WeightedBackends(of_rule.check(self.compile_backends(rule)).unwrap_or_default().into());
-        self.output.backends.extend(backends.0.iter().map(|(_, backend)| Arc::clone(backend)));
+        let backends = of_rule.check(self.compile_backends(rule)).unwrap_or_default();
+        self.output.backends.extend(backends.iter().map(|it| Arc::clone(&it.backend)));
+        let backends = WeightedBackends(backends.into());
         for spec in if rule.matches.is_empty() { &everything[..] } else { &rule.matches } {
             let mut invalid = of_rule.clone();
             let mut compiled = RouteMatch::new(spec, backends.clone(), self.patterns, &mut invalid);
             if compiled.is_invalid {
                 let failing = self.failing(self.base_policy(), "a rule of the route is invalid");
                 self.output.backends.push(Arc::clone(&failing));
-                compiled.backends = WeightedBackends([(1, failing)].into());
+                compiled.backends =
+                    WeightedBackends([WeightedBackend { weight: 1, backend: failing }].into());
             }
             self.output.has_valid_rule |= !compiled.is_invalid;
             self.output.matches.push(Arc::new(compiled));
-            first = first.or(invalid.0);
+            first = first.or_else(|| invalid.get().cloned());
         }
         first
     }
@@ -91,11 +93,8 @@ impl<'a> RuleCompiler<'_, 'a> {
         Arc::clone(if self.route.kind == GatewayKind::GrpcRoute { &GRPC_POLICY } else { &PLAIN_POLICY })
     }
 
-    /// There is at least one.
-    fn compile_backends(
-        &mut self,
-        rule: &'a RuleSpec,
-    ) -> Result<Vec<(u32, Arc<IngressBackend>)>, GatewayProblem> {
+    /// Compiles the backends of a rule. A rule without any gets one that fails or redirects its requests.
+    fn compile_backends(&mut self, rule: &'a RuleSpec) -> Result<Vec<WeightedBackend>, GatewayProblem> {
         if rule.session_persistence.is_some() {
             return Err(GatewayProblem::unsupported("sessionPersistence is not supported: remove it"));
         }
@@ -110,10 +109,15 @@ impl<'a> RuleCompiler<'_, 'a> {
         for spec in &rule.backend_refs {
             let policy = self.add_filters(Arc::clone(&policy), &spec.filters, rule)?;
             let backend = self.backend(&spec.reference, policy);
-            backends.extend((spec.weight > 0).then_some((spec.weight, backend)));
+            if spec.weight > 0 {
+                backends.push(WeightedBackend { weight: spec.weight, backend });
+            }
         }
         if backends.is_empty() {
-            backends.push((1, self.failing(policy, "the rule has no backend")));
+            backends.push(WeightedBackend {
+                weight: 1,
+                backend: self.failing(policy, "the rule has no backend"),
+            });
         }
         Ok(backends)
     }
@@ -129,20 +133,20 @@ impl<'a> RuleCompiler<'_, 'a> {
                 apply_filter(Arc::make_mut(&mut policy), filter, rule)?;
                 continue;
             };
-            let share = mirror
-                .fraction
-                .as_ref()
-                .map_or((mirror.percent.unwrap_or(100), 100), |it| (it.numerator, it.denominator));
-            // It gets the fields of earlier filters, and none that is meant for one backend.
+            let (numerator, denominator) = match &mirror.fraction {
+                Some(fraction) => (fraction.numerator, fraction.denominator),
+                None => (mirror.percent.unwrap_or(100), 100),
+            };
+            // The copy of a request gets only the header changes of the filters before the mirror.
             let mut own = self.base_policy();
             Arc::make_mut(&mut own).request_edits.clone_from(&policy.request_edits);
             let backend = self.backend(&mirror.backend_ref, own);
-            Arc::make_mut(&mut policy).mirrors.push(RequestMirror { backend, share });
+            Arc::make_mut(&mut policy).mirrors.push(RequestMirror { backend, numerator, denominator });
         }
         Ok(policy)
     }
 
-    /// A backend that cannot be found keeps its share of the requests, and fails them.
+    /// Resolves a backend. One that cannot be found keeps its share of the requests, and fails them.
     fn backend(&mut self, reference: &'a ObjectReference, policy: Arc<RoutePolicy>) -> Arc<IngressBackend> {
         let found = self.find_backend(reference, Arc::clone(&policy));
         self.output
@@ -176,8 +180,8 @@ impl<'a> RuleCompiler<'_, 'a> {
         if port.app_protocol == "kubernetes.io/h2c" && self.route.kind == GatewayKind::HttpRoute {
             Arc::make_mut(&mut policy).protocol.is_http2 = true;
         }
-        if let Some(tls) =
-            self.policies.find(namespace, name, port.name).filter(|_| protocol == Protocol::Tcp)
+        if protocol == Protocol::Tcp
+            && let Some(tls) = self.policies.find(namespace, name, port.name)
         {
             let Some(verification) = &tls.verification else {
                 return Ok(self.failing(policy, "the BackendTLSPolicy of the service is invalid"));
@@ -198,7 +202,8 @@ impl<'a> RuleCompiler<'_, 'a> {
         }))
     }
 
-    /// A redirect needs no backend. A client of gRPC reads 503 as `UNAVAILABLE`.
+    /// A backend that answers with an error, unless the policy redirects and so needs no Service. The status
+    /// is 500, or 503 for gRPC, whose clients read that as `UNAVAILABLE`.
     fn failing(&self, mut policy: Arc<RoutePolicy>, reason: &'static str) -> Arc<IngressBackend> {
         if policy.url_redirect.is_none() {
             let status = if self.route.kind == GatewayKind::GrpcRoute {

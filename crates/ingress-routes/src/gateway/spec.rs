@@ -11,6 +11,7 @@ use xebec_model::object;
 use xebec_model::well_known::GATEWAY_GROUP;
 
 pub use self::gateways::GatewaySpec;
+pub(crate) use self::gateways::NamedHost;
 pub(super) use self::gateways::*;
 pub(super) use self::policies::*;
 pub(super) use self::routes::*;
@@ -52,34 +53,41 @@ impl GatewayKind {
     /// The value of `kind`.
     #[must_use]
     pub fn name(self) -> &'static str {
-        self.names().0
+        match self {
+            Self::GatewayClass => "GatewayClass",
+            Self::Gateway => "Gateway",
+            Self::ListenerSet => "ListenerSet",
+            Self::HttpRoute => "HTTPRoute",
+            Self::GrpcRoute => "GRPCRoute",
+            Self::TlsRoute => "TLSRoute",
+            Self::TcpRoute => "TCPRoute",
+            Self::UdpRoute => "UDPRoute",
+            Self::ReferenceGrant => "ReferenceGrant",
+            Self::BackendTlsPolicy => "BackendTLSPolicy",
+        }
     }
 
     /// The name of the resource.
     #[must_use]
     pub fn plural(self) -> &'static str {
-        self.names().1
+        match self {
+            Self::GatewayClass => "gatewayclasses",
+            Self::Gateway => "gateways",
+            Self::ListenerSet => "listenersets",
+            Self::HttpRoute => "httproutes",
+            Self::GrpcRoute => "grpcroutes",
+            Self::TlsRoute => "tlsroutes",
+            Self::TcpRoute => "tcproutes",
+            Self::UdpRoute => "udproutes",
+            Self::ReferenceGrant => "referencegrants",
+            Self::BackendTlsPolicy => "backendtlspolicies",
+        }
     }
 
     /// Whether each controller has entries of its own in the status.
     #[must_use]
     pub fn has_shared_status(self) -> bool {
         !matches!(self, Self::GatewayClass | Self::Gateway | Self::ListenerSet | Self::ReferenceGrant)
-    }
-
-    fn names(self) -> (&'static str, &'static str) {
-        match self {
-            Self::GatewayClass => ("GatewayClass", "gatewayclasses"),
-            Self::Gateway => ("Gateway", "gateways"),
-            Self::ListenerSet => ("ListenerSet", "listenersets"),
-            Self::HttpRoute => ("HTTPRoute", "httproutes"),
-            Self::GrpcRoute => ("GRPCRoute", "grpcroutes"),
-            Self::TlsRoute => ("TLSRoute", "tlsroutes"),
-            Self::TcpRoute => ("TCPRoute", "tcproutes"),
-            Self::UdpRoute => ("UDPRoute", "udproutes"),
-            Self::ReferenceGrant => ("ReferenceGrant", "referencegrants"),
-            Self::BackendTlsPolicy => ("BackendTLSPolicy", "backendtlspolicies"),
-        }
     }
 }
 
@@ -90,7 +98,8 @@ pub struct GatewayResource {
     pub(super) spec: ResourceSpec,
 }
 
-/// Sorts in the order of precedence.
+/// Which object a resource is. Identities sort in the order of precedence: by age, then by namespace and
+/// name.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ResourceIdentity {
     /// In seconds since 1970.
@@ -112,7 +121,7 @@ pub(super) enum ResourceSpec {
 }
 
 impl GatewayResource {
-    /// `None` for an object that the published CRDs would not admit.
+    /// Reads an object of any kind. `None` for one that the published CRDs would not admit.
     #[must_use]
     pub fn from_object(object: &Object) -> Option<Self> {
         let kind = GatewayKind::ALL.into_iter().find(|kind| kind.name() == object.kind())?;
@@ -125,8 +134,14 @@ impl GatewayResource {
             _ => ResourceSpec::Route(read_spec(object)?),
         };
         let created = object::metadata::CREATION_TIMESTAMP.find(object).map_or(0, |time| time.as_second());
-        let [namespace, name, uid] = [object.namespace(), object.name(), object.uid()].map(str::to_owned);
-        Some(Self { identity: ResourceIdentity { created, namespace, name, kind, uid }, spec })
+        let identity = ResourceIdentity {
+            created,
+            namespace: object.namespace().to_owned(),
+            name: object.name().to_owned(),
+            kind,
+            uid: object.uid().to_owned(),
+        };
+        Some(Self { identity, spec })
     }
 }
 
@@ -134,7 +149,7 @@ pub(super) fn read_spec<T: DeserializeOwned>(object: &Object) -> Option<T> {
     T::deserialize(object::SPEC.json(object)?).ok()
 }
 
-/// A reference of any sort. Each sort has some of these fields.
+/// A reference to a parent, a backend, a certificate or a kind. Each of them uses some of these fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ObjectReference {
@@ -158,7 +173,8 @@ impl ObjectReference {
         self.group == GATEWAY_GROUP && self.kind == kind.name()
     }
 
-    /// The namespace and the name that it means in the object `from`.
+    /// The namespace and the name of the target. The namespace defaults to that of the referring object
+    /// `from`.
     pub(super) fn target<'a>(&'a self, from: &'a ResourceIdentity) -> (&'a str, &'a str) {
         (self.namespace.as_deref().unwrap_or(&from.namespace), &self.name)
     }

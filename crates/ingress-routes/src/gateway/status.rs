@@ -1,5 +1,5 @@
 //! Writes a status of the Gateway API over the stored one. What other controllers wrote stays, and so does the time
-//! of a condition that has not turned.
+//! of a condition whose status is unchanged.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -9,6 +9,7 @@ use xebec_model::object;
 use super::references::GatewayProblem;
 use super::spec::{GATEWAY_CONTROLLER, ObjectReference};
 
+/// The types of conditions that this controller writes, and removes when they no longer apply.
 const OWN_CONDITIONS: [&str; 8] = [
     "OverlappingTLSConfig",
     "Accepted",
@@ -19,7 +20,7 @@ const OWN_CONDITIONS: [&str; 8] = [
     "InsecureFrontendValidationMode",
     "DefaultGateway",
 ];
-/// The limits of the CRDs.
+/// The most entries that the CRDs allow in `parents` and in `ancestors`.
 const MAX_PARENTS: usize = 32;
 pub(super) const MAX_ANCESTORS: usize = 16;
 
@@ -65,17 +66,22 @@ pub(super) struct StatusCondition {
 impl StatusCondition {
     pub(super) fn new(kind: &str, is_true: bool, reason: &str, message: &str) -> Self {
         debug_assert!(OWN_CONDITIONS.contains(&kind), "{kind} would never be removed");
-        let [kind, status, reason, message] =
-            [kind, if is_true { "True" } else { "False" }, reason, message].map(str::to_owned);
-        Self { kind, status, reason, message, ..Self::default() }
+        let status = if is_true { "True" } else { "False" };
+        Self {
+            kind: kind.to_owned(),
+            status: status.to_owned(),
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+            ..Self::default()
+        }
     }
 
-    /// True unless there is a problem.
+    /// A condition that is true unless there is a problem.
     pub(super) fn unless(kind: &str, problem: Option<&GatewayProblem>) -> Self {
-        problem.map_or_else(
-            || Self::new(kind, true, kind, ""),
-            |it| Self::new(kind, false, it.reason, &it.message),
-        )
+        match problem {
+            None => Self::new(kind, true, kind, ""),
+            Some(problem) => Self::new(kind, false, problem.reason, &problem.message),
+        }
     }
 
     fn is_problem(&self) -> bool {
@@ -112,22 +118,24 @@ impl GatewayStatus {
         self.conditions.iter().any(|it| it.status != "Unknown") || self.entries().next().is_some()
     }
 
-    /// The reason and the message of the first problem. Causes come before their effects.
+    /// The reason and the message of the first problem. Entries and unresolved references come first, because
+    /// they cause the other problems.
     #[must_use]
     pub fn first_problem(&self) -> Option<(&str, String)> {
         let of_entries = self.entries().find_map(|entry| {
             let (reason, message) = entry.first_problem()?;
-            let parent = entry.parent_ref.as_ref().or(entry.ancestor_ref.as_ref());
-            let (kind, name) = parent
-                .map(|it| (it.kind.as_str(), &it.name))
-                .or(entry.name.as_ref().map(|name| ("listener", name)))?;
-            Some((reason, format!("{kind} {name}: {message}")))
+            let subject = match entry.parent_ref.as_ref().or(entry.ancestor_ref.as_ref()) {
+                Some(parent) => format!("{} {}", parent.kind, parent.name),
+                None => format!("listener {}", entry.name.as_ref()?),
+            };
+            Some((reason, format!("{subject}: {message}")))
         });
         let own =
             self.conditions.iter().filter(|it| it.is_problem()).min_by_key(|it| it.kind != "ResolvedRefs");
         of_entries.or(own.map(|it| (it.reason.as_str(), it.message.clone())))
     }
 
+    /// Whether listeners are reported for this generation of the object.
     pub(super) fn has_listeners_of(&self, generation: i64) -> bool {
         self.listeners
             .iter()
@@ -139,10 +147,17 @@ impl GatewayStatus {
         self.listeners.iter().chain([&self.parents, &self.ancestors].into_iter().flatten().flatten())
     }
 
+    /// Whether both entries are by the same controller, and about the same listener or parent.
+    fn is_same_entry(&self, other: &Self) -> bool {
+        self.name == other.name
+            && self.controller_name == other.controller_name
+            && self.parent_ref == other.parent_ref
+            && self.ancestor_ref == other.ancestor_ref
+    }
+
     fn merge(&mut self, stored: &Self, generation: i64, now: &str) {
         for new in &mut self.conditions {
-            let same =
-                stored.conditions.iter().find(|old| (&old.kind, &old.status) == (&new.kind, &new.status));
+            let same = stored.conditions.iter().find(|old| old.kind == new.kind && old.status == new.status);
             new.last_transition_time = same.map_or(now, |old| &old.last_transition_time).to_owned();
             new.observed_generation = Some(generation);
         }
@@ -151,10 +166,7 @@ impl GatewayStatus {
         );
         let shared = [&mut self.parents, &mut self.ancestors].into_iter().flatten().flatten();
         for entry in self.listeners.iter_mut().chain(shared) {
-            let old = stored.entries().find(|old| {
-                (&old.name, &old.controller_name, &old.parent_ref, &old.ancestor_ref)
-                    == (&entry.name, &entry.controller_name, &entry.parent_ref, &entry.ancestor_ref)
-            });
+            let old = stored.entries().find(|old| old.is_same_entry(entry));
             entry.merge(old.unwrap_or(&Self::default()), generation, now);
         }
         self.parents = share_list(self.parents.take(), stored.parents.as_deref(), MAX_PARENTS);
@@ -162,8 +174,8 @@ impl GatewayStatus {
     }
 }
 
-/// Own entries take the places of the stored ones. Two controllers that each moved theirs to the end would never
-/// stop writing.
+/// Merges this controller's entries into a list that it shares with others. They keep their places, because
+/// two controllers that each moved theirs to the end would never stop writing.
 fn share_list(
     own: Option<Vec<GatewayStatus>>,
     stored: Option<&[GatewayStatus]>,

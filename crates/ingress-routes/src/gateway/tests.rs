@@ -93,7 +93,7 @@ fn compile_beside(ingresses: Vec<Object>, held: &PodPorts, objects: &[Object]) -
     let mut table = cluster.table();
     let mut statuses = compiled.statuses(|_, name| GatewayExposure {
         addresses: Vec::new(),
-        ports: ports.of_gateway(name).iter().map(|(port, _)| (*port, None)).collect(),
+        ports: ports.of_gateway(name).iter().map(|it| (it.port, None)).collect(),
     });
     let statuses =
         objects.iter().filter_map(|it| Some((it.uid().to_owned(), statuses.remove(it.uid())?))).collect();
@@ -111,7 +111,7 @@ impl Outcome {
         let (host, target) = url.split_at(url.find('/').expect("a path"));
         let request = Request::get(target).header("host", host).body(()).expect("a request");
         let rule = self.table.route(
-            &Arrival { pod_port: self.ports.of_gateway("g")[0].1, ..arrival },
+            &Arrival { pod_port: self.ports.of_gateway("g")[0].pod_port, ..arrival },
             host,
             &request,
             random,
@@ -332,6 +332,14 @@ fn ports_stay_with_their_gateway_and_run_out_by_namespace() {
     assert_eq!(after.ports.of_gateway("e"), before.of_gateway("e"));
     assert_eq!(after.table.gateway_ports.len(), 5 * 64);
     assert!(after.problems().starts_with("a NoResources"), "{}", after.problems());
+}
+
+#[test]
+fn ports_are_stored_as_pairs() {
+    let stored = json!({"g": [[{"number": 80, "protocol": "Tcp"}, 11_000]]});
+    let ports: PodPorts = serde_json::from_value(stored.clone()).expect("valid");
+    assert_eq!(ports.of_gateway("g")[0].pod_port, 11_000);
+    assert_eq!(json!(ports), stored);
 }
 
 #[test]

@@ -75,16 +75,16 @@ pub struct RetryPolicy {
 pub struct RequestMirror {
     /// The Service.
     pub backend: Arc<IngressBackend>,
-    /// A numerator and a denominator.
-    pub(crate) share: (u32, u32),
+    /// It gets this many of every `denominator` requests.
+    pub(crate) numerator: u32,
+    pub(crate) denominator: u32,
 }
 
 impl RequestMirror {
     /// Whether it gets the request for which this number was drawn.
     #[must_use]
     pub fn takes(&self, random: u64) -> bool {
-        let (numerator, denominator) = self.share;
         !self.backend.endpoints.is_empty()
-            && random.checked_rem(denominator.into()).is_some_and(|rest| rest < numerator.into())
+            && random.checked_rem(self.denominator.into()).is_some_and(|rest| rest < self.numerator.into())
     }
 }

@@ -1,5 +1,5 @@
-//! TLS with a client. Its first message is read before anything is decided, because the name in it may belong to an
-//! endpoint.
+//! TLS with a client. Its first message is read before the handshake starts, because the name in it may ask for a
+//! passthrough, in which the endpoint shakes hands.
 
 use std::io;
 use std::num::NonZeroUsize;
@@ -46,7 +46,8 @@ pub(super) async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, 
     }
 }
 
-/// TLS 1.2 and 1.3. Each demand on clients has sessions of its own, so that none is skipped by resuming.
+/// The configurations for TLS 1.2 and 1.3. Each way to validate clients has its own session cache, so that a
+/// client cannot skip a validation by resuming another session.
 pub(crate) struct TlsConfigs {
     open: ServerConfig,
     validating: Mutex<LruCache<ClientValidation, ServerConfig>>,
@@ -88,7 +89,7 @@ fn validating_config(validation: &ClientValidation) -> io::Result<ServerConfig> 
     base_config(verifier).map_err(io::Error::other)
 }
 
-/// Lists of revoked certificates in the bundles count too.
+/// A verifier of clients that trusts the CAs in these bundles, and obeys the revocation lists in them.
 pub(crate) fn client_verifier(bundles: &[Arc<str>]) -> io::Result<Arc<dyn ClientCertVerifier>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(bundles.iter().flat_map(|bundle| ca_certificates(bundle)));
@@ -130,7 +131,7 @@ impl ClientCertVerifier for AnyClient {
     xebec_rpc::signature_methods!();
 }
 
-/// It has no certificate yet.
+/// A configuration without a certificate, which each connection adds.
 fn base_config(verifier: Arc<dyn ClientCertVerifier>) -> Result<ServerConfig, rustls::Error> {
     let builder = ServerConfig::builder_with_provider(Arc::new(xebec_tls::provider()))
         .with_safe_default_protocol_versions()?;

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::downstream::connection::{ConnectionContext, serve};
-use crate::downstream::reception::Reception;
+use crate::downstream::reception::{ReceivedConnection, Reception};
 use crate::keepalive::enable_keepalive;
 
 /// The accept backlog.
@@ -76,8 +76,8 @@ impl Listener {
 async fn serve_client(context: ConnectionContext, stream: TcpStream, peer: IpAddr, pod_port: u16) {
     let received = Box::pin(Reception::new(&context.handler, pod_port).receive(stream, peer)).await;
     match received {
-        Ok((transport, client, None)) => serve(context, transport, client).await,
-        Ok((transport, client, Some(relay))) => {
+        Ok(ReceivedConnection { transport, client, relay: None }) => serve(context, transport, client).await,
+        Ok(ReceivedConnection { transport, client, relay: Some(relay) }) => {
             Box::pin(relay.run(&context.handler, transport, &client)).await
         }
         Err(error) => tracing::debug!(%peer, %error, "closed a new connection"),

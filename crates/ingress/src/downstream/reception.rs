@@ -33,18 +33,27 @@ pub(super) struct Reception<'a> {
     relay: Option<StreamRelay>,
 }
 
+/// A connection that is ready to be served.
+pub(super) struct ReceivedConnection {
+    pub(super) transport: Transport,
+    pub(super) client: ClientInfo,
+    /// Where its bytes go. `None` if its requests are routed.
+    pub(super) relay: Option<StreamRelay>,
+}
+
 impl<'a> Reception<'a> {
     pub(super) fn new(handler: &'a RequestHandler, pod_port: u16) -> Self {
         Self { handler, arrival: Arrival { pod_port, ..Arrival::default() }, relay: None }
     }
 
-    /// Only a trusted peer may name another client with the PROXY protocol. On a plain TCP port nobody may: the
-    /// server might be the first to speak.
+    /// Reads what precedes the client's own data: a header of the PROXY protocol, and the TLS handshake. Only
+    /// a trusted peer may send that header. A plain TCP port does not wait for it, because the server might
+    /// be the first to speak.
     pub(super) async fn receive(
         mut self,
         mut stream: TcpStream,
         peer: IpAddr,
-    ) -> io::Result<(Transport, ClientInfo, Option<StreamRelay>)> {
+    ) -> io::Result<ReceivedConnection> {
         let table = &self.handler.table;
         let protocol = table.load().protocol_at(self.arrival.pod_port).ok_or_else(no_route)?;
         let is_trusted = |address| table.load().trusted_proxies.contains(address);
@@ -66,14 +75,11 @@ impl<'a> Reception<'a> {
         };
         let mut client = ClientInfo::new(sender.unwrap_or(peer), Arc::new(self.arrival));
         if let Transport::Right(tls) = &transport {
-            client.certificate =
-                tls.get_ref().1.peer_certificates().and_then(PresentedChain::new).map(Arc::new);
+            let (_, session) = tls.get_ref();
+            client.certificate = session.peer_certificates().and_then(PresentedChain::new).map(Arc::new);
         }
-        Ok((
-            transport,
-            ClientInfo { load_balancer: sender.filter(|address| is_trusted(*address)), ..client },
-            self.relay,
-        ))
+        client.load_balancer = sender.filter(|address| is_trusted(*address));
+        Ok(ReceivedConnection { transport, client, relay: self.relay })
     }
 
     async fn shake_hands(&mut self, mut stream: TcpStream) -> io::Result<Transport> {
@@ -105,9 +111,10 @@ impl<'a> Reception<'a> {
                 .filter(|it| it.protocol == protocol)?
                 .relay_backends(name)?
                 .choose(rand::random())?,
-            None => table
-                .passthrough(name)
-                .filter(|_| is_shared_port(pod_port) && protocol == ListenerProtocol::TlsPassthrough)?,
+            None if is_shared_port(pod_port) && protocol == ListenerProtocol::TlsPassthrough => {
+                table.passthrough(name)?
+            }
+            None => return None,
         });
         let tls =
             backend.policy.protocol.has_tls.then(|| self.handler.endpoint_tls(&backend.policy, pod_port));

@@ -1,8 +1,8 @@
 //! Relays the datagrams of one port.
 //!
-//! Each address and port of a client is a flow with a socket of its own. It keeps its endpoint while the route has
-//! that. When flows run out, the port's least recently used one ends. Nothing waits for a full buffer: the datagram
-//! is dropped.
+//! Each address and port of a client is a flow with a socket of its own. A flow keeps its endpoint as long as the
+//! route leads there. When flows run out, the port's least recently used one ends. A datagram that meets a full
+//! buffer is dropped.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ use crate::request_handler::RequestHandler;
 /// The limit for all ports together.
 pub(crate) const MAX_FLOWS: usize = 16_384;
 const MAX_FLOWS_PER_PORT: usize = 4096;
-/// So many need no slot, so that other ports cannot silence this one.
+/// The flows of each port that do not count against [`MAX_FLOWS`], so that busy ports cannot silence another.
 const RESERVED_FLOWS: usize = 8;
 /// A flow ends after a whole period without a datagram.
 const IDLE_PERIOD: Duration = Duration::from_secs(60);
@@ -59,7 +59,7 @@ impl DatagramRelay {
         Ok(Self { socket, pod_port: address.port(), handler, slots, flows: LruCache::unbounded() })
     }
 
-    /// Never returns.
+    /// Relays datagrams until its task is aborted.
     pub(crate) async fn run(mut self) {
         let mut buffer = Vec::with_capacity(MAX_DATAGRAM_BYTES);
         let mut sweeps = tokio::time::interval(IDLE_PERIOD);
@@ -84,7 +84,7 @@ impl DatagramRelay {
             self.flows.get(&client).filter(|flow| backends.is_some_and(|it| it.has_endpoint(flow.endpoint)))
         {
             flow.link.is_used.store(true, Ordering::Relaxed);
-            // Past tokio, which takes a new socket for full until it has polled it.
+            // This bypasses tokio, which treats a new socket as not writable until it has polled it.
             return socket2::SockRef::from(&flow.link.socket).send(datagram).map(drop);
         }
         self.flows.pop(&client);
@@ -100,15 +100,7 @@ impl DatagramRelay {
         let endpoint =
             backends.choose(rand::random()).and_then(|backend| backend.endpoints.choose(&mut rand::rng()));
         let endpoint = *endpoint.ok_or(io::ErrorKind::NotFound)?;
-        let free = Arc::clone(&self.slots)
-            .try_acquire_owned()
-            .ok()
-            .filter(|_| self.flows.len() < MAX_FLOWS_PER_PORT);
-        let slot = if self.flows.len() < RESERVED_FLOWS {
-            None
-        } else {
-            free.or_else(|| self.flows.pop_lru()?.1.slot)
-        };
+        let slot = self.take_slot();
         let socket = std::net::UdpSocket::bind((IpFamily::of(endpoint.ip()).unspecified(), 0))?;
         socket.connect(endpoint)?;
         socket.send(datagram)?;
@@ -117,6 +109,20 @@ impl DatagramRelay {
         self.flows
             .put(client, DatagramFlow { endpoint, link, slot, _replies: AbortOnDropHandle::new(replies) });
         Ok(())
+    }
+
+    /// Makes room for a new flow. If there is none, the least recently used flow ends and passes on its slot.
+    fn take_slot(&mut self) -> Option<OwnedSemaphorePermit> {
+        if self.flows.len() < RESERVED_FLOWS {
+            return None;
+        }
+        if self.flows.len() < MAX_FLOWS_PER_PORT
+            && let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned()
+        {
+            return Some(slot);
+        }
+        let (_, oldest) = self.flows.pop_lru()?;
+        oldest.slot
     }
 
     fn end_idle_flows(&mut self) {
@@ -131,7 +137,7 @@ impl EndpointLink {
     async fn return_replies(self: Arc<Self>, listener: Arc<UdpSocket>, client: SocketAddr) {
         while self.socket.readable().await.is_ok() {
             tokio::task::consume_budget().await;
-            // A waiting flow has no buffer.
+            // The buffer is allocated only now, so that an idle flow has none.
             let mut buffer = Vec::with_capacity(MAX_DATAGRAM_BYTES);
             if self
                 .socket

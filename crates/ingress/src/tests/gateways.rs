@@ -104,7 +104,7 @@ impl TestGateway {
         let mut table = IngressTable::default();
         compiled.add_to(&mut table, &ports);
         ingress.server.set_table(table, |_| Some(Arc::clone(&identity.secret)));
-        SocketAddr::new(ingress.http.ip(), ports.of_gateway("")[0].1)
+        SocketAddr::new(ingress.http.ip(), ports.of_gateway("")[0].pod_port)
     }
 }
 

@@ -25,7 +25,8 @@ static UNVERIFIED: LazyLock<ClientConfig> =
 
 #[derive(Clone, Debug)]
 pub(crate) struct EndpointTls {
-    /// `None` accepts any certificate, as ingress-nginx does: pods usually make their own.
+    /// What the endpoint must prove. `None` accepts any certificate, as ingress-nginx does: pods usually make
+    /// their own.
     pub(crate) verification: Option<Arc<EndpointVerification>>,
     pub(crate) client_certificate: Option<Arc<CertifiedKey>>,
 }
@@ -55,7 +56,9 @@ impl EndpointTls {
     ) -> io::Result<TlsStream<EndpointStream>> {
         let mut config = UNVERIFIED.clone();
         let mut name = ServerName::from(address);
-        config.alpn_protocols.extend(is_http2.then(|| b"h2".to_vec()));
+        if is_http2 {
+            config.alpn_protocols.push(b"h2".to_vec());
+        }
         if let Some(demands) = self.verification.clone() {
             name = demands.server_name.clone().try_into().map_err(io::Error::other)?;
             let issuers = BundleVerifier::new(

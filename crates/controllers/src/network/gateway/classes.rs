@@ -36,7 +36,9 @@ impl Controller for GatewayClasses {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         if let Some(class) = view.get(GATEWAY_CLASSES, "", &key.name) {
-            class_status(&class).into_iter().for_each(|status| write_status(&class, status, now, &mut plan));
+            if let Some(status) = class_status(&class) {
+                write_status(&class, status, now, &mut plan);
+            }
         } else if key.name == BUILT_IN && is_installed(view, GatewayKind::GatewayClass) {
             plan.create(object(json!({
                 "apiVersion": format!("{GATEWAY_GROUP}/v1"), "kind": "GatewayClass",

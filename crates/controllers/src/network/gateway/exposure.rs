@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use xebec_api::object::Object;
 use xebec_ingress_routes::gateway::{
-    GatewayExposure, GatewayProblem, GatewaySpec, PodPorts, gateway_service_name, is_shared_port,
+    GatewayExposure, GatewayProblem, GatewaySpec, PodPorts, PortMapping, gateway_service_name, is_shared_port,
 };
 use xebec_ingress_routes::{DISABLED_MESSAGE, SHARED_GATEWAY};
 use xebec_model::built_in_ingress::is_disabled;
@@ -28,7 +28,7 @@ pub(super) fn find(view: &dyn ClusterView, gateway: &Object, ports: &PodPorts) -
     let mut exposure =
         GatewayExposure { addresses: addresses.clone().unwrap_or_default(), ..GatewayExposure::default() };
     let is_off = ingress_service(view).is_some_and(|it| is_disabled(&it));
-    for &(port, pod_port) in ports.of_gateway(gateway.uid()) {
+    for &PortMapping { port, pod_port } in ports.of_gateway(gateway.uid()) {
         let problem = if is_off {
             Some(GatewayProblem::new("NoResources", DISABLED_MESSAGE))
         } else if is_shared_port(pod_port) {
@@ -45,7 +45,7 @@ pub(super) fn find(view: &dyn ClusterView, gateway: &Object, ports: &PodPorts) -
     exposure
 }
 
-/// The addresses of a Gateway's Service. A Gateway that asks for one is served at no other instead.
+/// The addresses of a Gateway's Service. If the Gateway asks for an address, only that one counts.
 pub(super) fn usable_addresses(spec: &GatewaySpec, service: &Object) -> Result<Vec<IpAddr>, GatewayProblem> {
     let entries = service::status::load_balancer::INGRESS.get(service);
     let assigned: Vec<IpAddr> =

@@ -24,7 +24,8 @@ pub(super) fn is_input(config_map: &Object) -> bool {
         && (config_map.name() == PORTS_CONFIG_MAP || is_labeled(config_map))
 }
 
-/// Others write ConfigMaps for the ingress too.
+/// Whether this controller has written a ConfigMap. The label alone does not tell, because other controllers
+/// write inputs for the ingress too.
 fn is_labeled(config_map: &Object) -> bool {
     config_map.name().starts_with("gateway-") && config_map.labels().any(|(key, _)| key == INPUT_LABEL)
 }
@@ -49,10 +50,12 @@ pub(super) fn write(
     bundles: Vec<(ObjectName, Arc<str>)>,
     plan: &mut Plan,
 ) {
-    let copies = bundles.into_iter().map(|(name, bundle)| {
-        (bundle_copy_name(&name), json!({BUNDLE_KEY: bundle, "source": format!("{}/{}", name.0, name.1)}))
-    });
-    let mut desired = BTreeMap::from_iter(copies);
+    let mut desired = BTreeMap::new();
+    for (source, bundle) in &bundles {
+        let (namespace, name) = source;
+        let data = json!({BUNDLE_KEY: bundle, "source": format!("{namespace}/{name}")});
+        desired.insert(bundle_copy_name(source), data);
+    }
     if let Some(ports) = ports {
         let installed = GatewayKind::ALL.into_iter().filter(|kind| is_installed(view, *kind));
         let resources = Vec::from_iter(installed.map(GatewayKind::plural)).join(" ");

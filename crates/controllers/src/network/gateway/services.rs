@@ -2,11 +2,15 @@
 //!
 //! So addresses, port conflicts, source ranges and quotas work as for any load balancer.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
-use xebec_ingress_routes::gateway::{GatewaySpec, SERVICE_PREFIX, gateway_service_name, is_shared_port};
+use xebec_ingress_routes::gateway::{
+    GatewaySpec, PortMapping, SERVICE_PREFIX, gateway_service_name, is_shared_port,
+};
 use xebec_model::built_in_ingress::{is_disabled, needs_true_peers};
 use xebec_model::object::metadata;
 use xebec_service_routes::load_balancer::TransportPort;
@@ -28,7 +32,8 @@ use crate::view::ClusterView;
 const COMPONENT: &str = "gateway-controller";
 const GATEWAY_NAME: &str = "gateway.networking.k8s.io/gateway-name";
 const MAX_LABEL_BYTES: usize = 63;
-/// The annotation with the keys that came from the Gateway. Others write labels and annotations too.
+/// The annotation that lists the labels and annotations which a Service has from its Gateway. Only those are
+/// removed again, because others write some too.
 const INHERITED_KEYS: &str = "ingress.xebec.io/inherited-keys";
 
 /// The controller of the Gateways' Services and EndpointSlices.
@@ -65,7 +70,7 @@ impl Controller for GatewayServices {
         let gateway = view.get(GATEWAYS, &key.namespace, &key.name).filter(|it| !it.is_terminating());
         let Some((gateway, ingress)) = gateway.zip(ingress_service(view)) else { return plan };
         let mut ports = stored_ports(view).of_gateway(gateway.uid()).to_vec();
-        ports.retain(|(_, pod_port)| !is_shared_port(*pod_port));
+        ports.retain(|it| !is_shared_port(it.pod_port));
         let writer = ServiceWriter { spec: GatewaySpec::from_object(&gateway), gateway, ingress, ports };
         if let Some(rejection) = view.last_rejection(key) {
             plan.warn_once(view, COMPONENT, &writer.gateway, "FailedService", rejection);
@@ -89,7 +94,7 @@ struct ServiceWriter {
     spec: GatewaySpec,
     /// The Service of the ingress.
     ingress: Object,
-    ports: Vec<(TransportPort, u16)>,
+    ports: Vec<PortMapping>,
 }
 
 impl ServiceWriter {
@@ -101,7 +106,7 @@ impl ServiceWriter {
         match own_service(view, &self.gateway) {
             Some(stored) if !is_needed || stored.is_terminating() => plan.delete(SERVICES, &stored),
             Some(stored) => {
-                // First, because they must follow the pods even while a change of the Service is refused.
+                // The slices come first: they must follow the pods even while a change of the Service is refused.
                 self.write_slices(view, &stored, plan);
                 plan.update(&stored, self.service(&stored, &name));
             }
@@ -127,7 +132,7 @@ impl ServiceWriter {
         }
         let labels = self.spec.labels();
         let annotations = self.spec.annotations();
-        let ports = self.ports.iter().map(|(port, pod_port)| {
+        let ports = self.ports.iter().map(|PortMapping { port, pod_port }| {
             json!({"name": port_name(*port), "protocol": port.protocol.name(), "port": port.number, "targetPort": pod_port})
         });
         let requested = self.spec.requested_addresses().pop();
@@ -152,24 +157,25 @@ impl ServiceWriter {
     }
 
     fn write_slices(&self, view: &dyn ClusterView, service: &Object, plan: &mut Plan) {
-        let ports = self.ports.iter().map(|(port, pod_port)| json!({"name": port_name(*port), "protocol": port.protocol.name(), "port": pod_port}));
-        let ports = ports.collect::<Value>();
-        let is_usable = usable_addresses(&self.spec, service).is_ok();
-        // The slices keep their names when a listener is added.
-        let contents = ip_families(service).into_iter().filter(|_| is_usable).map(|family| {
-            (
-                (family, String::new()),
-                PortGroup { ports: ports.clone(), endpoints: self.ingress_pods(view, family) },
-            )
+        let ports = self.ports.iter().map(|PortMapping { port, pod_port }| {
+            json!({"name": port_name(*port), "protocol": port.protocol.name(), "port": pod_port})
         });
-        SliceSet { manager: COMPONENT, owner: service, service: service.name(), headless: false }.write(
-            view,
-            contents.collect(),
-            plan,
-        );
+        let ports = ports.collect::<Value>();
+        let mut contents = BTreeMap::new();
+        if usable_addresses(&self.spec, service).is_ok() {
+            for family in ip_families(service) {
+                let group = PortGroup { ports: ports.clone(), endpoints: self.ingress_pods(view, family) };
+                // The key names no ports, so that a slice keeps its name when a listener is added.
+                contents.insert((family, String::new()), group);
+            }
+        }
+        let slices =
+            SliceSet { manager: COMPONENT, owner: service, service: service.name(), headless: false };
+        slices.write(view, contents, plan);
     }
 
-    /// Each node prefers its own pod, which then sees the client's address.
+    /// The ingress pods as endpoints. A hint makes each node prefer its own pod, which then sees the client's
+    /// address.
     fn ingress_pods(&self, view: &dyn ClusterView, family: IpFamily) -> Vec<Endpoint> {
         let slices = view.slices_for_service(self.ingress.namespace(), self.ingress.name());
         let of_family =

@@ -21,7 +21,7 @@ pub(super) struct StoredReferences<'a> {
     view: &'a dyn ClusterView,
     secret_problems: RefCell<BTreeMap<ObjectName, Option<String>>>,
     bundles: RefCell<BTreeMap<ObjectName, Option<Arc<str>>>>,
-    /// By namespace.
+    /// The size of the accepted bundles, by namespace.
     bundle_bytes: RefCell<BTreeMap<String, usize>>,
 }
 
@@ -61,7 +61,9 @@ impl ReferenceLookup for StoredReferences<'_> {
             let bundle = bundle_of(&stored);
             let mut totals = self.bundle_bytes.borrow_mut();
             let total = totals.entry(namespace.clone()).or_default();
-            ca_certificates(bundle).next().filter(|_| *total + bundle.len() <= MAX_NAMESPACE_BYTES)?;
+            if *total + bundle.len() > MAX_NAMESPACE_BYTES || ca_certificates(bundle).next().is_none() {
+                return None;
+            }
             *total += bundle.len();
             Some(bundle.into())
         };

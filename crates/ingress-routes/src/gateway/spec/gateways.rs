@@ -125,6 +125,13 @@ pub(crate) struct ClientValidationSpec {
     pub(crate) mode: String,
 }
 
+/// A host that an object serves.
+pub(crate) struct NamedHost {
+    pub(crate) host: String,
+    /// The Secret with its certificate, if that is in the object's own namespace.
+    pub(crate) secret: Option<String>,
+}
+
 impl GatewaySpec {
     /// Reads a Gateway, or the listeners of a ListenerSet.
     #[must_use]
@@ -138,7 +145,8 @@ impl GatewaySpec {
         self.addresses.iter().map(|address| address.value.as_str()).filter(|it| !it.is_empty()).collect()
     }
 
-    /// False if it narrows where or for whom it answers, which only its own Service enforces.
+    /// Whether it may use the ports of the Ingresses. Not if it asks for an address or for source ranges,
+    /// because only a Service of its own enforces those.
     #[must_use]
     pub fn can_share_ports(&self) -> bool {
         self.requested_addresses().is_empty() && !self.annotations().contains_key(SOURCE_RANGES_ANNOTATION)
@@ -157,13 +165,16 @@ impl GatewaySpec {
     }
 
     /// The host of each listener, with its first Secret if that is in this namespace.
-    pub(crate) fn into_hosts(self, namespace: &str) -> Vec<(String, Option<String>)> {
+    pub(crate) fn into_hosts(self, namespace: &str) -> Vec<NamedHost> {
         let is_own = |it: &ObjectReference| {
             it.is_core("Secret") && it.namespace.as_ref().is_none_or(|named| named == namespace)
         };
         let first_secret =
             |tls: ListenerTlsSpec| Some(tls.certificate_refs.into_iter().next().filter(is_own)?.name);
-        self.listeners.into_iter().map(|listener| (listener.hostname, first_secret(listener.tls))).collect()
+        self.listeners
+            .into_iter()
+            .map(|listener| NamedHost { host: listener.hostname, secret: first_secret(listener.tls) })
+            .collect()
     }
 
     pub(crate) fn client_validation(&self, port: u16) -> Option<&ClientValidationSpec> {

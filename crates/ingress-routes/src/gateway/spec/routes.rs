@@ -75,7 +75,7 @@ pub(crate) struct RetrySpec {
     pub(crate) backoff: Option<String>,
 }
 
-/// Only the field that belongs to its type is set.
+/// A filter of a rule or a backend. Only the field that belongs to its type is set.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct FilterSpec {
@@ -154,7 +154,7 @@ pub(crate) enum MethodSpec {
     Grpc(GrpcMethodSpec),
 }
 
-/// Sorts in the order of precedence.
+/// How a value is compared. The variants are in the order of precedence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum MatchType {
     #[default]
