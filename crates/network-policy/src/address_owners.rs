@@ -13,25 +13,36 @@ pub(crate) type PodsByAddress = BTreeMap<IpAddr, Arc<PodIdentity>>;
 
 #[derive(Default)]
 pub(crate) struct AddressOwners {
-    /// The sandboxes of this node.
+    /// The pods of this node, by the addresses of their sandboxes.
     pub(crate) local: PodsByAddress,
     /// The address in each pod's status, by namespace and name.
     reported: BTreeMap<(String, String), IpAddr>,
+    /// The pods whose status has each address.
     claims: BTreeMap<IpAddr, Vec<Arc<PodIdentity>>>,
     owners: PodsByAddress,
+    /// The same as `owners`, grouped by namespace.
     pub(crate) by_namespace: BTreeMap<String, PodsByAddress>,
 }
 
+/// The owner of an address before and after a decision.
+pub(crate) struct OwnerChange {
+    pub(crate) old: Option<Arc<PodIdentity>>,
+    pub(crate) new: Option<Arc<PodIdentity>>,
+}
+
 impl AddressOwners {
-    /// Returns the address that the pod has claimed.
+    /// Forgets the address in a pod's status, and returns it.
     pub(crate) fn remove_claim(&mut self, pod: &PodIdentity) -> Option<IpAddr> {
         let address = self.reported.remove(&(pod.namespace.clone(), pod.name.clone()))?;
         let mut others = self.claims.remove(&address)?;
-        others.retain(|other| (&other.namespace, &other.name) != (&pod.namespace, &pod.name));
-        self.claims.extend((!others.is_empty()).then_some((address, others)));
+        others.retain(|other| other.namespace != pod.namespace || other.name != pod.name);
+        if !others.is_empty() {
+            self.claims.insert(address, others);
+        }
         Some(address)
     }
 
+    /// Records the address in a pod's status, and returns it.
     pub(crate) fn add_claim(&mut self, pod: Arc<PodIdentity>, family: IpFamily) -> Option<IpAddr> {
         let address = pod.address(family)?;
         self.reported.insert((pod.namespace.clone(), pod.name.clone()), address);
@@ -39,8 +50,8 @@ impl AddressOwners {
         Some(address)
     }
 
-    /// Decides about an address after a change. Returns its owner before and after.
-    pub(crate) fn settle(&mut self, address: IpAddr) -> [Option<Arc<PodIdentity>>; 2] {
+    /// Decides who owns an address, after its claims or the local pods have changed.
+    pub(crate) fn settle(&mut self, address: IpAddr) -> OwnerChange {
         let newest = self
             .claims
             .get(&address)
@@ -61,6 +72,6 @@ impl AddressOwners {
             self.owners.insert(address, new.clone());
             self.by_namespace.entry(new.namespace.clone()).or_default().insert(address, new.clone());
         }
-        [old, new]
+        OwnerChange { old, new }
     }
 }

@@ -91,10 +91,14 @@ impl NetworkPolicy {
             _ => None,
         };
         let mut has_unknown_parts = subjects.is_none();
-        let [ingress, egress] = [spec.ingress, spec.egress].map(|rules| {
-            (!rules.is_empty() && subjects.is_some())
-                .then(|| rules.iter().map(|rule| read_rule(rule, &mut has_unknown_parts)).collect())
-        });
+        let mut read_rules = |rules: &[Value]| {
+            if rules.is_empty() || subjects.is_none() {
+                return None;
+            }
+            Some(rules.iter().map(|rule| read_rule(rule, &mut has_unknown_parts)).collect())
+        };
+        let ingress = read_rules(&spec.ingress);
+        let egress = read_rules(&spec.egress);
         let tier = if spec.tier == "Baseline" {
             PolicyTier::Baseline(spec.priority)
         } else {
@@ -169,7 +173,7 @@ fn read_ports(protocol: &Value) -> Option<Vec<PortMatch>> {
             let named = |protocol: u8| {
                 PortMatch::Named(
                     protocol,
-                    PodGroup::new(GroupSelector::WithPort(PortName(protocol, name.clone()))),
+                    PodGroup::new(GroupSelector::WithPort(PortName { protocol, name: name.clone() })),
                 )
             };
             return ["TCP", "UDP", "SCTP"]

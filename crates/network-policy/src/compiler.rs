@@ -3,8 +3,9 @@
 //! A node judges its own pods. It also judges the ingress of every pod that admits clients by address: its proxy relays
 //! outside clients to other nodes from the node's address, so only this node knows who they are.
 //!
-//! ClusterNetworkPolicies are judged on both nodes, because at first only a pod's own node knows it, and a `Deny` must not miss it. With
-//! a Baseline tier, that takes the NetworkPolicies of all pods.
+//! ClusterNetworkPolicies are judged on the client's node and on the server's. At first only its own node knows a new pod,
+//! and a `Deny` must not miss it. The Baseline tier applies only to pods that no NetworkPolicy isolates, so while it has
+//! a policy, each node needs the NetworkPolicies of all pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,9 +13,8 @@ use std::sync::Arc;
 
 use xebec_api::ip::IpFamily;
 
-use crate::address_owners::PodsByAddress;
+use crate::address_owners::{OwnerChange, PodsByAddress};
 use crate::group_index::GroupIndex;
-use crate::pod_group::GroupSelector;
 use crate::{
     NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeIdentity, NodeRules, PodGroup, PodIdentity,
     PolicyDirection, PolicyTier,
@@ -22,8 +22,9 @@ use crate::{
 
 /// The limit for the policies of one namespace on one node. A member of a group counts 1.
 pub const MAX_NAMESPACE_SIZE: usize = 1_000_000;
-/// What a policy counts, and each of its peers and ports.
+/// What a policy adds to the size of its namespace, and so does each of its peers and ports.
 const MATCH_SIZE: usize = 20;
+/// What a group adds beside its members.
 const GROUP_SIZE: usize = 200;
 
 /// Takes changes in any order, and compiles the rules of one node for one IP family.
@@ -48,7 +49,7 @@ impl PolicyCompiler {
     pub fn set_policy(&mut self, policy: Arc<NetworkPolicy>) {
         self.last_policy_id += 1;
         let namespace = self.policies.entry(policy.namespace.clone()).or_default();
-        namespace.by_name.insert(policy.name.clone(), (self.last_policy_id, policy));
+        namespace.by_name.insert(policy.name.clone(), NumberedPolicy { id: self.last_policy_id, policy });
         namespace.selection = None;
     }
 
@@ -66,15 +67,17 @@ impl PolicyCompiler {
     pub fn set_cluster_policies(&mut self, policies: &[Arc<NetworkPolicy>], nodes: &[Arc<NodeIdentity>]) {
         let had_baseline = self.has_baseline();
         let old = std::mem::take(&mut self.cluster_policies);
-        let known: BTreeMap<&str, &NumberedPolicy> = old.iter().map(|it| (it.1.name.as_str(), it)).collect();
+        let known: BTreeMap<&str, &NumberedPolicy> =
+            old.iter().map(|it| (it.policy.name.as_str(), it)).collect();
         for policy in policies {
             self.last_policy_id += 1;
-            let unchanged = known.get(policy.name.as_str()).filter(|(_, known)| known == policy);
-            self.cluster_policies
-                .push((unchanged.map_or(self.last_policy_id, |(id, _)| *id), policy.clone()));
+            let id = match known.get(policy.name.as_str()) {
+                Some(known) if known.policy == *policy => known.id,
+                _ => self.last_policy_id,
+            };
+            self.cluster_policies.push(NumberedPolicy { id, policy: policy.clone() });
         }
-        self.cluster_policies
-            .sort_by(|(_, one), (_, other)| (one.tier, &one.name).cmp(&(other.tier, &other.name)));
+        self.cluster_policies.sort_by_cached_key(|it| (it.policy.tier, it.policy.name.clone()));
         self.nodes = nodes.to_vec();
         if self.has_baseline() != had_baseline {
             self.policies.values_mut().for_each(|namespace| namespace.selection = None);
@@ -82,19 +85,20 @@ impl PolicyCompiler {
     }
 
     fn has_baseline(&self) -> bool {
-        self.cluster_policies.iter().any(|(_, policy)| matches!(policy.tier, PolicyTier::Baseline(_)))
+        self.cluster_policies.iter().any(|it| matches!(it.policy.tier, PolicyTier::Baseline(_)))
     }
 
-    /// They have no limit, because only administrators write them.
+    /// The rules of the ClusterNetworkPolicies. Their size has no limit, because only administrators write
+    /// them.
     fn compile_cluster_policies(&mut self) -> NodeRules {
         let mut rules = NodeRules {
             family: self.family,
-            cluster_policies: self.cluster_policies.clone(),
+            cluster_policies: self.cluster_policies.iter().map(|it| (it.id, it.policy.clone())).collect(),
             ..NodeRules::default()
         };
 
-        for group in self.cluster_policies.iter().flat_map(|(_, policy)| policy.groups()) {
-            if let GroupSelector::Nodes(selector) = &*group.0 {
+        for group in self.cluster_policies.iter().flat_map(|it| it.policy.groups()) {
+            if let Some(selector) = group.node_selector() {
                 let selected = self
                     .nodes
                     .iter()
@@ -109,8 +113,9 @@ impl PolicyCompiler {
 
     /// Adds or replaces a pod of any node.
     pub fn set_pod(&mut self, pod: Arc<PodIdentity>) {
-        let addresses = [self.index.pods.remove_claim(&pod), self.index.pods.add_claim(pod, self.family)];
-        self.settle(BTreeSet::from_iter(addresses.into_iter().flatten()));
+        let old = self.index.pods.remove_claim(&pod);
+        let new = self.index.pods.add_claim(pod, self.family);
+        self.settle(BTreeSet::from_iter(old.into_iter().chain(new)));
     }
 
     /// Removes the pod of this name.
@@ -140,9 +145,12 @@ impl PolicyCompiler {
     }
 
     fn settle(&mut self, addresses: impl IntoIterator<Item = IpAddr>) {
-        for pod in addresses.into_iter().flat_map(|address| self.index.settle(address)).flatten() {
-            if let Some(namespace) = self.policies.get_mut(&pod.namespace) {
-                namespace.selection = None;
+        for address in addresses {
+            let OwnerChange { old, new } = self.index.settle(address);
+            for pod in old.into_iter().chain(new) {
+                if let Some(namespace) = self.policies.get_mut(&pod.namespace) {
+                    namespace.selection = None;
+                }
             }
         }
     }
@@ -162,12 +170,12 @@ impl PolicyCompiler {
             let (fitting, groups) = count_fitting(&selection.policies, &mut self.index);
             measured.extend(groups);
             let (kept, omitted) = selection.policies.split_at(fitting);
-            let groups = kept.iter().flat_map(|(_, policy)| policy.groups());
+            let groups = kept.iter().flat_map(|it| it.policy.groups());
             rules.groups.extend(groups.map(|group| (group.clone(), self.index.members(group).clone())));
             let namespace = NamespaceRules {
                 isolated: selection.isolated.clone(),
-                policies: kept.iter().cloned().collect(),
-                first_omitted: omitted.first().map(|(_, policy)| policy.name.clone()),
+                policies: kept.iter().map(|it| (it.id, it.policy.clone())).collect(),
+                first_omitted: omitted.first().map(|it| it.policy.name.clone()),
             };
             rules.namespaces.insert(name.clone(), namespace);
         }
@@ -176,12 +184,17 @@ impl PolicyCompiler {
     }
 }
 
-type NumberedPolicy = (u64, Arc<NetworkPolicy>);
+/// A policy with the ID that it has in [`NodeRules`].
+#[derive(Clone)]
+struct NumberedPolicy {
+    id: u64,
+    policy: Arc<NetworkPolicy>,
+}
 
 #[derive(Default)]
 struct NamespacePolicies {
     by_name: BTreeMap<String, NumberedPolicy>,
-    /// `None` after a change in the namespace.
+    /// The cached result of [`select`]. `None` after a change in the namespace.
     selection: Option<PolicySelection>,
 }
 
@@ -191,34 +204,41 @@ struct PolicySelection {
     isolated: Arc<BTreeSet<(PolicyDirection, IpAddr)>>,
 }
 
+/// Finds the isolated ones among a namespace's `pods`, and their policies. Those in `fully_judged` count in
+/// both directions. Of the others, only the ingress of pods that admit clients by address counts.
 fn select(
     all: &BTreeMap<String, NumberedPolicy>,
     pods: &PodsByAddress,
-    local: &PodsByAddress,
+    fully_judged: &PodsByAddress,
 ) -> PolicySelection {
     let by_address: BTreeSet<_> =
-        all.values().filter(|(_, it)| it.admits_by_address()).map(|(_, it)| &it.subjects).collect();
+        all.values().filter(|it| it.policy.admits_by_address()).map(|it| &it.policy.subjects).collect();
     let mut isolated = BTreeSet::new();
     let mut selected = vec![false; all.len()];
     for (address, pod) in pods {
         let selects = |subjects: &PodGroup| subjects.member(*address, pod).is_some();
-        let judged: &[PolicyDirection] = match local.contains_key(address) {
-            true => &PolicyDirection::BOTH,
-            false if by_address.iter().copied().any(selects) => &[PolicyDirection::Ingress],
-            false => &[],
+        let judged: &[PolicyDirection] = if fully_judged.contains_key(address) {
+            &PolicyDirection::BOTH
+        } else if by_address.iter().copied().any(selects) {
+            &[PolicyDirection::Ingress]
+        } else {
+            continue;
         };
         for direction in judged {
             let mut is_isolated = false;
-            for ((_, policy), is_selected) in all.values().zip(&mut selected) {
-                if !(is_isolated && *is_selected)
-                    && policy.rules(*direction).is_some()
-                    && selects(&policy.subjects)
-                {
+            for (NumberedPolicy { policy, .. }, is_selected) in all.values().zip(&mut selected) {
+                // A match would change nothing, so the selector need not run.
+                if is_isolated && *is_selected {
+                    continue;
+                }
+                if policy.rules(*direction).is_some() && selects(&policy.subjects) {
                     is_isolated = true;
                     *is_selected = true;
                 }
             }
-            isolated.extend(is_isolated.then_some((*direction, *address)));
+            if is_isolated {
+                isolated.insert((*direction, *address));
+            }
         }
     }
     let policies = all
@@ -237,7 +257,7 @@ fn count_fitting<'a>(
 ) -> (usize, BTreeSet<&'a PodGroup>) {
     let mut size = 0;
     let mut measured = BTreeSet::new();
-    let fitting = policies.iter().take_while(|(_, policy)| {
+    let fitting = policies.iter().take_while(|NumberedPolicy { policy, .. }| {
         size += MATCH_SIZE * (1 + policy.match_count());
         policy.groups().all(|group| {
             if measured.insert(group) {

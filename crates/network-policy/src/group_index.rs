@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use crate::address_owners::{AddressOwners, PodsByAddress};
+use crate::address_owners::{AddressOwners, OwnerChange, PodsByAddress};
 use crate::identity::LabelSet;
-use crate::{GroupMembers, PodGroup, PodIdentity};
+use crate::{GroupMembers, PodGroup};
 
 #[derive(Default)]
 pub(crate) struct GroupIndex {
@@ -17,7 +17,7 @@ pub(crate) struct GroupIndex {
 }
 
 impl GroupIndex {
-    /// Follows the group from now on.
+    /// The members of a group. The first call searches them, and they are kept current from then on.
     pub(crate) fn members(&mut self, group: &PodGroup) -> &GroupMembers {
         self.groups.entry(group.clone()).or_insert_with(|| {
             let covered = self
@@ -33,7 +33,7 @@ impl GroupIndex {
         })
     }
 
-    /// Sets the members of a group that no selector of pods defines.
+    /// Sets the members of a group of nodes, which do not follow from pods.
     pub(crate) fn assign(&mut self, group: &PodGroup, addresses: impl Iterator<Item = IpAddr>) {
         let id = self.members(group).id;
         let members = Arc::new(addresses.map(|address| SocketAddr::new(address, 0)).collect());
@@ -41,14 +41,16 @@ impl GroupIndex {
     }
 
     /// Like [`AddressOwners::settle`], and moves the address between the groups.
-    pub(crate) fn settle(&mut self, address: IpAddr) -> [Option<Arc<PodIdentity>>; 2] {
+    pub(crate) fn settle(&mut self, address: IpAddr) -> OwnerChange {
         let owners = self.pods.settle(address);
-        let labeled =
-            owners.each_ref().map(|pod| pod.as_deref().map(|pod| (pod, self.namespaces.get(&pod.namespace))));
+        let labeled = [&owners.old, &owners.new]
+            .map(|pod| pod.as_deref().map(|pod| (pod, self.namespaces.get(&pod.namespace))));
         for (group, GroupMembers { members, .. }) in &mut self.groups {
             let [old, new] = labeled.map(|owner| {
-                let (pod, _) =
-                    owner.filter(|(pod, labels)| group.covers_namespace(&pod.namespace, *labels))?;
+                let (pod, labels) = owner?;
+                if !group.covers_namespace(&pod.namespace, labels) {
+                    return None;
+                }
                 group.member(address, pod)
             });
             if old != new {
@@ -61,7 +63,9 @@ impl GroupIndex {
     /// Sets the labels of a namespace, or forgets them.
     pub(crate) fn relabel(&mut self, name: &str, labels: Option<&LabelSet>) {
         let old = self.namespaces.remove(name);
-        self.namespaces.extend(labels.map(|labels| (name.to_owned(), labels.clone())));
+        if let Some(labels) = labels {
+            self.namespaces.insert(name.to_owned(), labels.clone());
+        }
         let Some(pods) = self.pods.by_namespace.get(name) else { return };
         for (group, GroupMembers { members, .. }) in &mut self.groups {
             match (group.covers_namespace(name, old.as_ref()), group.covers_namespace(name, labels)) {

@@ -27,7 +27,10 @@ impl LabelSet {
 
 /// A port's protocol number and name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PortName(pub(crate) u8, pub(crate) String);
+pub(crate) struct PortName {
+    pub(crate) protocol: u8,
+    pub(crate) name: String,
+}
 
 /// A pod as policies see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,7 +40,7 @@ pub struct PodIdentity {
     pub(crate) created_at: String,
     pub(crate) labels: LabelSet,
     pub(crate) ports: Vec<(PortName, u16)>,
-    /// Empty for a pod that has ended, or that uses its host's network.
+    /// The addresses in its status. Empty for a pod that has ended, or that uses its host's network.
     addresses: Vec<IpAddr>,
 }
 
@@ -65,7 +68,7 @@ impl PodIdentity {
         let ports =
             pod::long_running_containers(pod).flat_map(|it| container::PORTS.get(it)).filter_map(|port| {
                 let protocol = protocol_number(container_port::PROTOCOL.text(port))?;
-                let name = PortName(protocol, container_port::NAME.non_empty(port)?.to_owned());
+                let name = PortName { protocol, name: container_port::NAME.non_empty(port)?.to_owned() };
                 Some((name, container_port::CONTAINER_PORT.get(port).try_into().ok()?))
             });
         let has_address = !pod::is_terminal(pod) && !pod::is_host_network(pod);
@@ -73,7 +76,7 @@ impl PodIdentity {
             created_at: metadata::CREATION_TIMESTAMP.text(pod).to_owned(),
             labels: LabelSet::from_object(pod),
             ports: ports.collect(),
-            addresses: pod::addresses(pod).filter(|_| has_address).collect(),
+            addresses: if has_address { pod::addresses(pod).collect() } else { Vec::new() },
             ..Self::from_name(pod.namespace(), pod.name())
         }
     }
@@ -120,7 +123,8 @@ pub struct NodeIdentity {
 }
 
 impl NodeIdentity {
-    /// Reads a Node with the [fields](NodeNetwork::FIELDS) that proxies read. It also answers at the first address of its pod ranges.
+    /// Reads a Node with the [fields](NodeNetwork::FIELDS) that proxies read. Its addresses include the first one of
+    /// each pod range, which the node has in the tunnel.
     #[must_use]
     pub fn from_object(node: &Object) -> Self {
         let NodeNetwork { addresses, pod_ranges, .. } = NodeNetwork::from_node(node);

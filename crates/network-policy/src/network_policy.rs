@@ -32,7 +32,7 @@ impl PolicyDirection {
     pub const BOTH: [Self; 2] = [Self::Ingress, Self::Egress];
 }
 
-/// When a policy has its turn. Within a tier, the lower priority comes first.
+/// The order in which policies apply. The number is the priority, of which the lower comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PolicyTier {
     /// A ClusterNetworkPolicy that namespaces cannot override.
@@ -103,7 +103,7 @@ pub enum PortMatch {
     Any,
     /// These ports.
     Numbers(u8, RangeInclusive<u16>),
-    /// The port that the group has for the server.
+    /// A port by its name. The group has the number for each pod that declares the name.
     Named(u8, PodGroup),
 }
 
@@ -135,7 +135,7 @@ impl NetworkPolicy {
         }
     }
 
-    /// `None` if the policy does not isolate its pods in this direction.
+    /// The rules for one direction. `None` if the policy does not isolate its pods in it.
     #[must_use]
     pub fn rules(&self, direction: PolicyDirection) -> Option<&[PolicyRule]> {
         match direction {
@@ -165,6 +165,7 @@ impl NetworkPolicy {
         peers.chain(ports).chain([&self.subjects])
     }
 
+    /// Whether an ingress rule has an `ipBlock`.
     pub(crate) fn admits_by_address(&self) -> bool {
         self.ingress
             .iter()
@@ -218,7 +219,7 @@ fn read_peer(namespace: &str, peer: &NetworkPolicyPeer) -> Vec<PeerMatch> {
     vec![PeerMatch::Pods(PodGroup::new(membership))]
 }
 
-/// The ranges that the exceptions leave of an `ipBlock`.
+/// The ranges of an `ipBlock` without its exceptions.
 fn read_block(peer: &NetworkPolicyPeer) -> Option<Vec<PeerMatch>> {
     let bounds = |text: &str| text.parse::<IpNet>().ok().map(|it| (it.network(), it.broadcast()));
     let (mut first, last) = bounds(peer::ip_block::CIDR.get(peer))?;
@@ -249,7 +250,7 @@ fn read_port(port: &NetworkPolicyPort) -> Option<PortMatch> {
         }
         Some(IntOrString::String(name)) => PortMatch::Named(
             protocol,
-            PodGroup::new(GroupSelector::WithPort(PortName(protocol, name.to_owned()))),
+            PodGroup::new(GroupSelector::WithPort(PortName { protocol, name: name.to_owned() })),
         ),
     })
 }

@@ -39,12 +39,13 @@ impl NodeRules {
     }
 }
 
-/// An isolated pod has only the connections that one of the policies allows for it.
+/// The rules of one namespace. An isolated pod has only the connections that one of the policies allows for
+/// it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamespaceRules {
-    /// An address is in one namespace at most.
+    /// The isolated pods, by direction and address. No other namespace has the same address.
     pub isolated: Arc<BTreeSet<(PolicyDirection, IpAddr)>>,
-    /// By ID. A changed policy has a new one.
+    /// The policies that select those pods, by ID. A changed policy gets a new ID.
     pub policies: BTreeMap<u64, Arc<NetworkPolicy>>,
     /// The first policy that exceeds the namespace's limit. It is left out, like all after it.
     pub first_omitted: Option<String>,
@@ -53,7 +54,7 @@ pub struct NamespaceRules {
 /// The pods of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMembers {
-    /// It stays while the group is in use.
+    /// The group's ID, which stays the same while the group is in use.
     pub id: u64,
     /// Their addresses, with a port if the group [has ports](PodGroup::has_ports).
     pub members: Arc<BTreeSet<SocketAddr>>,

@@ -9,7 +9,7 @@ use crate::identity::{LabelSet, PodIdentity, PortName};
 
 /// Says which pods belong to a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PodGroup(pub(crate) Arc<GroupSelector>);
+pub struct PodGroup(Arc<GroupSelector>);
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum GroupSelector {
@@ -21,9 +21,9 @@ pub(crate) enum GroupSelector {
         namespaces: LabelSelector,
         pods: LabelSelector,
     },
+    /// The pods that declare a port of this name.
     WithPort(PortName),
-
-    /// Nodes in the place of pods.
+    /// The nodes with these labels, which a ClusterNetworkPolicy may name as peers.
     Nodes(LabelSelector),
 }
 
@@ -32,13 +32,22 @@ impl PodGroup {
         Self(Arc::new(membership))
     }
 
+    /// The selector of a group whose members are nodes.
+    pub(crate) fn node_selector(&self) -> Option<&LabelSelector> {
+        match &*self.0 {
+            GroupSelector::Nodes(selector) => Some(selector),
+            _ => None,
+        }
+    }
+
     /// Whether its members are ports of pods. Otherwise their port is 0.
     #[must_use]
     pub fn has_ports(&self) -> bool {
         matches!(*self.0, GroupSelector::WithPort(_))
     }
 
-    /// No selector matches a namespace whose labels are not known yet.
+    /// Whether pods of a namespace can be members. No selector matches a namespace whose labels are not known
+    /// yet.
     pub(crate) fn covers_namespace(&self, name: &str, labels: Option<&LabelSet>) -> bool {
         match &*self.0 {
             GroupSelector::InNamespace { namespace, .. } => namespace == name,

@@ -1,11 +1,11 @@
 //! Judges one connection as the nodes' rules do, and names the policies that decide.
 
+use std::mem::discriminant;
 use std::net::{IpAddr, SocketAddr};
 
 use xebec_service_routes::Protocol;
 
 use crate::network_policy::protocol_number;
-use crate::pod_group::GroupSelector;
 use crate::{
     NamespaceIdentity, NetworkPolicy, NodeIdentity, PeerMatch, PodGroup, PodIdentity, PolicyDirection,
     PolicyRule, PolicyTier, PortMatch, RuleAction,
@@ -48,13 +48,14 @@ pub enum PolicyVerdict<'a> {
 
 impl ConnectionEnd {
     fn member_of(&self, group: &PodGroup) -> Option<SocketAddr> {
-        if let GroupSelector::Nodes(selector) = &*group.0 {
+        if let Some(selector) = group.node_selector() {
             return self.node.as_ref()?.labels.satisfy(selector).then_some(SocketAddr::new(self.address, 0));
         }
         let (pod, namespace) = self.pod.as_ref()?;
-        group
-            .member(self.address, pod)
-            .filter(|_| group.covers_namespace(&namespace.name, Some(&namespace.labels)))
+        if !group.covers_namespace(&namespace.name, Some(&namespace.labels)) {
+            return None;
+        }
+        group.member(self.address, pod)
     }
 }
 
@@ -71,22 +72,19 @@ impl Connection {
             .filter(|it| it.rules(direction).is_some() && subject.member_of(&it.subjects).is_some())
             .collect();
         applying.sort_by_key(|policy| (policy.tier, &policy.name));
-        for tier in applying
-            .chunk_by(|one, other| std::mem::discriminant(&one.tier) == std::mem::discriminant(&other.tier))
-        {
-            let mut rules = tier.iter().flat_map(|policy| {
-                policy.rules(direction).into_iter().flatten().enumerate().map(move |rule| (*policy, rule))
-            });
-            match rules
-                .find(|(_, (_, rule))| self.matches(rule, peer))
-                .map(|(policy, (index, rule))| (rule.action, policy, index))
-            {
-                Some((RuleAction::Accept, policy, _)) => return PolicyVerdict::Allowed(policy),
-                Some((RuleAction::Deny, policy, index)) => return PolicyVerdict::Denied(policy, index),
-                None if tier[0].tier == PolicyTier::Namespace => {
-                    return PolicyVerdict::Isolated(tier.to_vec());
+        let tiers = applying.chunk_by(|one, other| discriminant(&one.tier) == discriminant(&other.tier));
+        'tiers: for tier in tiers {
+            for &policy in tier {
+                let rules = policy.rules(direction).unwrap_or_default();
+                let Some(index) = rules.iter().position(|rule| self.matches(rule, peer)) else { continue };
+                match rules[index].action {
+                    RuleAction::Accept => return PolicyVerdict::Allowed(policy),
+                    RuleAction::Deny => return PolicyVerdict::Denied(policy, index),
+                    RuleAction::Pass => continue 'tiers,
                 }
-                None | Some((RuleAction::Pass, ..)) => {}
+            }
+            if tier[0].tier == PolicyTier::Namespace {
+                return PolicyVerdict::Isolated(tier.to_vec());
             }
         }
         PolicyVerdict::Open

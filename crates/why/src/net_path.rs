@@ -53,11 +53,17 @@ pub struct NetworkPath {
 }
 
 impl NetworkPath {
-    /// `None` if the step ends the path.
+    /// Adds a step. Returns `None` if it stops the connection.
     fn step(&mut self, stage: &'static str, outcome: Result<String, String>) -> Option<()> {
         let goes_on = outcome.is_ok();
         self.steps.push(TraceStep { stage, outcome });
         goes_on.then_some(())
+    }
+
+    /// Adds a step that stops the connection, and returns `None`.
+    fn stop<T>(&mut self, stage: &'static str, cause: String) -> Option<T> {
+        self.steps.push(TraceStep { stage, outcome: Err(cause) });
+        None
     }
 }
 
@@ -98,17 +104,20 @@ impl NetworkFacts {
     #[must_use]
     pub fn follow(&self, client: &Object, to: SocketAddr, protocol: Protocol) -> NetworkPath {
         let mut path = NetworkPath::default();
-        let mut ways =
-            self.find_endpoints(client, to, protocol, &mut path).unwrap_or_default().into_iter().map(
-                |endpoint| {
-                    let mut way = NetworkPath::default();
-                    way.endpoint = self.reach(client, endpoint, protocol, &mut way).map(|()| endpoint);
-                    way
-                },
-            );
-        let Some(first) = ways.next() else { return path };
-        let shown = first.endpoint.and_then(|_| ways.find(|way| way.endpoint.is_none())).unwrap_or(first);
-        NetworkPath { steps: path.steps.into_iter().chain(shown.steps).collect(), ..shown }
+        let mut shown = NetworkPath::default();
+        for endpoint in self.find_endpoints(client, to, protocol, &mut path).unwrap_or_default() {
+            let mut way = NetworkPath::default();
+            if self.reach(client, endpoint, protocol, &mut way).is_none() {
+                shown = way;
+                break;
+            }
+            if shown.endpoint.is_none() {
+                shown = NetworkPath { endpoint: Some(endpoint), ..way };
+            }
+        }
+        path.steps.extend(shown.steps);
+        path.endpoint = shown.endpoint;
+        path
     }
 
     fn service_at(&self, address: IpAddr) -> Option<&Object> {
@@ -153,7 +162,7 @@ impl NetworkFacts {
         {
             let cause =
                 format!("the label {SERVICE_PROXY_NAME} leaves {} to another proxy", full_name(service));
-            return path.step("service", Err(cause)).and(None);
+            return path.stop("service", cause);
         }
         let routes = build_route_table(&self.services, &self.slices, &node);
         let Some(port) =
@@ -162,27 +171,18 @@ impl NetworkFacts {
             let Some(service) = self.service_at(to.ip()).map(full_name) else { return Some(vec![to]) };
             let wanted = format!("{}/{}", to.port(), protocol.name());
             let declared = self.ports_at(to.ip(), protocol);
-            return path
-                .step(
-                    "service",
-                    Err(format!("{service} does not serve port {wanted}: use one of {declared:?}")),
-                )
-                .and(None);
+            let cause = format!("{service} does not serve port {wanted}: use one of {declared:?}");
+            return path.stop("service", cause);
         };
         let service = port.name.split(':').next().unwrap_or_default();
         path.step("service", Ok(format!("{to} is {}", port.name.trim_end_matches(':'))))?;
         let endpoints = if port.addresses.contains(&to) { &port.endpoints } else { &port.inside_endpoints };
         let (namespace, name) = service.split_once('/').unwrap_or_default();
-        path.step(
-            "endpoints",
-            match endpoints.len() {
-                0 => Err(format!(
-                    "none is ready for node {}: see `xctl why service/{name} -n {namespace}`",
-                    node.name
-                )),
-                count => Ok(format!("{count} ready")),
-            },
-        )?;
+        if endpoints.is_empty() {
+            let why = format!("`xctl why service/{name} -n {namespace}`");
+            return path.stop("endpoints", format!("none is ready for node {}: see {why}", node.name));
+        }
+        path.step("endpoints", Ok(format!("{} ready", endpoints.len())))?;
         Some(endpoints.iter().map(|endpoint| endpoint.address).collect())
     }
 
@@ -195,8 +195,7 @@ impl NetworkFacts {
     ) -> Option<()> {
         let family = IpFamily::of(to.ip());
         let Some(from) = pod::addresses(client).find(|address| family.has(*address)) else {
-            return path
-                .step("route", Err(format!("pod {} has no {} address", full_name(client), family.name())));
+            return path.stop("route", format!("pod {} has no {} address", full_name(client), family.name()));
         };
         if from == to.ip() || to.ip().is_loopback() {
             return path.step("route", Ok("the pod calls itself".to_owned()));
@@ -208,14 +207,8 @@ impl NetworkFacts {
         let port = format!("port {}/{}", to.port(), protocol.name());
         let mut connection =
             Connection { client: self.end_at(from), server: self.end_at(to.ip()), protocol, port: to.port() };
-        path.step(
-            "egress",
-            describe(
-                connection.judge(&self.policies, PolicyDirection::Egress),
-                "egress",
-                &format!("to {target} on {port}"),
-            ),
-        )?;
+        let verdict = connection.judge(&self.policies, PolicyDirection::Egress);
+        path.step("egress", describe(verdict, "egress", &format!("to {target} on {port}")))?;
         let Some(server) = server else {
             return path.step("route", Ok(format!("{} is no pod, and sees node {node}", to.ip())));
         };
@@ -240,10 +233,8 @@ impl NetworkFacts {
                 ranges.iter().map(|range| range.network()).find(|it| family.has(*it)).unwrap_or(from);
         }
         let what = format!("from pod {} to {target} on {port}", full_name(client));
-        path.step(
-            "ingress",
-            describe(connection.judge(&self.policies, PolicyDirection::Ingress), "ingress", &what),
-        )
+        let verdict = connection.judge(&self.policies, PolicyDirection::Ingress);
+        path.step("ingress", describe(verdict, "ingress", &what))
     }
 
     fn end_at(&self, address: IpAddr) -> ConnectionEnd {
@@ -256,12 +247,11 @@ impl NetworkFacts {
             )
         };
         let pod = self.pod_at(address).map(|pod| (PodIdentity::from_object(pod), namespace(pod.namespace())));
-        let node = self
-            .nodes
-            .iter()
-            .filter(|_| pod.is_none())
-            .find(|node| NodeNetwork::from_node(node).addresses.contains(&address));
-        ConnectionEnd { address, node: node.map(NodeIdentity::from_object), pod }
+        if pod.is_some() {
+            return ConnectionEnd { address, pod, node: None };
+        }
+        let node = self.nodes.iter().find(|node| NodeNetwork::from_node(node).addresses.contains(&address));
+        ConnectionEnd { address, node: node.map(NodeIdentity::from_object), pod: None }
     }
 }
 
