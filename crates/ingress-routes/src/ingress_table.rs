@@ -119,12 +119,17 @@ impl IngressTable {
     #[must_use]
     pub fn find_certificate<'a, T>(&self, by_host: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
         let name = name.to_ascii_lowercase();
-        by_host.get(&name).or_else(|| {
-            let wildcard = format!("*.{}", parent_domain(&name)?);
-            let (namespace, _) = self.certificates.get(&wildcard)?;
-            let owner = self.exclusive_owner(self.scopes(&name));
-            by_host.get(&wildcard).filter(|_| owner.is_none_or(|owner| owner == namespace))
-        })
+        if let Some(exact) = by_host.get(&name) {
+            return Some(exact);
+        }
+        let wildcard = format!("*.{}", parent_domain(&name)?);
+        let (namespace, _) = self.certificates.get(&wildcard)?;
+        if self.has_exclusive_hosts
+            && self.exclusive_owner(self.scopes(&name)).is_some_and(|owner| owner != namespace)
+        {
+            return None;
+        }
+        by_host.get(&wildcard)
     }
 
     fn exclusive_owner<'a>(&self, mut scopes: impl Iterator<Item = &'a HostRules>) -> Option<&'a String> {
