@@ -64,17 +64,26 @@ fn has_effect(change: &ObjectChange, field: &FieldChange) -> bool {
     (reads_metadata || !field.path.starts_with("metadata.")) && !field.path.ends_with("/restartedAt")
 }
 
-fn reverts_previous(facts: &ClusterFacts, change: &ObjectChange) -> bool {
+/// Whether a change takes back the one before it. In a run of changes that each invert the last, every second one
+/// brings the first change back, and so is no undo.
+fn is_undo(facts: &ClusterFacts, change: &ObjectChange) -> bool {
+    let run = std::iter::successors(Some(change), |later| find_inverted(facts, later));
+    run.count().is_multiple_of(2)
+}
+
+/// The previous change of the same object, if this one is its exact inverse.
+fn find_inverted<'a>(facts: &'a ClusterFacts, change: &ObjectChange) -> Option<&'a ObjectChange> {
     let inverse = |it: &FieldChange| FieldChange {
         path: it.path.clone(),
         before: it.after.clone(),
         after: it.before.clone(),
     };
-    let previous =
-        facts.changes.iter().find(|other| other.revision < change.revision && other.target == change.target);
-    change.action == WriteAction::Update
-        && previous
-            .is_some_and(|it| it.diff.fields.iter().map(inverse).collect::<Vec<_>>() == change.diff.fields)
+    let previous = facts
+        .changes
+        .iter()
+        .find(|other| other.revision < change.revision && other.target == change.target)?;
+    let inverted: Vec<_> = previous.diff.fields.iter().map(inverse).collect();
+    (change.action == WriteAction::Update && inverted == change.diff.fields).then_some(previous)
 }
 
 fn is_last_of_its_object(facts: &ClusterFacts, change: &ObjectChange) -> bool {
@@ -144,7 +153,7 @@ fn describe(facts: &ClusterFacts, change: &ObjectChange) -> String {
     };
     let remedy = match kind.as_str() {
         "Secret" => "; the history keeps no values of Secrets".to_owned(),
-        _ if reverts_previous(facts, change) => " back to what it was before".to_owned(),
+        _ if is_undo(facts, change) => " back to what it was before".to_owned(),
         "Namespace" if change.action == WriteAction::Delete => {
             format!("; `xctl undo -n {name} --to {}` takes that back", change.revision - 1)
         }
@@ -178,4 +187,53 @@ fn name_fields(change: &ObjectChange) -> String {
         names.push("more".to_owned());
     }
     list(&names)
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::json;
+    use xebec_history::answers::ObjectDiff;
+
+    use super::*;
+
+    /// Odd revisions break the ConfigMap, and even ones mend it.
+    fn toggle(revision: u64) -> ObjectChange {
+        let (before, after) = if revision.is_multiple_of(2) { ("bad", "good") } else { ("good", "bad") };
+        let field =
+            FieldChange { path: "data.URL".into(), before: Some(before.into()), after: Some(after.into()) };
+        ObjectChange {
+            revision,
+            time: Timestamp::UNIX_EPOCH,
+            user: "ann".into(),
+            impersonator: String::new(),
+            client: "xctl".into(),
+            action: WriteAction::Update,
+            target: ObjectName {
+                group: String::new(),
+                resource: "configmaps".into(),
+                kind: "ConfigMap".into(),
+                namespace: "a".into(),
+                name: "shop".into(),
+            },
+            diff: ObjectDiff { fields: vec![field], more_fields: 0 },
+        }
+    }
+
+    #[test]
+    fn a_mistake_that_returns_after_its_undo_can_be_undone_again() {
+        let shop =
+            Object::from_typed(&json!({"kind": "ConfigMap", "metadata": {"namespace": "a", "name": "shop"}}));
+        let sentences = (1..=4).map(|last| {
+            let mut facts = ClusterFacts::new(0, Some("a".to_owned()));
+            facts.changes = (1..=last).rev().map(toggle).collect();
+            describe_last(&facts, &shop).expect("a change") + "\n"
+        });
+        expect![[r#"
+            A recent change concerns it: at 00:00, ann changed URL in ConfigMap shop; `xctl undo configmap/shop` takes that back.
+            A recent change concerns it: at 00:00, ann changed URL in ConfigMap shop back to what it was before.
+            A recent change concerns it: at 00:00, ann changed URL in ConfigMap shop; `xctl undo configmap/shop` takes that back.
+            A recent change concerns it: at 00:00, ann changed URL in ConfigMap shop back to what it was before.
+        "#]].assert_eq(&String::from_iter(sentences));
+    }
 }
