@@ -64,10 +64,20 @@ pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>>
     entries.chain(extended)
 }
 
-/// Whether all its containers run Xebec itself, as those of the proxy, DNS and the ingress do.
+/// Whether all its main containers run Xebec itself, as those of the proxy, DNS and the ingress do.
 #[must_use]
 pub fn runs_system_image(pod: &Object) -> bool {
-    spec::CONTAINERS.get(pod).all(|it| container::IMAGE.get(it).starts_with(SYSTEM_IMAGE_PREFIX))
+    spec::CONTAINERS.get(pod).all(has_system_image)
+}
+
+/// Whether its init containers and sidecars do so too.
+#[must_use]
+pub fn runs_only_system_image(pod: &Object) -> bool {
+    regular_containers(pod).all(has_system_image)
+}
+
+fn has_system_image(container: &Container) -> bool {
+    container::IMAGE.get(container).starts_with(SYSTEM_IMAGE_PREFIX)
 }
 
 /// Where a built-in kind has its pod template, if it has one.

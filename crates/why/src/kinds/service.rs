@@ -3,7 +3,7 @@
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::field::IntOrString;
-use xebec_model::pod::{is_ready as is_ready_pod, is_terminal, runs_system_image};
+use xebec_model::pod::{is_ready as is_ready_pod, is_terminal, runs_only_system_image};
 use xebec_model::service::spec;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::workload::spec::template;
@@ -147,7 +147,7 @@ fn explain_undeclared_port(service: &Object, pods: &[&Object]) -> Option<Explana
     let declared = declared_ports(pods);
     // The cluster's own servers do not declare the port of their metrics, since a new port would restart them.
     if declared.is_empty()
-        || service.namespace() == "kube-system" && pods.iter().all(|pod| runs_system_image(pod))
+        || service.namespace() == "kube-system" && pods.iter().all(|pod| runs_only_system_image(pod))
     {
         return None;
     }

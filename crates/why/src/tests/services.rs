@@ -61,6 +61,22 @@ fn wrong_target_ports() {
 }
 
 #[test]
+fn only_xebec_itself_may_leave_a_port_undeclared() {
+    for (sidecar, is_healthy) in [("xebec.local/system:0.1.0", true), ("exporter", false)] {
+        let mut pod = ready("web-1");
+        pod["spec"]["containers"][0]["image"] = "xebec.local/system:0.1.0".into();
+        pod["spec"]["initContainers"] =
+            json!([{"name": "side", "image": sidecar, "restartPolicy": "Always"}]);
+        let mut situation = situation();
+        for mut object in [service(&json!({"app": "web"}), &json!(9153)), pod, slice()] {
+            object["metadata"]["namespace"] = "kube-system".into();
+            situation = situation.with(object);
+        }
+        assert_eq!(situation.explain("Service", "web").healthy, is_healthy, "{sidecar}");
+    }
+}
+
+#[test]
 fn load_balancer_with_a_port_conflict() {
     let mut web = valid_service();
     web["spec"]["type"] = "LoadBalancer".into();
