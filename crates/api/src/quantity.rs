@@ -194,7 +194,10 @@ fn binary(suffix: &str) -> Option<(SuffixFormat, i128, i128)> {
 fn exponent(suffix: &str) -> Option<(SuffixFormat, i128, i128)> {
     let digits = suffix.strip_prefix(['e', 'E'])?;
     let power: i32 = digits.parse().ok()?;
-    let size = 10_i128.checked_pow(power.unsigned_abs()).filter(|_| power.abs() <= 18)?;
+    if power.unsigned_abs() > 18 {
+        return None;
+    }
+    let size = 10_i128.pow(power.unsigned_abs());
     Some(if power < 0 { (SuffixFormat::Exponent, 1, size) } else { (SuffixFormat::Exponent, size, 1) })
 }
 

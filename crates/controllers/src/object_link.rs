@@ -123,11 +123,13 @@ fn selectors_link(resource: &str, object: &Object, label: Option<(&str, &str)>) 
 
 fn pod_links(pod: &Object) -> Vec<ObjectLink> {
     let has_own_claims = has_claim_templates(pod) || device_claims(pod).next().is_some();
+    let host_port_link = match node_name(pod) {
+        Some(node) if !host_ports(pod).is_empty() => Some(ObjectLink::HostPortPodsOfNode(node.into())),
+        _ => None,
+    };
     let links = [
         daemon_pod_link(pod),
-        node_name(pod)
-            .filter(|_| !host_ports(pod).is_empty())
-            .map(|node| ObjectLink::HostPortPodsOfNode(node.into())),
+        host_port_link,
         has_own_claims.then_some(ObjectLink::PodsWithOwnClaims),
         is_tracked(pod).then_some(ObjectLink::TrackedPods),
     ];
@@ -151,7 +153,9 @@ fn node_links(node: &Object) -> Vec<ObjectLink> {
         IpFamily::BOTH.into_iter().filter(|family| !cidrs.iter().any(|cidr| family.has(cidr.addr())));
     // An invalid CIDR cannot be changed.
     let is_invalid = cidrs.is_empty() && xebec_model::node::spec::POD_CIDR.non_empty(node).is_some();
-    links.extend(missing.filter(|_| !is_invalid).map(ObjectLink::NodesWithoutPodCidr));
+    if !is_invalid {
+        links.extend(missing.map(ObjectLink::NodesWithoutPodCidr));
+    }
     for cidr in cidrs {
         links.push(ObjectLink::NodesWithPodCidr(cidr));
         links.push(ObjectLink::NodesWithPrefixLength(cidr.prefix_len()));

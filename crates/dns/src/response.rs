@@ -353,9 +353,7 @@ fn label_parts(label: Option<&[u8]>) -> (Option<u8>, &[u8]) {
 }
 
 fn filter_family(addresses: &Addresses, family: AddressFamily) -> impl Iterator<Item = IpAddr> + '_ {
-    let v4 =
-        addresses.v4.iter().map(|address| IpAddr::V4(*address)).filter(move |_| family != AddressFamily::V6);
-    let v6 =
-        addresses.v6.iter().map(|address| IpAddr::V6(*address)).filter(move |_| family != AddressFamily::V4);
-    v4.chain(v6)
+    let v4 = if family == AddressFamily::V6 { &[] } else { &addresses.v4[..] };
+    let v6 = if family == AddressFamily::V4 { &[] } else { &addresses.v6[..] };
+    v4.iter().copied().map(IpAddr::V4).chain(v6.iter().copied().map(IpAddr::V6))
 }

@@ -181,7 +181,8 @@ fn apply_change(zone: &mut ClusterZone, change: &Change<WatchedObject>) {
         ObjectData::Service(service) | ObjectData::OwnService(service, _) => {
             zone.set_service(namespace, name, exists.then(|| Arc::clone(service)))
         }
-        ObjectData::Slice(slice) => zone.set_slice(namespace, name, slice.clone().filter(|_| exists)),
+        ObjectData::Slice(slice) if exists => zone.set_slice(namespace, name, slice.clone()),
+        ObjectData::Slice(_) => zone.set_slice(namespace, name, None),
     }
 }
 

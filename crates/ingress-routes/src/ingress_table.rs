@@ -104,10 +104,11 @@ impl IngressTable {
                 && rules.default_backend().is_some_and(|it| it.strictness() != Strictness::Open)
         };
         for rules in scopes.clone() {
-            if let Some(backend) = find_path(rules)?
-                .or_else(|| rules.default_backend().filter(|_| restricted_default(rules)))
-                .filter(is_allowed)
-            {
+            let found = match find_path(rules)? {
+                None if restricted_default(rules) => rules.default_backend(),
+                found => found,
+            };
+            if let Some(backend) = found.filter(is_allowed) {
                 return Ok(Some(backend));
             }
         }

@@ -81,7 +81,8 @@ impl RequestHandler {
         let mut record = Box::new(AccessRecord::new(&self.log, &request_line(&request, &client)));
         let version = request.version();
         let is_head = request.method() == Method::HEAD;
-        if let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH).filter(|_| !is_head)
+        if let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH)
+            && !is_head
             && let Some(answer) = answer_for_token(&self.table.load().acme_challenges, token)
         {
             record.set_status(StatusCode::OK.as_u16());
@@ -120,9 +121,12 @@ impl RequestHandler {
 
     /// TLS to the endpoints of a rule, for a client that came to this port.
     pub(crate) fn endpoint_tls(&self, policy: &RoutePolicy, pod_port: u16) -> EndpointTls {
-        let table = self.table.load();
         // Only a verified endpoint sees the Gateway's certificate.
-        let port = table.gateway_ports.get(&pod_port).filter(|_| policy.verification.is_some());
+        if policy.verification.is_none() {
+            return EndpointTls { verification: None, client_certificate: None };
+        }
+        let table = self.table.load();
+        let port = table.gateway_ports.get(&pod_port);
         let client_certificate =
             port.and_then(|port| self.certificates.of_secret(port.client_certificate.as_ref()?));
         EndpointTls { verification: policy.verification.clone(), client_certificate }

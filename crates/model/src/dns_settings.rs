@@ -66,8 +66,10 @@ pub fn parse_forwarders(text: &str) -> Result<BTreeMap<String, Vec<SocketAddr>>,
         }
         let server =
             |word: &&str| word.parse().or_else(|_| word.parse().map(|ip| SocketAddr::new(ip, DNS_PORT))).ok();
-        let servers = words.iter().map(server).collect::<Option<_>>().filter(|_| words.len() <= MAX_SERVERS);
-        servers.ok_or("after the =, write up to three IP addresses, with or without a port")
+        match words.iter().map(server).collect() {
+            Some(servers) if words.len() <= MAX_SERVERS => Ok(servers),
+            _ => Err("after the =, write up to three IP addresses, with or without a port"),
+        }
     })
 }
 

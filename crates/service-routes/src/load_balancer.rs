@@ -73,7 +73,10 @@ pub fn needs_health_check(service: &Object) -> bool {
 /// The node port on which the nodes tell it.
 #[must_use]
 pub fn health_check_port(service: &Object) -> Option<u16> {
-    port_number(spec::HEALTH_CHECK_NODE_PORT.get(service)).filter(|_| needs_health_check(service))
+    if !needs_health_check(service) {
+        return None;
+    }
+    port_number(spec::HEALTH_CHECK_NODE_PORT.get(service))
 }
 
 /// Whether a Service asks for a load balancer, and no other controller provides it.
@@ -92,10 +95,11 @@ fn wants_built_in_balancer(service: &Object) -> bool {
 /// The addresses that a load balancer has from the pool.
 #[must_use]
 pub fn pool_addresses(service: &Object) -> Vec<IpAddr> {
-    let is_of_pool = condition::is_true(service, ADDRESS_FROM_POOL) && wants_built_in_balancer(service);
+    if !condition::is_true(service, ADDRESS_FROM_POOL) || !wants_built_in_balancer(service) {
+        return Vec::new();
+    }
     load_balancer::INGRESS
         .get(service)
-        .filter(|_| is_of_pool)
         .filter_map(|entry| load_balancer_ingress::IP.get(entry).parse().ok())
         .collect()
 }
@@ -111,7 +115,10 @@ pub fn has_foreign_addresses(service: &Object) -> bool {
 /// The ports that the leader granted to a Service, and that the Service still declares.
 #[must_use]
 pub fn granted_ports(service: &Object) -> BTreeSet<TransportPort> {
-    let entry = load_balancer::INGRESS.get(service).next().filter(|_| wants_node_addresses(service));
+    if !wants_node_addresses(service) {
+        return BTreeSet::new();
+    }
+    let entry = load_balancer::INGRESS.get(service).next();
     let ports = entry.into_iter().flat_map(|entry| load_balancer_ingress::PORTS.get(entry));
     let recorded: BTreeSet<_> = ports
         .filter_map(|port| TransportPort::new(port_status::PORT.get(port), port_status::PROTOCOL.text(port)))

@@ -209,10 +209,10 @@ impl ServiceAddresses {
         let external = spec::EXTERNAL_IPS.get(service);
         // The addresses of the nodes count only with the granted ports.
         let is_foreign = has_foreign_addresses(service);
-        let load_balancer = status::load_balancer::INGRESS.get(service).filter(|_| is_foreign);
         // A load balancer in `Proxy` mode connects to another address of the node.
-        let load_balancer =
-            load_balancer.filter(|ingress| load_balancer_ingress::IP_MODE.get(ingress) != "Proxy");
+        let load_balancer = status::load_balancer::INGRESS
+            .get(service)
+            .filter(|ingress| is_foreign && load_balancer_ingress::IP_MODE.get(ingress) != "Proxy");
         Self {
             cluster: cluster_addresses(service).into_iter().filter(|address| family.has(*address)).collect(),
             external: parse_other_addresses(external, cluster_ips, family),
@@ -252,7 +252,7 @@ fn compile_port(
     let is_local_policy = |field: Field<Object, TrafficPolicy>| field.is(service, TrafficPolicy::Local);
     let has_node_port =
         matches!(spec::TYPE.find(service), Some(ServiceType::NodePort | ServiceType::LoadBalancer));
-    let node_port = port_number(service_port::NODE_PORT.get(port)).filter(|_| has_node_port);
+    let node_port = if has_node_port { port_number(service_port::NODE_PORT.get(port)) } else { None };
     let has_outside_clients = has_node_port || addresses.has_external_addresses();
     let select = |needed: bool, local_only: bool| {
         let mut selected = if needed { select_endpoints(&endpoints, local_only) } else { Vec::new() };

@@ -11,8 +11,10 @@ pub const SOURCE_RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-bala
 /// The ranges as they are written.
 pub(crate) fn written_ranges(service: &Object) -> Vec<&str> {
     let field: Vec<&str> = spec::LOAD_BALANCER_SOURCE_RANGES.get(service).collect();
-    let annotation = service.annotation(SOURCE_RANGES_ANNOTATION).filter(|text| !text.trim().is_empty());
-    annotation.filter(|_| field.is_empty()).map_or(field, |text| text.split(',').collect())
+    match service.annotation(SOURCE_RANGES_ANNOTATION) {
+        Some(text) if field.is_empty() && !text.trim().is_empty() => text.split(',').collect(),
+        _ => field,
+    }
 }
 
 /// The allowed networks; none allows all. As in Kubernetes, a Service with ranges of only one family allows every

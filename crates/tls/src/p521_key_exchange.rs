@@ -35,8 +35,11 @@ struct EphemeralKey {
 impl ActiveKeyExchange for EphemeralKey {
     fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
         // TLS allows only uncompressed points, which are as long as ours.
-        let peer = PublicKey::from_sec1_bytes(peer).ok().filter(|_| peer.len() == self.public.len());
-        let shared = self.secret.diffie_hellman(&peer.ok_or(PeerMisbehaved::InvalidKeyShare)?);
+        if peer.len() != self.public.len() {
+            return Err(PeerMisbehaved::InvalidKeyShare.into());
+        }
+        let peer = PublicKey::from_sec1_bytes(peer).map_err(|_| PeerMisbehaved::InvalidKeyShare)?;
+        let shared = self.secret.diffie_hellman(&peer);
         Ok(SharedSecret::from(&shared.raw_secret_bytes()[..]))
     }
 

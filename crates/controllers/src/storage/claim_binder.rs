@@ -75,7 +75,9 @@ impl Controller for ClaimBinder {
             "" => find_volume(view, &claim, &mut plan),
             name => take_named_volume(view, &claim, name, &mut plan),
         }
-        if let Some(refusal) = view.last_rejection(key).filter(|_| !plan.actions.is_empty()) {
+        if let Some(refusal) = view.last_rejection(key)
+            && !plan.actions.is_empty()
+        {
             let mut events = Plan::empty();
             warn(view, &claim, "FailedBinding", refusal, &mut events);
             plan.prepend_events(events);

@@ -53,7 +53,9 @@ impl Controller for EphemeralClaims {
                 }
             }
         }
-        if let Some(refusal) = view.last_rejection(key).filter(|_| !missing.is_empty()) {
+        if let Some(refusal) = view.last_rejection(key)
+            && !missing.is_empty()
+        {
             plan.warn_once(view, COMPONENT, &pod, "FailedBinding", refusal);
         }
         missing.into_iter().for_each(|claim| plan.create(claim));

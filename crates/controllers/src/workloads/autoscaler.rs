@@ -113,7 +113,9 @@ fn sync(
             None => report.write(plan),
         }
     } else {
-        if let Some(error) = view.last_rejection(key).filter(|_| failed_change) {
+        if let Some(error) = view.last_rejection(key)
+            && failed_change
+        {
             report.rescale_failed(&error);
         } else if let Some(replicas) = history.rescaled_to(measurement) {
             report.rescale_succeeded(replicas);

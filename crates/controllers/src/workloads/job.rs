@@ -133,7 +133,9 @@ fn claim_pods(view: &dyn ClusterView, job: &Object, plan: &mut Plan) -> Vec<Obje
 
 fn create_pods(job: &Object, pods: impl Iterator<Item = Object>, rejection: Option<String>, plan: &mut Plan) {
     let mut pods = pods.peekable();
-    if let Some(error) = rejection.filter(|_| pods.peek().is_some()) {
+    if let Some(error) = rejection
+        && pods.peek().is_some()
+    {
         plan.warn(COMPONENT, job, "FailedCreate", format!("Error creating: {error}"));
     }
     for pod in plan.create_while_room(pods.map(|pod| tracking::with_finalizer(&pod))) {

@@ -62,7 +62,9 @@ impl Controller for StatefulSet {
         let Some(set) = view.get(STATEFUL_SETS, &key.namespace, &key.name) else { return plan };
         sync(view, key, &set, now, &mut plan);
         let creates = plan.actions.iter().any(|action| matches!(action, Action::Create(_)));
-        if let Some(error) = view.last_rejection(key).filter(|_| creates) {
+        if let Some(error) = view.last_rejection(key)
+            && creates
+        {
             let mut events = Plan::empty();
             events.warn(COMPONENT, &set, "FailedCreate", format!("Error creating: {error}"));
             plan.prepend_events(events);
@@ -104,7 +106,9 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
 }
 
 fn delete_pod(set: &Object, pod: &Object, now: Timestamp, plan: &mut Plan) {
-    if let Some(wait) = pods::replacement_delay(pod, now).filter(|_| pod::is_terminal(pod)) {
+    if let Some(wait) = pods::replacement_delay(pod, now)
+        && pod::is_terminal(pod)
+    {
         return plan.requeue(wait);
     }
     plan.delete(PODS, pod);

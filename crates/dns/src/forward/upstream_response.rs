@@ -166,8 +166,10 @@ impl UpstreamResponse {
 /// zone's value (RFC 2308, 5). If aliases lead to no record of the queried type, the response is
 /// negative too, and the shorter time counts.
 fn cache_seconds(message: &Message) -> u32 {
-    let shortest_ttl = message.answers.iter().map(|record| record.ttl).min();
-    let shortest_ttl = shortest_ttl.filter(|_| message.metadata.response_code == ResponseCode::NoError);
+    let shortest_ttl = match message.metadata.response_code {
+        ResponseCode::NoError => message.answers.iter().map(|record| record.ttl).min(),
+        _ => None,
+    };
     let negative_ttl = message.authorities.iter().find_map(|record| match &record.data {
         RData::SOA(soa) => Some(record.ttl.min(soa.minimum)),
         _ => None,

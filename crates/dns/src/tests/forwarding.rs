@@ -63,8 +63,9 @@ impl TestUpstream {
             }
         });
         tasks.spawn(async move {
-            let tcp = Some(tcp).filter(|_| !matches!(behavior, UpstreamBehavior::TruncatesWithoutTcp));
-            let Some(tcp) = tcp else { return };
+            if matches!(behavior, UpstreamBehavior::TruncatesWithoutTcp) {
+                return;
+            }
             while let Ok((mut stream, _)) = tcp.accept().await {
                 let mut query = vec![0; stream.read_u16().await.expect("a length").into()];
                 stream.read_exact(&mut query).await.expect("a query");

@@ -131,8 +131,10 @@ fn parse_check_url(
     if ["$host", "$http_host"].contains(&authority) {
         return Some((CheckServer::Rule { host: None, path }, None, template));
     }
-    let authority: Authority =
-        authority.to_ascii_lowercase().parse().ok().filter(|_| !authority.contains(['@', '$']))?;
+    if authority.contains(['@', '$']) {
+        return None;
+    }
+    let authority: Authority = authority.to_ascii_lowercase().parse().ok()?;
     let has_tls = scheme == "https";
     let port = authority.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
     let service = |namespace: &str, name: &str| CheckServer::Service {
@@ -175,12 +177,13 @@ fn read_certificate_check(reader: &mut AnnotationReader<'_>, namespace: &str) ->
             .read_restriction("auth-tls-verify-depth", "a whole number", |text| text.parse().ok())
             .unwrap_or(1),
         is_passed_on: reader.is_on("auth-tls-pass-certificate-to-upstream"),
-        error_page: reader
-            .read("auth-tls-error-page", "a URL", |url| url.parse().ok().filter(|_| url.starts_with("http"))),
+        error_page: reader.read("auth-tls-error-page", "a URL", |url| {
+            if url.starts_with("http") { url.parse().ok() } else { None }
+        }),
         subject: reader.read_restriction(
             "auth-tls-match-cn",
             "a small pattern that starts with CN=",
-            |text| BoundedRegex::new(text).ok().filter(|_| text.starts_with("CN=")),
+            |text| if text.starts_with("CN=") { BoundedRegex::new(text).ok() } else { None },
         ),
     })
 }

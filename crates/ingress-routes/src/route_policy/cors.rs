@@ -28,7 +28,7 @@ impl CorsPolicy {
     fn allow(&self, origin: Option<&HeaderValue>) -> Option<HeaderValue> {
         let Some(origins) = &self.origins else { return Some(HeaderValue::from_static("*")) };
         let name = origin?.to_str().ok()?.to_ascii_lowercase();
-        origin.filter(|_| origins.iter().any(|allowed| self.covers(allowed, &name))).cloned()
+        if origins.iter().any(|allowed| self.covers(allowed, &name)) { origin.cloned() } else { None }
     }
 
     fn covers(&self, allowed: &str, origin: &str) -> bool {

@@ -159,7 +159,10 @@ impl IngressBackend {
     }
 
     fn rewrite(&self) -> Option<(&UrlTemplate, &BoundedRegex)> {
-        self.policy.rewrite.as_ref().filter(|_| self.is_rewritten).zip(self.pattern.as_deref())
+        if !self.is_rewritten {
+            return None;
+        }
+        self.policy.rewrite.as_ref().zip(self.pattern.as_deref())
     }
 
     fn find_redirect(
@@ -171,7 +174,9 @@ impl IngressBackend {
         let pattern = self.pattern.as_deref();
         let path = || normalize_path(request.head.uri.path());
         let host = || normalize_host(request.host());
-        if let Some(url) = policy.root_redirect.as_ref().filter(|_| path() == "/") {
+        if let Some(url) = policy.root_redirect.as_ref()
+            && path() == "/"
+        {
             return Some((StatusCode::FOUND, url.expand(request, None)));
         }
         if let Some(redirect) = &policy.url_redirect {

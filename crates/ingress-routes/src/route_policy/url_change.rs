@@ -55,8 +55,14 @@ impl UrlRedirect {
     pub(super) fn location(&self, request: &RoutedRequest<'_>) -> String {
         let (scheme, usual_port) =
             if self.is_https.unwrap_or(request.is_https) { ("https", 443) } else { ("http", 80) };
-        let used_port =
-            || request.host().rsplit_once(':').filter(|_| self.is_https.is_none())?.1.parse().ok();
+        let used_port = || {
+            // A redirect that names a scheme takes the usual port of that scheme.
+            if self.is_https.is_some() {
+                return None;
+            }
+            let (_, port) = request.host().rsplit_once(':')?;
+            port.parse().ok()
+        };
         let port =
             self.port.or_else(used_port).filter(|port| *port != usual_port).map(|port| format!(":{port}"));
         let host = self.host.as_ref().map_or_else(|| normalize_host(request.host()), Into::into);

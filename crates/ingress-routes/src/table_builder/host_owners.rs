@@ -25,11 +25,13 @@ pub fn read_host_owners(record: &Object) -> HostOwners {
 }
 
 impl IngressTable {
-    /// Empty unless hosts are exclusive.
+    /// The namespace that owns each host. Empty unless hosts are exclusive.
     #[must_use]
     pub fn host_owners(&self) -> HostOwners {
-        let all =
-            [("", &self.hosts), ("*.", &self.wildcards)].into_iter().filter(|_| self.has_exclusive_hosts);
+        if !self.has_exclusive_hosts {
+            return HostOwners::default();
+        }
+        let all = [("", &self.hosts), ("*.", &self.wildcards)].into_iter();
         all.flat_map(|(star, hosts)| {
             hosts.iter().map(move |(host, rules)| ([star, host].concat(), rules.owner.clone()))
         })

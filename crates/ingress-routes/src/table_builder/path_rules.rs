@@ -150,9 +150,12 @@ impl<'a> IngressBuilder<'_, 'a> {
     ) -> bool {
         let Some(rules) = &mut self.shared.rules_for_canaries else { return false };
         let key = RuleKey { namespace: self.ingress.namespace(), host: host.to_owned(), path, is_exact };
-        let Some(rule) = self.canary_rule.clone().filter(|_| !backend.is_refused) else {
-            rules.entry(key).or_insert_with(|| Arc::clone(backend));
-            return false;
+        let rule = match &self.canary_rule {
+            Some(rule) if !backend.is_refused => rule.clone(),
+            _ => {
+                rules.entry(key).or_insert_with(|| Arc::clone(backend));
+                return false;
+            }
         };
         match rules.get(&key).cloned() {
             Some(main) if backend.strictness() > main.strictness() => {

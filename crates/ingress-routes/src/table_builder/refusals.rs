@@ -24,8 +24,10 @@ impl IngressBuilder<'_, '_> {
         let hosts = self.hosts();
         let paths = self.paths();
         let table = &mut self.shared.table;
-        for host in hosts.iter().filter(|_| scope == RestrictionScope::Hosts) {
-            table.rules_mut(host).guard_host(Arc::clone(&refusal));
+        if scope == RestrictionScope::Hosts {
+            for host in &hosts {
+                table.rules_mut(host).guard_host(Arc::clone(&refusal));
+            }
         }
         for (host, rule) in paths {
             let path = path_of(rule);

@@ -74,7 +74,8 @@ impl AccessCheck<'_> {
             _ => return Err(self.redirect(check.error_page.clone(), NOT_VALID)),
         };
         let (subject, issuer) = chain.and_then(|chain| distinguished_names(&chain.certificate)).unzip();
-        if !check.allows_subject(subject.as_deref().filter(|_| is_valid == Some(true))) {
+        let verified_subject = if is_valid == Some(true) { subject.as_deref() } else { None };
+        if !check.allows_subject(verified_subject) {
             return Err(ErrorReason::new(
                 StatusCode::FORBIDDEN,
                 "the client certificate's subject is not allowed",
@@ -82,12 +83,8 @@ impl AccessCheck<'_> {
         }
         let names = FIELDS.map(HeaderName::from_static);
         remove_fields(&mut self.head.headers, &names);
-        let values = [
-            Some(verdict.to_owned()),
-            subject,
-            issuer,
-            chain.filter(|_| check.is_passed_on).map(PresentedChain::to_escaped_pem),
-        ];
+        let pem = if check.is_passed_on { chain.map(PresentedChain::to_escaped_pem) } else { None };
+        let values = [Some(verdict.to_owned()), subject, issuer, pem];
         self.head.headers.extend(
             names
                 .into_iter()

@@ -104,7 +104,8 @@ mod tests {
         let rate = RequestRate { interval: Duration::from_millis(500), credit: Duration::from_secs(5) };
         let admitted = |second| {
             (0..100)
-                .filter(|_| counters.spend(key, rate, start + Duration::from_secs(second)).is_ok())
+                .map(|_| counters.spend(key, rate, start + Duration::from_secs(second)))
+                .filter(Result::is_ok)
                 .count()
         };
         assert_eq!([0, 1, 2, 60].map(admitted), [11, 2, 2, 11]);

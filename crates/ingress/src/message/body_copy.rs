@@ -30,6 +30,7 @@ impl BodyCopy {
     /// Stops copying. Returns the body if it is whole.
     pub(crate) fn finish(&self) -> Option<Bytes> {
         let is_whole = self.upload.is_sent();
-        self.bytes.lock().unwrap_or_else(PoisonError::into_inner).take().filter(|_| is_whole).map(Bytes::from)
+        let bytes = self.bytes.lock().unwrap_or_else(PoisonError::into_inner).take()?;
+        is_whole.then(|| Bytes::from(bytes))
     }
 }

@@ -43,7 +43,10 @@ impl BodyEncoder {
             return None;
         }
         headers.append(VARY, HeaderValue::from_static("Accept-Encoding"));
-        let slot = SLOTS.try_acquire().ok().filter(|_| is_accepted)?;
+        if !is_accepted {
+            return None;
+        }
+        let slot = SLOTS.try_acquire().ok()?;
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         headers.remove(CONTENT_LENGTH);
         headers.remove(ACCEPT_RANGES);

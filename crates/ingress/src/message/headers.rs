@@ -49,7 +49,10 @@ pub(crate) fn strip_hop_by_hop(headers: &mut HeaderMap) {
 /// The protocol that a request asks to switch to. An `Upgrade` that `Connection` does not name was forwarded by a proxy that
 /// does not support it, and is ignored. So is one to HTTP/2 or TLS, whose further requests would pass no rule.
 fn requested_upgrade(version: Version, headers: &HeaderMap) -> Option<HeaderValue> {
-    let value = headers.get(header::UPGRADE).filter(|_| version == Version::HTTP_11)?;
+    if version != Version::HTTP_11 {
+        return None;
+    }
+    let value = headers.get(header::UPGRADE)?;
     connection_options(headers).find(|option| option.eq_ignore_ascii_case("upgrade"))?;
     match value.to_str().ok()?.to_ascii_lowercase().as_str() {
         "websocket" => Some(HeaderValue::from_static("websocket")),

@@ -90,7 +90,8 @@ impl<'a> EndpointExchange<'a> {
         let fields = if is_repeatable { head.headers.clone() } else { take(&mut head.headers) };
         let unsent = match send_on(&mut lease, &self.policy.timeouts, to_request(head, fields, body)).await? {
             Ok(response) => return Ok((response, lease)),
-            Err(unsent) => unsent.filter(|_| lease.connection.is_reused),
+            Err(unsent) if lease.connection.is_reused => unsent,
+            Err(_) => None,
         };
         drop(lease);
         let repeated = || {

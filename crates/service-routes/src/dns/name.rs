@@ -26,7 +26,10 @@ impl Name {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.strip_suffix('.').unwrap_or(text);
-        Self::from_labels(text.split('.').filter(|_| !text.is_empty()).map(str::as_bytes))
+        if text.is_empty() {
+            return Self::from_labels([]);
+        }
+        Self::from_labels(text.split('.').map(str::as_bytes))
     }
 
     /// Builds a name from labels, the leftmost first.
@@ -78,8 +81,10 @@ impl fmt::Debug for Name {
 
 /// Appends a label with its length, in lower case. Returns `None` if it is not a valid label.
 pub(super) fn push_label(wire: &mut Vec<u8>, label: &[u8]) -> Option<()> {
-    let length = u8::try_from(label.len()).ok().filter(|_| (1..=MAX_LABEL_BYTES).contains(&label.len()))?;
-    wire.push(length);
+    if !(1..=MAX_LABEL_BYTES).contains(&label.len()) {
+        return None;
+    }
+    wire.push(u8::try_from(label.len()).ok()?);
     wire.extend(label.iter().map(u8::to_ascii_lowercase));
     Some(())
 }

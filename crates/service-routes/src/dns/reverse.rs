@@ -62,7 +62,10 @@ pub(super) fn parse_reverse_name(labels: &Labels<'_>) -> Option<IpAddr> {
 /// Parses a decimal octet without leading zeros.
 fn parse_octet(label: &[u8]) -> Option<u8> {
     let plain = label.first().is_some_and(u8::is_ascii_digit) && (label.len() == 1 || label[0] != b'0');
-    std::str::from_utf8(label).ok().filter(|_| plain)?.parse().ok()
+    if !plain {
+        return None;
+    }
+    std::str::from_utf8(label).ok()?.parse().ok()
 }
 
 /// Parses the address in a pod's name: `10-42-1-5`, `fd00--5`.

@@ -39,7 +39,7 @@ struct ServiceSources {
 impl ServiceSources {
     fn headless_routes(&self) -> usize {
         let is_headless = matches!(self.service.as_deref(), Some(DnsService::Headless { .. }));
-        self.slices.iter().filter(|_| is_headless).map(|(_, slice)| slice.routes).sum()
+        if is_headless { self.slices.iter().map(|(_, slice)| slice.routes).sum() } else { 0 }
     }
 }
 
@@ -139,7 +139,10 @@ impl ClusterZone {
 
     fn compile(&mut self, key: &ServiceKey) {
         let sources = self.sources.get(key);
-        let records = sources.filter(|_| !self.budget.is_left_out(key)).and_then(|sources| {
+        let records = sources.and_then(|sources| {
+            if self.budget.is_left_out(key) {
+                return None;
+            }
             ServiceRecords::compile(sources.service.as_deref()?, &sources.slices).map(Arc::new)
         });
         if sources.is_some_and(|sources| sources.service.is_none() && sources.slices.is_empty()) {

@@ -63,8 +63,7 @@ fn format_table(services: &[Object], slices: &[Object]) -> String {
                 format!("  {kind} {addresses:?} -> {from_outside}; from inside {from_inside}\n")
             })
             .collect();
-        let ranges =
-            Some(format!("  for {:?}\n", port.source_ranges)).filter(|_| !port.source_ranges.is_empty());
+        let ranges = (!port.source_ranges.is_empty()).then(|| format!("  for {:?}\n", port.source_ranges));
         let retired = Some(list(&port.retired)).filter(|list| !list.is_empty());
         let retired = retired.map(|list| format!("  retired {list}\n"));
         format!(

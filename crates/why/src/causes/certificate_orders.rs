@@ -9,7 +9,10 @@ use crate::evidence::event_time::last_observed_at;
 use crate::explanation::Explanation;
 
 pub(crate) fn explain_failure(facts: &ClusterFacts, object: &Object) -> Option<Explanation> {
-    let failure = facts.latest_event(object, ORDER_FAILED).filter(|_| asks_for_certificates(object))?;
+    if !asks_for_certificates(object) {
+        return None;
+    }
+    let failure = facts.latest_event(object, ORDER_FAILED)?;
     let is_over = facts
         .latest_event(object, ISSUED)
         .is_some_and(|issued| last_observed_at(issued) > last_observed_at(failure));

@@ -148,7 +148,10 @@ fn unresolved_host(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<Log
     let host =
         after.trim_start_matches(['\'', '"', '`', '‘', '“']).split(|letter| !is_name(letter)).next()?;
     let host = host.trim_end_matches('.');
-    explain_host(facts, pod, host).filter(|_| !host.is_empty())
+    if host.is_empty() {
+        return None;
+    }
+    explain_host(facts, pod, host)
 }
 
 pub(super) fn is_cluster_name(facts: &ClusterFacts, host: &str) -> bool {

@@ -29,11 +29,11 @@ fn failure_text(event: &Object) -> String {
 
 /// Explains why a running container is not ready.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let starting = ProbeKind::Startup.find(container.spec).filter(|_| !container.is_started());
-    let (kind, probe) = match (starting, ProbeKind::Readiness.find(container.spec)) {
-        (Some(probe), _) => (ProbeKind::Startup, probe),
-        (None, Some(probe)) => (ProbeKind::Readiness, probe),
-        (None, None) => return explain_just_started(facts, pod, container),
+    let startup = ProbeKind::Startup.find(container.spec);
+    let (kind, probe) = match (startup, ProbeKind::Readiness.find(container.spec)) {
+        (Some(probe), _) if !container.is_started() => (ProbeKind::Startup, probe),
+        (_, Some(probe)) => (ProbeKind::Readiness, probe),
+        (_, None) => return explain_just_started(facts, pod, container),
     };
     let log = log_tail::for_current_run(facts, pod, container);
     let Some(event) = latest_failure(facts, pod, container, kind) else {
@@ -57,14 +57,13 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
             | ProbeResult::Other(_)
     );
     let dependency =
-        may_wait.then(|| service_dependency::explain(facts, pod, container, &log.lines)).flatten();
+        if may_wait { service_dependency::explain(facts, pod, container, &log.lines) } else { None };
     let explanation = match dependency {
         Some(dependency) => dependency,
         None => {
-            let clue = log_clue::find(facts, pod, &log.lines).filter(|_| may_wait);
-            let (cause, fix) = match clue {
-                Some(clue) => (clue.cause, clue.fix),
-                None => cause_and_fix(facts, pod, container, probe, &result),
+            let (cause, fix) = match log_clue::find(facts, pod, &log.lines) {
+                Some(clue) if may_wait => (clue.cause, clue.fix),
+                _ => cause_and_fix(facts, pod, container, probe, &result),
             };
             let summary = format!("is not ready: its {} {cause}.", container.description());
             Explanation::unhealthy(pod, summary).fix(fix)

@@ -52,27 +52,28 @@ fn explain_termination(
     let log = log_tail::for_last_run(facts, pod, container);
     let is_failure =
         EXIT_CODE.get(termination) != 0 && !is_killed(termination) && REASON.get(termination) != "StartError";
-    let explanation =
-        match service_dependency::explain(facts, pod, container, &log.lines).filter(|_| is_failure) {
-            Some(dependency) => dependency,
-            None => {
-                let clue = if log.is_silent() {
-                    unresolved_name::find(facts, pod, container.spec)
-                } else {
-                    log_clue::find(facts, pod, &log.lines)
-                };
-                let (cause, fix) = match clue.filter(|_| is_failure) {
-                    Some(clue) if log.is_silent() => (
-                        format!("{} without a word, and {}", describe_termination(termination), clue.cause),
-                        clue.fix,
-                    ),
-                    Some(clue) => (clue.cause, clue.fix),
-                    None => cause_and_fix(facts, pod, container, termination, &log),
-                };
-                Explanation::unhealthy(pod, format!("{opening}: its {} {cause}.", container.description()))
-                    .fix(fix)
-            }
-        };
+    let explanation = match service_dependency::explain(facts, pod, container, &log.lines) {
+        Some(dependency) if is_failure => dependency,
+        _ => {
+            let clue = if !is_failure {
+                None
+            } else if log.is_silent() {
+                unresolved_name::find(facts, pod, container.spec)
+            } else {
+                log_clue::find(facts, pod, &log.lines)
+            };
+            let (cause, fix) = match clue {
+                Some(clue) if log.is_silent() => (
+                    format!("{} without a word, and {}", describe_termination(termination), clue.cause),
+                    clue.fix,
+                ),
+                Some(clue) => (clue.cause, clue.fix),
+                None => cause_and_fix(facts, pod, container, termination, &log),
+            };
+            Explanation::unhealthy(pod, format!("{opening}: its {} {cause}.", container.description()))
+                .fix(fix)
+        }
+    };
     if REASON.get(termination) == "StartError" {
         return explanation;
     }
@@ -87,9 +88,10 @@ fn explain_termination(
 /// Whether a running container will probably terminate again, since it has not yet run much longer
 /// than the last time.
 pub(crate) fn is_unstable(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
-    let Some(termination) = container.last_termination().filter(|_| container.restarts() > 0) else {
+    if container.restarts() == 0 {
         return false;
-    };
+    }
+    let Some(termination) = container.last_termination() else { return false };
     let Some(started) = time::parse(container.running_since()) else { return false };
     let [start, end] = [STARTED_AT, FINISHED_AT].map(|field| field.find(termination));
     let lasted = end.zip(start).map_or(0, |(end, start)| end.as_second() - start.as_second());

@@ -28,7 +28,7 @@ pub(crate) fn find(facts: &ClusterFacts, pod: &Object, container: &Container) ->
                 namespace == pod.namespace() || !facts.in_namespace("Service", namespace).is_empty()
             };
             let is_known = facts.has_kind("Service") && host.split('.').nth(1).is_none_or(is_visible);
-            explain_host(facts, pod, host).filter(|_| is_known)
+            if is_known { explain_host(facts, pod, host) } else { None }
         } else {
             let cause = format!(
                 "names the host {}, which does not resolve from here",

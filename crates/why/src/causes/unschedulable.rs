@@ -195,8 +195,8 @@ fn quote_condition(pod: &Object, opening: &str) -> Explanation {
 
 fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
     let all = ResourceShortage::find_all(pod, nodes);
-    let mistake = quantity_mistake::suggest_millicores(pod)
-        .filter(|_| all.iter().any(ResourceShortage::exceeds_every_node));
+    let fits_nowhere = all.iter().any(ResourceShortage::exceeds_every_node);
+    let mistake = if fits_nowhere { quantity_mistake::suggest_millicores(pod) } else { None };
     let fixes: Vec<String> = mistake.into_iter().chain([suggest_lower_requests(&all)]).collect();
     all.iter()
         .map(|it| UnschedulableCause {
@@ -403,9 +403,10 @@ fn taint_causes(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableC
     });
     let cause = |(taint, names): (String, Vec<&str>)| {
         // Taints that the cluster sets disappear with their cause. Users should not remove them.
-        let node = facts.find("Node", "", names[0]).filter(|_| taint.starts_with("node.kubernetes.io/"));
-        if let Some(root_cause) =
-            node.map(|node| node::explain(facts, node)).filter(|root_cause| !root_cause.healthy)
+        if taint.starts_with("node.kubernetes.io/")
+            && let Some(node) = facts.find("Node", "", names[0])
+            && let root_cause = node::explain(facts, node)
+            && !root_cause.healthy
         {
             return UnschedulableCause {
                 summary: root_cause.reasons[0].clone(),

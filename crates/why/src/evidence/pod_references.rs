@@ -98,9 +98,12 @@ fn variable_references<'a>(container: &'a Container, references: &mut Vec<Object
 
 fn volume_references<'a>(volume: &'a Volume, references: &mut Vec<ObjectReference<'a>>) {
     let mut add = |kind, name: &'a str, items: Option<Items<'a, KeyToPath>>, optional| {
+        if name.is_empty() {
+            return;
+        }
         let keys: Vec<_> = items.into_iter().flatten().map(|item| Some(key_to_path::KEY.get(item))).collect();
         let keys = if keys.is_empty() { vec![None] } else { keys };
-        references.extend(keys.into_iter().filter(|_| !name.is_empty()).map(|key| {
+        references.extend(keys.into_iter().map(|key| {
             let field = format!("its volume {}", volume::NAME.get(volume));
             ObjectReference { kind, name, key, optional, container: None, field }
         }));

@@ -39,8 +39,11 @@ pub(crate) fn explain_first_outage(facts: &ClusterFacts) -> Option<Explanation> 
 
 fn add_cause(facts: &ClusterFacts, api: &Object, reason: &str, outage: Explanation) -> Explanation {
     let [namespace, name] = [spec::service::NAMESPACE, spec::service::NAME].map(|field| field.get(api));
-    let backend = facts.find("Service", namespace, name).filter(|_| reason == "MissingEndpoints");
-    if let Some(cause) = backend.map(|backend| service::explain(facts, backend)).filter(|it| !it.healthy) {
+    if reason == "MissingEndpoints"
+        && let Some(backend) = facts.find("Service", namespace, name)
+        && let cause = service::explain(facts, backend)
+        && !cause.healthy
+    {
         return outage.caused_by(cause);
     }
     let on_service = |verb: &str| facts.command(namespace, format!("{verb} service/{name}"));

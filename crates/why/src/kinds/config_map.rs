@@ -51,8 +51,10 @@ fn find_users(facts: &ClusterFacts, object: &Object) -> Vec<ConfigUser> {
         for workload in facts.in_namespace(kind, object.namespace()) {
             // Skips objects with an owner, such as ReplicaSets of a Deployment, since the owner is
             // listed.
-            let owned = workload.controller_uid().is_some();
-            let spec = workload::spec::template::SPEC.find(workload).filter(|_| !owned);
+            if workload.controller_uid().is_some() {
+                continue;
+            }
+            let spec = workload::spec::template::SPEC.find(workload);
             users.extend(spec.and_then(|spec| {
                 user_from_references(kind_and_name(workload), object, &pod_references::spec_references(spec))
             }));

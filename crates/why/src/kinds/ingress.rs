@@ -105,10 +105,10 @@ fn credential_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanat
         let namespace = ingress.namespace();
         let name = &source.secret;
         let secret = facts.find("Secret", namespace, name);
-        let error = source
-            .extract(secret)
-            .err()
-            .filter(|_| secret.is_some() || facts.is_missing("Secret", namespace, name))?;
+        if secret.is_none() && !facts.is_missing("Secret", namespace, name) {
+            return None;
+        }
+        let error = source.extract(secret).err()?;
         Some(Explanation::unhealthy(ingress, format!("answers 503 because of the Secret {name:?}: {error}.")))
     })
 }

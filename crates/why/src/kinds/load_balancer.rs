@@ -35,9 +35,10 @@ fn port_problem(service: &Object) -> Option<Explanation> {
 }
 
 fn address_problem(facts: &ClusterFacts, service: &Object) -> Option<Explanation> {
-    let warning = facts
-        .latest_event(service, "AddressUnavailable")
-        .filter(|_| status::load_balancer::INGRESS.get(service).is_empty())?;
+    if !status::load_balancer::INGRESS.get(service).is_empty() {
+        return None;
+    }
+    let warning = facts.latest_event(service, "AddressUnavailable")?;
     Some(Explanation::unhealthy(
         service,
         format!("has no external address: {}.", inline_message(event::MESSAGE.get(warning))),

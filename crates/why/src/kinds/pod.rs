@@ -85,8 +85,8 @@ fn explain_container(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> Option<Explanation> {
-    if let Some(mistake) =
-        quantity_mistake::explain_memory_limit(pod, container).filter(|_| !container.is_ready())
+    if let Some(mistake) = quantity_mistake::explain_memory_limit(pod, container)
+        && !container.is_ready()
     {
         return Some(mistake);
     }

@@ -58,7 +58,9 @@ fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option
             format!("cannot move {pod_name}, whose claim {claim} has its data on the lost node {name}."),
             "Bring the node back.".to_owned(),
         )
-    } else if let Some(delay) = fence_delay(node).filter(|_| !renews_lease(node)) {
+    } else if let Some(delay) = fence_delay(node)
+        && !renews_lease(node)
+    {
         (
             format!("replaces {pod_name} once the lost node {name} has fenced itself."),
             format!("Wait about {} seconds from the loss, or bring the node back.", delay.as_secs()),

@@ -148,7 +148,9 @@ fn explain_pods(
     explanation: Explanation,
     desired: i64,
 ) -> Explanation {
-    if let Some(message) = creation_error(facts, owner).filter(|_| (pods.len() as i64) < desired) {
+    if let Some(message) = creation_error(facts, owner)
+        && (pods.len() as i64) < desired
+    {
         return explanation.caused_by(admission::explain(facts, object, &message));
     }
     let Some(worst) = worst_pod(pods) else {

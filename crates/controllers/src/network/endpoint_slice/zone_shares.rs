@@ -22,8 +22,10 @@ pub(super) fn assign_zones(
     millicores: &BTreeMap<String, u128>,
     mut zones: Vec<String>,
 ) -> Result<Vec<String>, NoZoneShares> {
-    let largest = millicores.iter().max_by_key(|(_, own)| **own).filter(|_| millicores.len() > 1);
-    let (largest, _) = largest.ok_or(NoZoneShares::OneZone)?;
+    if millicores.len() < 2 {
+        return Err(NoZoneShares::OneZone);
+    }
+    let (largest, _) = millicores.iter().max_by_key(|(_, own)| **own).ok_or(NoZoneShares::OneZone)?;
     let count = zones.len() as u128;
     let total = millicores.values().sum::<u128>();
     let minimum = |own: u128| (count * own * 100).div_ceil(total * MAX_LOAD_PERCENT);

@@ -107,5 +107,8 @@ fn stored_copy(view: &dyn ClusterView, namespace: &str) -> Option<Object> {
 }
 
 fn key_of_copy(namespace: &str, name: &str) -> Option<ObjectKey> {
-    name.strip_prefix(CREDENTIALS_PREFIX).filter(|_| namespace == INPUT_NAMESPACE).map(namespace_key)
+    if namespace != INPUT_NAMESPACE {
+        return None;
+    }
+    name.strip_prefix(CREDENTIALS_PREFIX).map(namespace_key)
 }

@@ -153,8 +153,10 @@ pub(super) fn source_volume(
     let source = view.find(VOLUME_CLAIMS, claim.namespace(), name).ok_or_else(|| refuse("does not exist"))?;
     let is_kept = !source.is_terminating() || clone_source::is_protected(&source);
     let is_bound = pvc::status::PHASE.is(&source, ClaimPhase::Bound) && is_kept;
-    let volume = view.find(VOLUMES, "", pvc::spec::VOLUME_NAME.get(&source)).filter(|_| is_bound);
-    let volume = volume.ok_or_else(|| refuse("is not bound, or is being deleted"))?;
+    let volume = match view.find(VOLUMES, "", pvc::spec::VOLUME_NAME.get(&source)) {
+        Some(volume) if is_bound => volume,
+        _ => return Err(refuse("is not bound, or is being deleted")),
+    };
     let problems = [
         (pv::spec::csi::DRIVER.get(&volume) != driver, "belongs to another driver: use the source's class"),
         (is_block(&source) != is_block(claim), "has another volumeMode: use the same"),

@@ -84,8 +84,10 @@ impl TestCluster {
     }
 
     fn log_write(&mut self, verb: &str, object: &Object, suffix: &str) {
-        let replicas = object.get(&["spec", "replicas"]).filter(|_| object.kind() == "ReplicaSet");
-        let replicas = replicas.map(|replicas| format!(" to {replicas}")).unwrap_or_default();
+        let replicas = match object.get(&["spec", "replicas"]) {
+            Some(replicas) if object.kind() == "ReplicaSet" => format!(" to {replicas}"),
+            _ => String::new(),
+        };
         self.log.push(format!(
             "{verb} {} {}{replicas}{suffix}",
             object.kind(),

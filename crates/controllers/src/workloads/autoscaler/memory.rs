@@ -50,8 +50,8 @@ impl MeasurementRequest {
     pub(super) fn new(autoscaler: &Object, target: &ScaleTarget, metrics: &[MetricSpec<'_>]) -> Self {
         let pods = target.selector().ok();
         // Without a selector, a query would ask for all pods of the namespace.
-        let queries =
-            metrics.iter().filter(|_| pods.is_some()).filter_map(|metric| metric.query.clone().ok());
+        let metrics = if pods.is_some() { metrics } else { &[] };
+        let queries = metrics.iter().filter_map(|metric| metric.query.clone().ok());
         Self {
             queries: queries.collect(),
             pods,

@@ -160,7 +160,9 @@ fn is_warming_up(pod: &Object, sample: &MetricSample, now: Timestamp) -> bool {
 
 /// The request of one container, or else that of the pod or of all its running containers.
 fn request_millis(pod: &Object, resource: &str, only: Option<&str>) -> Result<i128, String> {
-    if let Some(request) = pod::spec::resources::REQUESTS.get(pod).get(resource).filter(|_| only.is_none()) {
+    if let Some(request) = pod::spec::resources::REQUESTS.get(pod).get(resource)
+        && only.is_none()
+    {
         return Ok(request.millis());
     }
     let mut total = None;

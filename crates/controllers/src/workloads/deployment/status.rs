@@ -112,8 +112,10 @@ fn has_progressed(old: &Object, new: &Object) -> bool {
 
 fn deadline(deployment: &Object) -> Option<Duration> {
     let seconds = deployment::spec::PROGRESS_DEADLINE_SECONDS.find(deployment).unwrap_or(600);
-    let seconds = u64::try_from(seconds).ok().filter(|_| seconds != NO_DEADLINE)?;
-    Some(Duration::from_secs(seconds))
+    if seconds == NO_DEADLINE {
+        return None;
+    }
+    u64::try_from(seconds).ok().map(Duration::from_secs)
 }
 
 /// The time that is left for a rollout in progress. `None` if there is none.

@@ -58,8 +58,10 @@ impl<'a> JobVerdict<'a> {
 
 /// When the Job fails for having run too long.
 pub(super) fn deadline(job: &Object) -> Option<Timestamp> {
+    if spec::SUSPEND.get(job) {
+        return None;
+    }
     add_seconds(status::START_TIME.find(job), spec::ACTIVE_DEADLINE_SECONDS.find(job))
-        .filter(|_| !spec::SUSPEND.get(job))
 }
 
 fn stored_verdict(job: &Object) -> Option<JobVerdict<'_>> {

@@ -112,9 +112,11 @@ pub(super) fn apply_retention(view: &dyn ClusterView, members: &SetMembers<'_>, 
         let owner = if ends_with_pod { Some(pod) } else { owns_claims(set).then_some(set) };
         for claim in stored(view, set, pod) {
             let free = without_owner(without_owner(claim.clone(), set.uid()), pod.uid());
-            match owner.filter(|_| free.controller_uid().is_none()) {
-                Some(owner) => plan.update(&claim, with_owner(free, owner)),
-                None => plan.update(&claim, free),
+            match owner {
+                Some(owner) if free.controller_uid().is_none() => {
+                    plan.update(&claim, with_owner(free, owner))
+                }
+                _ => plan.update(&claim, free),
             }
         }
     }
