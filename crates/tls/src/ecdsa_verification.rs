@@ -16,11 +16,16 @@ use rustls::pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerifica
 
 type DynAlgorithm = &'static dyn SignatureVerificationAlgorithm;
 
-static P521_SHA256: EcdsaAlgorithm = EcdsaAlgorithm(EllipticCurve::P521, &SHA256, ECDSA_SHA256);
-static P521_SHA384: EcdsaAlgorithm = EcdsaAlgorithm(EllipticCurve::P521, &SHA384, ECDSA_SHA384);
-static P521_SHA512: EcdsaAlgorithm = EcdsaAlgorithm(EllipticCurve::P521, &SHA512, ECDSA_SHA512);
-static P384_SHA512: EcdsaAlgorithm = EcdsaAlgorithm(EllipticCurve::P384, &SHA512, ECDSA_SHA512);
-static P256_SHA512: EcdsaAlgorithm = EcdsaAlgorithm(EllipticCurve::P256, &SHA512, ECDSA_SHA512);
+static P521_SHA256: EcdsaAlgorithm =
+    EcdsaAlgorithm { curve: EllipticCurve::P521, hash: &SHA256, signature_id: ECDSA_SHA256 };
+static P521_SHA384: EcdsaAlgorithm =
+    EcdsaAlgorithm { curve: EllipticCurve::P521, hash: &SHA384, signature_id: ECDSA_SHA384 };
+static P521_SHA512: EcdsaAlgorithm =
+    EcdsaAlgorithm { curve: EllipticCurve::P521, hash: &SHA512, signature_id: ECDSA_SHA512 };
+static P384_SHA512: EcdsaAlgorithm =
+    EcdsaAlgorithm { curve: EllipticCurve::P384, hash: &SHA512, signature_id: ECDSA_SHA512 };
+static P256_SHA512: EcdsaAlgorithm =
+    EcdsaAlgorithm { curve: EllipticCurve::P256, hash: &SHA512, signature_id: ECDSA_SHA512 };
 
 static ADDED: [(SignatureScheme, DynAlgorithm); 5] = [
     (SignatureScheme::ECDSA_NISTP256_SHA256, &P521_SHA256),
@@ -61,18 +66,22 @@ enum EllipticCurve {
 
 /// A curve, a hash, and the identifier of signatures with that hash.
 #[derive(Debug)]
-struct EcdsaAlgorithm(EllipticCurve, &'static digest::Algorithm, AlgorithmIdentifier);
+struct EcdsaAlgorithm {
+    curve: EllipticCurve,
+    hash: &'static digest::Algorithm,
+    signature_id: AlgorithmIdentifier,
+}
 
 impl SignatureVerificationAlgorithm for EcdsaAlgorithm {
     fn verify_signature(&self, key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
-        let hash = digest::digest(self.1, message);
+        let hash = digest::digest(self.hash, message);
         macro_rules! verify_with {
             ($key:ty, $signature:ty) => {
                 <$key>::from_sec1_bytes(key)
                     .and_then(|key| key.verify_prehash(hash.as_ref(), &<$signature>::from_der(signature)?))
             };
         }
-        let verified = match self.0 {
+        let verified = match self.curve {
             EllipticCurve::P256 => verify_with!(p256::ecdsa::VerifyingKey, p256::ecdsa::Signature),
             EllipticCurve::P384 => verify_with!(p384::ecdsa::VerifyingKey, p384::ecdsa::Signature),
             EllipticCurve::P521 => verify_with!(p521::ecdsa::VerifyingKey, p521::ecdsa::Signature),
@@ -81,7 +90,7 @@ impl SignatureVerificationAlgorithm for EcdsaAlgorithm {
     }
 
     fn public_key_alg_id(&self) -> AlgorithmIdentifier {
-        match self.0 {
+        match self.curve {
             EllipticCurve::P256 => ECDSA_P256,
             EllipticCurve::P384 => ECDSA_P384,
             EllipticCurve::P521 => ECDSA_P521,
@@ -89,7 +98,7 @@ impl SignatureVerificationAlgorithm for EcdsaAlgorithm {
     }
 
     fn signature_alg_id(&self) -> AlgorithmIdentifier {
-        self.2
+        self.signature_id
     }
 }
 

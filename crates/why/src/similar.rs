@@ -10,8 +10,8 @@ const MIN_SIMILARITY: f64 = 0.6;
 /// Returns the most similar name, if any is similar enough.
 pub fn similar_name<'a>(input: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let scored = names.into_iter().map(|name| (similarity(input, name), name));
-    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.cmp(a.1)))?;
-    (best.0 >= MIN_SIMILARITY).then_some(best.1)
+    let (score, best) = scored.max_by(|(a, a_name), (b, b_name)| a.total_cmp(b).then(b_name.cmp(a_name)))?;
+    (score >= MIN_SIMILARITY).then_some(best)
 }
 
 /// The similarity of two words, from 0 to 1. A prefix counts as similar.
@@ -29,8 +29,9 @@ pub(crate) fn similar_labels(
 ) -> Option<(String, Vec<String>)> {
     let scored = objects.iter().map(|object| (score(selector, object), object));
     let scored = scored.filter(|(score, _)| *score > 0.0);
-    let best = scored.max_by(|a, b| a.0.total_cmp(&b.0).then_with(|| b.1.name().cmp(a.1.name())))?;
-    let nearest = nearest_pairs(selector, best.1);
+    let (_, best) =
+        scored.max_by(|(a, one), (b, other)| a.total_cmp(b).then(other.name().cmp(one.name())))?;
+    let nearest = nearest_pairs(selector, best);
     let has_labels =
         |object: &&Object| nearest.iter().all(|pair| object.labels().any(|label| label == *pair));
     let names = objects.iter().copied().filter(has_labels).map(|object| object.name().to_owned()).collect();
@@ -45,8 +46,9 @@ fn score(selector: &[(&str, &str)], object: &Object) -> f64 {
 }
 
 fn best_pair<'a>(key: &str, value: &str, object: &'a Object) -> Option<(f64, (&'a str, &'a str))> {
-    let scored = object.labels().map(|label| (similarity(key, label.0) * similarity(value, label.1), label));
-    scored.max_by(|a, b| a.0.total_cmp(&b.0))
+    let scored =
+        object.labels().map(|(name, text)| (similarity(key, name) * similarity(value, text), (name, text)));
+    scored.max_by(|(a, _), (b, _)| a.total_cmp(b))
 }
 
 /// The most similar label for each pair of the selector.

@@ -25,7 +25,7 @@ impl IngressBuilder<'_, '_> {
                 if !self.template.policy.is_passthrough {
                     let missing = format!(
                         "there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}",
-                        secret.0
+                        self.ingress.namespace()
                     );
                     self.report_problem(
                         ProblemReason::SecretNotFound,
@@ -56,7 +56,7 @@ impl IngressBuilder<'_, '_> {
             Entry::Occupied(first) => {
                 let host = first.key();
                 let (namespace, first) = first.get();
-                let name = &secret.1;
+                let (_, name) = secret;
                 let message = format!(
                     "tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"
                 );

@@ -22,8 +22,15 @@ const NOT_VALID: ErrorReason =
 pub(crate) struct PresentedChain {
     certificate: CertificateDer<'static>,
     intermediates: Vec<CertificateDer<'static>>,
-    /// The last bundle and depth, and whether it was valid for them.
-    verdict: Mutex<Option<(Arc<str>, usize, bool)>>,
+    /// The last verification, which the connection's next requests need not repeat.
+    verdict: Mutex<Option<ChainVerdict>>,
+}
+
+#[derive(Debug)]
+struct ChainVerdict {
+    bundle: Arc<str>,
+    depth: usize,
+    is_valid: bool,
 }
 
 impl PresentedChain {
@@ -38,15 +45,16 @@ impl PresentedChain {
 
     fn is_valid(&self, bundle: &Arc<str>, depth: usize) -> Result<bool, ErrorReason> {
         let mut verdict = self.verdict.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((.., is_valid)) =
-            verdict.as_ref().filter(|(known, known_depth, _)| (known, *known_depth) == (bundle, depth))
+        if let Some(known) = &*verdict
+            && known.bundle == *bundle
+            && known.depth == depth
         {
-            return Ok(*is_valid);
+            return Ok(known.is_valid);
         }
         let intermediates = self.intermediates.get(..depth).unwrap_or(&self.intermediates);
         let verifier = client_verifier(std::slice::from_ref(bundle)).map_err(|_| UNUSABLE_SECRET)?;
         let is_valid = verifier.verify_client_cert(&self.certificate, intermediates, UnixTime::now()).is_ok();
-        *verdict = Some((Arc::clone(bundle), depth, is_valid));
+        *verdict = Some(ChainVerdict { bundle: Arc::clone(bundle), depth, is_valid });
         Ok(is_valid)
     }
 

@@ -17,8 +17,13 @@ const MAX_RATES: usize = 65_536;
 const TOO_MANY: ErrorReason =
     ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "too many requests from this address");
 
-/// A hash of the Ingress, and the client.
-type ClientKey = (u64, IpAddr);
+/// A client of one Ingress.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct ClientKey {
+    ingress_hash: u64,
+    client: IpAddr,
+}
+
 type RunningCounts = Arc<Mutex<HashMap<ClientKey, u32>>>;
 
 pub(crate) struct ClientCounters {
@@ -29,7 +34,10 @@ pub(crate) struct ClientCounters {
 }
 
 /// A request that counts as running until this is dropped.
-pub(crate) struct ConcurrencySlot(RunningCounts, ClientKey);
+pub(crate) struct ConcurrencySlot {
+    running: RunningCounts,
+    key: ClientKey,
+}
 
 impl ClientCounters {
     pub(crate) fn new() -> Self {
@@ -47,7 +55,7 @@ impl ClientCounters {
         limits: &ClientLimits,
         now: Instant,
     ) -> Result<Option<ConcurrencySlot>, ErrorReason> {
-        let key = (self.hasher.hash_one((&rule.namespace, &rule.ingress)), client);
+        let key = ClientKey { ingress_hash: self.hasher.hash_one((&rule.namespace, &rule.ingress)), client };
         let slot = limits.concurrency.map(|limit| self.start(key, limit)).transpose()?;
         limits.rates.iter().try_for_each(|rate| self.spend(key, *rate, now))?;
         Ok(slot)
@@ -60,7 +68,7 @@ impl ClientCounters {
             return Err(TOO_MANY);
         }
         *count += 1;
-        Ok(ConcurrencySlot(Arc::clone(&self.running), key))
+        Ok(ConcurrencySlot { running: Arc::clone(&self.running), key })
     }
 
     fn spend(&self, key: ClientKey, rate: RequestRate, now: Instant) -> Result<(), ErrorReason> {
@@ -80,7 +88,7 @@ impl ClientCounters {
 impl Drop for ConcurrencySlot {
     fn drop(&mut self) {
         if let Entry::Occupied(mut count) =
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(self.1)
+            self.running.lock().unwrap_or_else(PoisonError::into_inner).entry(self.key)
         {
             *count.get_mut() -= 1;
             if *count.get() == 0 {
@@ -100,7 +108,7 @@ mod tests {
     fn a_burst_is_followed_by_the_rate() {
         let counters = ClientCounters::new();
         let start = Instant::now();
-        let key = (0, [192, 0, 2, 1].into());
+        let key = ClientKey { ingress_hash: 0, client: [192, 0, 2, 1].into() };
         let rate = RequestRate { interval: Duration::from_millis(500), credit: Duration::from_secs(5) };
         let admitted = |second| {
             (0..100)

@@ -16,7 +16,11 @@ pub(crate) enum UploadState {
 }
 
 /// A state, and when it was last set.
-type DatedState = (UploadState, Option<Instant>);
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DatedState {
+    pub(crate) state: UploadState,
+    pub(crate) since: Option<Instant>,
+}
 
 /// Clones share the state.
 #[derive(Clone, Debug)]
@@ -27,22 +31,23 @@ impl UploadProgress {
     pub(crate) const SENT: Self = Self(None);
 
     pub(super) fn start() -> Self {
-        Self(Some(Arc::new(Mutex::new((UploadState::WaitsForEndpoint, None)))))
+        Self(Some(Arc::new(Mutex::new(DatedState { state: UploadState::WaitsForEndpoint, since: None }))))
     }
 
     pub(super) fn set(&self, state: UploadState) {
         if let Some(shared) = &self.0 {
-            *shared.lock().unwrap_or_else(PoisonError::into_inner) = (state, Some(Instant::now()));
+            *shared.lock().unwrap_or_else(PoisonError::into_inner) =
+                DatedState { state, since: Some(Instant::now()) };
         }
     }
 
     pub(crate) fn get(&self) -> DatedState {
-        self.0.as_ref().map_or((UploadState::Sent, None), |shared| {
+        self.0.as_ref().map_or(DatedState { state: UploadState::Sent, since: None }, |shared| {
             *shared.lock().unwrap_or_else(PoisonError::into_inner)
         })
     }
 
     pub(crate) fn is_sent(&self) -> bool {
-        self.get().0 == UploadState::Sent
+        self.get().state == UploadState::Sent
     }
 }

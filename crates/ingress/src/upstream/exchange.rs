@@ -17,7 +17,7 @@ use super::endpoint_selection::try_endpoints;
 use crate::access_log::AccessRecord;
 use crate::message::endpoint_request::frame_request;
 use crate::message::request_body::RequestBody;
-use crate::message::upload_progress::{UploadProgress, UploadState};
+use crate::message::upload_progress::{DatedState, UploadProgress, UploadState};
 use crate::request_handler::RequestHandler;
 
 const ENDPOINT_FAILED: ErrorReason = ErrorReason::new(
@@ -153,9 +153,9 @@ fn send_on(
             timer.as_mut().reset(next_check(timeouts, upload, started, now)?);
             tokio::select! {
                 biased;
-                outcome = &mut response => return match (outcome, upload.get()) {
+                outcome = &mut response => return match (outcome, upload.get().state) {
                     (Ok(response), _) => Ok(Ok(response)),
-                    (Err(_), (UploadState::Failed(reason), _)) => Err(reason),
+                    (Err(_), UploadState::Failed(reason)) => Err(reason),
                     (Err(mut failed), _) => Ok(Err(failed.take_message().map(Box::new))),
                 },
                 () = timer.as_mut() => now = Instant::now(),
@@ -171,7 +171,7 @@ fn next_check(
     started: Instant,
     now: Instant,
 ) -> Result<Instant, ErrorReason> {
-    let (state, since) = upload.get();
+    let DatedState { state, since } = upload.get();
     let since = since.unwrap_or(started);
     // Nothing wakes the task when the state changes, so it looks before any new deadline can pass.
     let next_look = now + timeouts.read.min(timeouts.send);

@@ -19,7 +19,10 @@ use crate::wording::{inline_message, kind_and_name, list};
 const MAX_LISTED_VOLUMES: usize = 3;
 
 /// A clause with the cause, and a sentence with the fix.
-type Obstacle = (String, String);
+struct Obstacle {
+    cause: String,
+    fix: String,
+}
 
 /// Explains a pod with a claim that needs someone's help.
 pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
@@ -43,7 +46,7 @@ fn describe_template(facts: &ClusterFacts, pod: &Object, claim: &Object) -> Opti
 /// `None` if the claim is bound, or only waits until one of its pods has a node.
 pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
     let volume = spec::VOLUME_NAME.get(claim);
-    let (state, (cause, fix)) = match status::PHASE.find(claim) {
+    let (state, Obstacle { cause, fix }) = match status::PHASE.find(claim) {
         Some(ClaimPhase::Bound) => return None,
         Some(ClaimPhase::Lost) => ("lost", lost_volume(volume)),
         _ if volume.is_empty() => ("pending", class_obstacle(facts, claim)?),
@@ -53,12 +56,12 @@ pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Expl
 }
 
 fn lost_volume(volume: &str) -> Obstacle {
-    (
-        format!("its volume {volume} was deleted or given to another claim"),
-        format!(
+    Obstacle {
+        cause: format!("its volume {volume} was deleted or given to another claim"),
+        fix: format!(
             "Create the PersistentVolume {volume} again for the same data, or delete the claim to start afresh."
         ),
-    )
+    }
 }
 
 fn named_volume_obstacle(facts: &ClusterFacts, claim: &Object, name: &str) -> Obstacle {
@@ -67,10 +70,10 @@ fn named_volume_obstacle(facts: &ClusterFacts, claim: &Object, name: &str) -> Ob
         None => "is not bound to it",
         Some(volume) => find_volume_problem(volume, claim).unwrap_or("is not bound to it yet"),
     };
-    (
-        format!("the volume {name} that it names {problem}"),
-        "Create or correct that volume, or create the claim again without spec.volumeName.".to_owned(),
-    )
+    Obstacle {
+        cause: format!("the volume {name} that it names {problem}"),
+        fix: "Create or correct that volume, or create the claim again without spec.volumeName.".to_owned(),
+    }
 }
 
 fn find_volume_problem(volume: &Object, claim: &Object) -> Option<&'static str> {
@@ -110,17 +113,19 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
     match storage_class::PROVISIONER.get(class) {
         NO_PROVISIONER => no_fitting_volume(facts, claim, &format!("its class {name} creates no volumes")),
         LOCAL_PATH_PROVISIONER => match find_unmet_demand(claim, class) {
-            Some(demand) => Some((demand.cause, format!("To get a volume, {}.", demand.fix))),
+            Some(demand) => {
+                Some(Obstacle { cause: demand.cause, fix: format!("To get a volume, {}.", demand.fix) })
+            }
             None => last_warning(facts, claim),
         },
         _ if waits_for_pod => None,
         provisioner => last_warning(facts, claim).or_else(|| {
-            Some((
-                format!("the provisioner {provisioner} of its class {name} has not created a volume"),
-                format!(
+            Some(Obstacle {
+                cause: format!("the provisioner {provisioner} of its class {name} has not created a volume"),
+                fix: format!(
                     "Check that this driver is installed and running, or use the class {LOCAL_PATH_CLASS}."
                 ),
-            ))
+            })
         }),
     }
 }
@@ -128,22 +133,22 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
 fn missing_class(facts: &ClusterFacts, name: &str) -> Obstacle {
     if name == LOCAL_PATH_CLASS {
         let fix = "Remove it from cluster.disable, or create the claim again with another class.";
-        return (format!("its StorageClass {name} is switched off"), fix.to_owned());
+        return Obstacle { cause: format!("its StorageClass {name} is switched off"), fix: fix.to_owned() };
     }
     let other =
         similar_name(name, facts.objects("StorageClass").map(Object::name)).unwrap_or(LOCAL_PATH_CLASS);
-    (
-        format!("its StorageClass {name} does not exist"),
-        format!("Create that class, or create the claim again with storageClassName: {other}."),
-    )
+    Obstacle {
+        cause: format!("its StorageClass {name} does not exist"),
+        fix: format!("Create that class, or create the claim again with storageClassName: {other}."),
+    }
 }
 
 fn last_warning(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
     let message = inline_message(event::MESSAGE.get(facts.latest_warning(claim)?));
-    Some((
-        format!("its last attempt failed: {message}"),
-        "Correct that, and the claim is tried again.".to_owned(),
-    ))
+    Some(Obstacle {
+        cause: format!("its last attempt failed: {message}"),
+        fix: "Correct that, and the claim is tried again.".to_owned(),
+    })
 }
 
 /// `None` if a volume fits, so that the claim is about to be bound or waits for a pod.
@@ -158,10 +163,10 @@ fn no_fitting_volume(facts: &ClusterFacts, claim: &Object, opening: &str) -> Opt
     }
     problems.truncate(MAX_LISTED_VOLUMES);
     let details = if problems.is_empty() { String::new() } else { format!(" ({})", list(&problems)) };
-    Some((
-        format!("{opening} and no PersistentVolume fits{details}"),
-        format!(
+    Some(Obstacle {
+        cause: format!("{opening} and no PersistentVolume fits{details}"),
+        fix: format!(
             "Create a volume that fits, or create the claim again with storageClassName: {LOCAL_PATH_CLASS}."
         ),
-    ))
+    })
 }

@@ -211,24 +211,30 @@ fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause>
 struct ResourceShortage<'a> {
     resource: &'a str,
     requested_amount: i128,
-    /// Per node: its name, the free amount, and the allocatable amount. Sorted by the free amount,
-    /// largest first.
-    free_by_node: Vec<(&'a str, i128, i128)>,
+    /// What each node has of the resource, the largest free amount first.
+    free_by_node: Vec<NodeSupply<'a>>,
+}
+
+struct NodeSupply<'a> {
+    name: &'a str,
+    free: i128,
+    allocatable: i128,
 }
 
 impl<'a> ResourceShortage<'a> {
     /// One shortage for each insufficient resource, sorted by its name.
     fn find_all(pod: &Object, nodes: &'a [NodeCheck]) -> Vec<Self> {
-        let mut by_resource: BTreeMap<&'a str, Vec<(&'a str, i128, i128)>> = BTreeMap::new();
+        let mut by_resource: BTreeMap<&'a str, Vec<NodeSupply<'a>>> = BTreeMap::new();
         for node in nodes {
             for failure in &node.failures {
                 if let FilterFailure::Insufficient { resource, free, allocatable, .. } = failure {
-                    by_resource.entry(resource.as_str()).or_default().push((&node.name, *free, *allocatable));
+                    let supply = NodeSupply { name: &node.name, free: *free, allocatable: *allocatable };
+                    by_resource.entry(resource.as_str()).or_default().push(supply);
                 }
             }
         }
         let shortages = by_resource.into_iter().map(|(resource, mut free_by_node)| {
-            free_by_node.sort_by_key(|(name, free, _)| (-free, *name));
+            free_by_node.sort_by_key(|node| (-node.free, node.name));
             Self { resource, requested_amount: requested(&requests(pod), resource), free_by_node }
         });
         shortages.collect()
@@ -236,8 +242,8 @@ impl<'a> ResourceShortage<'a> {
 
     fn describe(&self) -> String {
         let bare = |amount| bare_amount(self.resource, amount);
-        let describe_node = |(name, free, all): &(&str, i128, i128)| {
-            format!("{name} has {} of {} free", bare(*free), bare(*all))
+        let describe_node = |node: &NodeSupply<'_>| {
+            format!("{} has {} of {} free", node.name, bare(node.free), bare(node.allocatable))
         };
         let free_by_node: Vec<String> = self.free_by_node.iter().map(describe_node).collect();
         format!("It requests {}, but {}.", amount(self.resource, self.requested_amount), list(&free_by_node))
@@ -245,7 +251,7 @@ impl<'a> ResourceShortage<'a> {
 
     /// The largest allocatable amount of any node.
     fn max_allocatable(&self) -> i128 {
-        self.free_by_node.iter().map(|(_, _, all)| *all).max().unwrap_or_default()
+        self.free_by_node.iter().map(|node| node.allocatable).max().unwrap_or_default()
     }
 
     fn exceeds_every_node(&self) -> bool {
@@ -255,7 +261,7 @@ impl<'a> ResourceShortage<'a> {
     /// The largest request that could be scheduled: now, or on an empty node if the pod exceeds
     /// every node.
     fn schedulable_amount(&self) -> String {
-        let free = self.free_by_node.first().map_or(0, |(_, free, _)| *free).max(0);
+        let free = self.free_by_node.first().map_or(0, |node| node.free).max(0);
         amount(self.resource, if self.exceeds_every_node() { self.max_allocatable() } else { free })
     }
 }

@@ -9,13 +9,19 @@ use xebec_kinds::remaining_content::RemainingContent;
 use crate::conditions::{self, NewCondition};
 
 /// The reason and the message of a condition that is true.
-type DeletionProblem = (&'static str, String);
+struct DeletionProblem {
+    reason: &'static str,
+    message: String,
+}
 
 /// Writes the conditions to the namespace.
 pub(super) fn write(namespace: &mut Object, remaining: &RemainingContent, now: Timestamp) {
     let mut set = |kind, (reason, message): (&'static str, &str), problem: Option<DeletionProblem>| {
         let status = problem.is_some().into();
-        let (reason, message) = problem.unwrap_or_else(|| (reason, message.to_owned()));
+        let (reason, message) = match problem {
+            Some(problem) => (problem.reason, problem.message),
+            None => (reason, message.to_owned()),
+        };
         conditions::replace(namespace, &NewCondition { kind, status, reason, message }, now);
     };
     set(
@@ -36,17 +42,17 @@ pub(super) fn write(namespace: &mut Object, remaining: &RemainingContent, now: T
     set(
         "NamespaceContentRemaining",
         ("ContentRemoved", "All content successfully removed"),
-        format_counts(&remaining.objects, "has")
-            .map(|counts| ("SomeResourcesRemain", format!("Some resources are remaining: {counts}"))),
+        format_counts(&remaining.objects, "has").map(|counts| DeletionProblem {
+            reason: "SomeResourcesRemain",
+            message: format!("Some resources are remaining: {counts}"),
+        }),
     );
     set(
         "NamespaceFinalizersRemaining",
         ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
-        format_counts(&remaining.finalizers, "in").map(|counts| {
-            (
-                "SomeFinalizersRemain",
-                format!("Some content in the namespace has finalizers remaining: {counts}"),
-            )
+        format_counts(&remaining.finalizers, "in").map(|counts| DeletionProblem {
+            reason: "SomeFinalizersRemain",
+            message: format!("Some content in the namespace has finalizers remaining: {counts}"),
         }),
     );
 }
@@ -58,16 +64,16 @@ fn discovery_problem(versions: &BTreeSet<String>) -> Option<DeletionProblem> {
          APIs: {causes}",
         versions.len()
     );
-    Some(("DiscoveryFailed", message))
+    Some(DeletionProblem { reason: "DiscoveryFailed", message })
 }
 
 fn content_problem(failures: &BTreeSet<String>) -> Option<DeletionProblem> {
     let count = failures.len();
     let causes = join(failures.iter().cloned())?;
-    Some((
-        "ContentDeletionFailed",
-        format!("Failed to delete all resource types, {count} remaining: {causes}"),
-    ))
+    Some(DeletionProblem {
+        reason: "ContentDeletionFailed",
+        message: format!("Failed to delete all resource types, {count} remaining: {causes}"),
+    })
 }
 
 fn format_counts(counts: &BTreeMap<String, usize>, word: &str) -> Option<String> {

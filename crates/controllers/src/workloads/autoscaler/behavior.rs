@@ -15,16 +15,27 @@ const DEFAULT_SCALE_DOWN_WINDOW_SECONDS: i64 = 300;
 const MIN_DEFAULT_SCALE_UP_LIMIT: i64 = 4;
 
 /// Why the replicas differ from the recommendation: the reason and message of `ScalingLimited`.
-pub(super) type ScalingLimit = (&'static str, &'static str);
+pub(super) struct ScalingLimit {
+    pub(super) reason: &'static str,
+    pub(super) message: &'static str,
+}
 
-const TOO_MANY: ScalingLimit =
-    ("TooManyReplicas", "the desired replica count is more than the maximum replica count");
-const TOO_FEW: ScalingLimit =
-    ("TooFewReplicas", "the desired replica count is less than the minimum replica count");
-const TOO_FAST_UP: ScalingLimit =
-    ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate");
-const TOO_FAST_DOWN: ScalingLimit =
-    ("ScaleDownLimit", "the desired replica count is decreasing faster than the maximum scale rate");
+const TOO_MANY: ScalingLimit = ScalingLimit {
+    reason: "TooManyReplicas",
+    message: "the desired replica count is more than the maximum replica count",
+};
+const TOO_FEW: ScalingLimit = ScalingLimit {
+    reason: "TooFewReplicas",
+    message: "the desired replica count is less than the minimum replica count",
+};
+const TOO_FAST_UP: ScalingLimit = ScalingLimit {
+    reason: "ScaleUpLimit",
+    message: "the desired replica count is increasing faster than the maximum scale rate",
+};
+const TOO_FAST_DOWN: ScalingLimit = ScalingLimit {
+    reason: "ScaleDownLimit",
+    message: "the desired replica count is decreasing faster than the maximum scale rate",
+};
 
 pub(super) struct ScalingBehavior<'a> {
     pub(super) autoscaler: &'a Object,

@@ -25,7 +25,10 @@ pub(super) struct ScalingDecision {
 }
 
 /// The reason and message of `ScalingActive=False`.
-type InactiveReason = (String, String);
+struct InactiveReason {
+    reason: String,
+    message: String,
+}
 
 pub(super) struct ScalingRound<'a> {
     pub(super) view: &'a dyn ClusterView,
@@ -74,7 +77,7 @@ impl ScalingRound<'_> {
     ) -> Option<ScalingDecision> {
         let (recommended, metric) = match self.recommend(report) {
             Ok(recommendation) => recommendation,
-            Err((reason, message)) => {
+            Err(InactiveReason { reason, message }) => {
                 report.set(SCALING_ACTIVE, false, &reason, message);
                 return None;
             }
@@ -86,8 +89,10 @@ impl ScalingRound<'_> {
         let stabilized = behavior.stabilize(recommended);
         let (replicas, limit) = behavior.limit(stabilized);
         history.record_recommendation(recommended, report.now);
-        let (reason, message) =
-            limit.unwrap_or(("DesiredWithinRange", "the desired count is within the acceptable range"));
+        let (reason, message) = match &limit {
+            Some(limit) => (limit.reason, limit.message),
+            None => ("DesiredWithinRange", "the desired count is within the acceptable range"),
+        };
         report.set(SCALING_LIMITED, limit.is_some(), reason, message);
         if replicas == current {
             report_stabilization(recommended, stabilized, report);
@@ -102,8 +107,9 @@ impl ScalingRound<'_> {
 
     /// The highest proposal, and the metric that it comes from.
     fn recommend(&self, report: &mut StatusReport<'_>) -> Result<(i64, String), InactiveReason> {
-        let pods =
-            self.selected_pods().inspect_err(|(reason, message)| report.warn(reason, message.clone()))?;
+        let pods = self
+            .selected_pods()
+            .inspect_err(|InactiveReason { reason, message }| report.warn(reason, message.clone()))?;
         let input = ProposalInput {
             autoscaler: report.autoscaler,
             target: self.target,
@@ -124,22 +130,33 @@ impl ScalingRound<'_> {
                     statuses.push(json!({"type": ""}).into());
                     let reason = format!("FailedGet{}Metric", metric.kind);
                     report.warn(&reason, error.clone());
-                    failure.get_or_insert((reason, format!("{CANNOT_COMPUTE}{error}")));
+                    failure.get_or_insert(InactiveReason {
+                        reason,
+                        message: format!("{CANNOT_COMPUTE}{error}"),
+                    });
                 }
             }
         }
         hpa::status::CURRENT_METRICS.set_or_omit(&mut report.updated, statuses);
         match (proposals.into_iter().rev().max_by_key(|(replicas, _)| *replicas), failure) {
             (Some(highest), None) => Ok(highest),
-            (Some(highest), Some(_)) if highest.0 >= self.target.replicas() => Ok(highest),
+            (Some((replicas, metric)), Some(_)) if replicas >= self.target.replicas() => {
+                Ok((replicas, metric))
+            }
             (_, Some(failure)) => Err(failure),
-            (None, None) => Err(("InvalidMetricSourceType".to_owned(), "spec.metrics is empty".to_owned())),
+            (None, None) => Err(InactiveReason {
+                reason: "InvalidMetricSourceType".to_owned(),
+                message: "spec.metrics is empty".to_owned(),
+            }),
         }
     }
 
     /// The target's pods. Two autoscalers for the same pods would undo each other's work, so neither acts.
     fn selected_pods(&self) -> Result<Vec<Object>, InactiveReason> {
-        let selector = self.target.selector().map_err(|error| ("InvalidSelector".to_owned(), error))?;
+        let selector = self
+            .target
+            .selector()
+            .map_err(|error| InactiveReason { reason: "InvalidSelector".to_owned(), message: error })?;
         // A pod that has ended, such as that of a Job with the same labels, takes no load.
         let pods: Vec<_> =
             self.view.selected_pods(&self.key.namespace, &selector).filter(|pod| !is_terminal(pod)).collect();
@@ -152,7 +169,7 @@ impl ScalingRound<'_> {
             if selected.is_some_and(|selected| pods.iter().any(|pod| selected.matches(pod))) {
                 let message =
                     format!("pods by selector {selector} are also controlled by the HPA {}", other.name);
-                return Err(("AmbiguousSelector".to_owned(), message));
+                return Err(InactiveReason { reason: "AmbiguousSelector".to_owned(), message });
             }
         }
         Ok(pods)
