@@ -96,7 +96,7 @@ impl RaftNode {
         let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
         let state_writer = store.observer();
         let history = store.history.clone();
-        let machine = StateMachine::new(applied, store, published.clone());
+        let machine = StateMachine::new(applied, store, published.clone(), log.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
         let config = Arc::new(
             raft_config(options.timings, !health.is_rebuilding())
@@ -125,7 +125,7 @@ impl RaftNode {
         };
         handle.lead_if_only_voter().await.map_err(|error| raft_error(error.to_string()))?;
         let (barrier, barrier_task) = ReadBarrier::new(handle.clone());
-        let stop = CancellationToken::new();
+        let stop = handle.peers.stop.clone();
         let spawn = |task: BoxFuture<'static, ()>| {
             tokio::spawn(stop.clone().run_until_cancelled_owned(task).map(drop))
         };
@@ -158,7 +158,7 @@ impl RaftNode {
     /// Stops Raft, and waits until everything is on disk.
     pub async fn shutdown(self) {
         let Self { handle, barrier, stop, tasks, log_closed, .. } = self;
-        if let Err(error) = handle.raft.shutdown().await {
+        if let Err(error) = handle.raft.try_shutdown().await {
             tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         stop.cancel();
@@ -355,7 +355,7 @@ impl RaftNode {
     /// Stops Raft while others still hold this handle.
     pub async fn stop(&self) {
         self.stop_tasks();
-        if let Err(error) = self.handle.raft.shutdown().await {
+        if let Err(error) = self.handle.raft.try_shutdown().await {
             tracing::warn!(%error, "Raft did not shut down cleanly");
         }
     }

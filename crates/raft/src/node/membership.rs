@@ -1,8 +1,8 @@
 //! Membership changes and leadership transfers. Any master accepts them, the leader performs them.
 //!
-//! A change of voters takes two entries: a joint configuration, which needs a majority of the old and
-//! of the new voters, and a final one. If the leader fails in between, the next leader completes the
-//! change.
+//! Adding or removing one voter takes one entry, because every old majority overlaps every new one.
+//! A leader of release 0.3.0 or earlier takes two: a joint configuration, which needs both majorities,
+//! and a final one. If it fails in between, the next leader completes the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -78,6 +78,9 @@ impl RaftHandle {
         if has_lost_quorum(&self.raft.metrics().borrow_watched()) {
             return Err(no_majority_error());
         }
+        if !matches!(change, MembershipChange::Transfer(_)) {
+            self.wait_for_first_commit().await?;
+        }
         let raft = &self.raft;
         let outcome = match change {
             MembershipChange::AddLearner(id, member) => raft.add_learner(id, member, false).await,
@@ -109,6 +112,7 @@ impl RaftHandle {
             return Ok(());
         }
         check_update(&membership, id, &member).map_err(|why| ProposeError::Refused(why.to_owned()))?;
+        self.wait_for_first_commit().await?;
         let update = ChangeMembers::SetNodes(BTreeMap::from([(id, member.clone())]));
         self.raft.change_membership(update, true).await.map_err(change_error)?;
         tracing::info!(
@@ -117,6 +121,17 @@ impl RaftHandle {
             "recorded a master's new address"
         );
         Ok(())
+    }
+
+    /// Waits until a new leader has applied the first entry of its term. openraft refuses membership changes before
+    /// that entry is committed.
+    async fn wait_for_first_commit(&self) -> Result<(), ProposeError> {
+        let is_settled = |now: &RaftMetrics<TypeConfig>| {
+            now.state != ServerState::Leader
+                || now.last_applied.is_some_and(|id| id.leader_id.term == now.current_term)
+        };
+        let settled = self.raft.wait(Some(PROPOSE_TIMEOUT)).metrics(is_settled, "first commit").await;
+        settled.map(drop).map_err(|_| no_majority_error())
     }
 
     /// Removes a voter in a single change, so that a leader can remove itself.

@@ -63,9 +63,8 @@ pub(super) fn raft_config(timings: RaftTimings, may_vote: bool) -> Result<Config
         // openraft counts entries. `log_retention` counts bytes.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // A restarted leader must win a new term. In its old term it would count as leading before
-        // it has applied the end of its own log, and fences of the previous process would still be
-        // valid.
+        // A restarted leader waits like any follower. Otherwise it would campaign at once, without a pre-vote
+        // and even while it rebuilds, and its higher term could depose its successor.
         enable_leader_restore: Some(false),
         ..Config::default()
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use openraft::raft::WriteResult;
+use openraft::raft::{WriteOption, WriteResult};
 use tokio::time::timeout;
 
 use crate::node::batch_queue::{BatchQueue, BatchReader, RequestBatch};
@@ -38,7 +38,7 @@ pub(super) async fn run(batches: BatchReader<Command, ProposalResult>, raft: Raf
 
 async fn commit(raft: &RaftInstance, proposals: RequestBatch<Command, ProposalResult>) -> Option<()> {
     let (commands, proposers): (Vec<_>, Vec<_>) = proposals.into_iter().unzip();
-    let mut results = raft.client_write_many(commands).await.ok()?;
+    let mut results = raft.client_write_many(commands, WriteOption::default()).await.ok()?;
     for proposer in proposers {
         // The proposer may have stopped waiting.
         let _ = proposer.send(results.next().await?.ok()?);

@@ -16,6 +16,7 @@ use xebec_state::{Key, Operation, State, Transaction, TransactionReply};
 
 use crate::health::digests::DigestHistory;
 use crate::history::store::AppliedBatch;
+use crate::log::store::LogStore;
 use crate::state::store::{AppliedState, StateObserver, StateStore};
 use crate::types::{Command, DisplayReply, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
@@ -67,11 +68,18 @@ pub(crate) struct StateMachine {
     published: Arc<PublishedState>,
     store: StateStore,
     for_history: AppliedBatch,
+    // Dropped last. The log's lock guards the state's folder too, and a shutdown waits for the log alone.
+    _log: LogStore,
 }
 
 impl StateMachine {
-    pub(crate) fn new(applied: AppliedState, store: StateStore, published: Arc<PublishedState>) -> Self {
-        Self { applied, published, store, for_history: AppliedBatch::default() }
+    pub(crate) fn new(
+        applied: AppliedState,
+        store: StateStore,
+        published: Arc<PublishedState>,
+        log: LogStore,
+    ) -> Self {
+        Self { applied, published, store, for_history: AppliedBatch::default(), _log: log }
     }
 
     fn apply_entry(

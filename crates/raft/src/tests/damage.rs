@@ -56,7 +56,7 @@ async fn populate(dir: &Path) {
         StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position())
             .expect("a fresh state opens");
     let published = PublishedState::new(&loaded.applied);
-    let mut machine = StateMachine::new(loaded.applied, store, published);
+    let mut machine = StateMachine::new(loaded.applied, store, published, log);
     let entries = (0..ENTRIES).map(|index| Ok((entry(index), None)));
     machine.apply(stream::iter(entries)).await.expect("applied");
 }
@@ -171,7 +171,7 @@ async fn entry_that_stops_a_replica_stops_it_again_after_restart() {
             StateStore::open(&dir.path().join("state"), RecordCipher::default(), log.durable_position())
                 .expect("opens");
         let published = PublishedState::new(&loaded.applied);
-        let mut machine = StateMachine::new(loaded.applied, store, published);
+        let mut machine = StateMachine::new(loaded.applied, store, published, log);
         let (applied, _) = machine.applied_state().await.expect("state is readable");
         let rest = entries.iter().filter(|entry| Some(entry.log_id) > applied);
         let halted = machine.apply(stream::iter(rest.map(|entry| Ok((entry.clone(), None))))).await;

@@ -21,7 +21,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for TempStoreBuil
                 .expect("a fresh state opens");
         let applied = loaded.applied;
         let published = PublishedState::new(&applied);
-        Ok((dir, log, StateMachine::new(applied, store, published)))
+        Ok((dir, log.clone(), StateMachine::new(applied, store, published, log)))
     }
 }
 

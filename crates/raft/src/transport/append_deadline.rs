@@ -36,17 +36,20 @@ impl UnansweredAppends {
         }
     }
 
-    /// Passes on the answers, each with the deadline.
+    /// Passes on the answers, each with the deadline. The first error ends the stream, because a former leader
+    /// reads on until the end.
     pub(super) fn watch<T>(
         self,
         answers: impl Stream<Item = Result<T, Status>> + Unpin,
     ) -> impl Stream<Item = Result<T, Status>> {
-        stream::unfold((self, answers), |(unanswered, mut answers)| async {
+        stream::unfold(Some((self, answers)), |open| async move {
+            let (unanswered, mut answers) = open?;
             let answer = unanswered.wait(async { answers.next().await.transpose() }).await.transpose()?;
             // A refusal answers no request.
             let _ =
                 unanswered.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1));
-            Some((answer, (unanswered, answers)))
+            let open = answer.is_ok().then_some((unanswered, answers));
+            Some((answer, open))
         })
     }
 }

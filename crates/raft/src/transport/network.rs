@@ -9,12 +9,13 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, type_config::alias::SnapshotOf};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::raft_client::RaftClient;
@@ -50,6 +51,9 @@ pub(crate) struct PeerNetwork {
     heard_from: Arc<Mutex<BTreeSet<u64>>>,
     /// The time of the first vote request since the last contact from a leader.
     seeking_votes_since: Arc<Mutex<Option<Instant>>>,
+    /// Ends all streams of appends when this master stops. openraft would wait for their last answers, and keep
+    /// the log open meanwhile.
+    pub(crate) stop: CancellationToken,
 }
 
 impl PeerNetwork {
@@ -66,6 +70,7 @@ impl PeerNetwork {
             removal_evidence,
             heard_from: Arc::default(),
             seeking_votes_since: Arc::default(),
+            stop: CancellationToken::new(),
         }
     }
 
@@ -143,7 +148,7 @@ impl PeerConnection {
             vote: Some(types::vote_to_wire(&request.vote)),
             last_log_id: request.last_log_id.as_ref().map(types::log_id_to_wire),
             pre_vote,
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer: request.leadership_transfer_from.is_some(),
         };
         self.peers.record_vote_request();
         if !self.peers.has_heard_from(self.target) {
@@ -171,7 +176,7 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let message = self.append_message(&request);
         let mut client = self.client(TrafficClass::Data)?;
         let exchange = async {
@@ -179,14 +184,14 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             let response = responses.message().await?;
             response.ok_or_else(|| Status::unavailable("the peer ended the stream"))
         };
-        append_result(&call_with_timeout(&option, exchange).await?).map(Into::into)
+        append_result(&call_with_timeout(&option, exchange).await?)
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         mut input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -206,8 +211,11 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             let requests = futures::stream::iter([first]).chain(input).inspect(move |_| counter.add());
             let messages = requests.map(move |request| append_message(&peers, target, &request));
             let mut client = self.client(traffic)?;
-            let responses = unanswered.wait(client.append_entries(messages)).await.map_err(rpc_error)?;
-            let responses = unanswered.watch(responses.into_inner());
+            let stop = self.peers.stop.clone();
+            let opened = stop.run_until_cancelled(unanswered.wait(client.append_entries(messages))).await;
+            let opened = opened.unwrap_or_else(|| Err(Status::unavailable("this master is shutting down")));
+            let responses = opened.map_err(rpc_error)?.into_inner();
+            let responses = unanswered.watch(responses).take_until(stop.cancelled_owned());
             let results = responses.map(|response| append_result(&response.map_err(rpc_error)?));
             Ok(Box::pin(results) as BoxStream<'s, _>)
         })
@@ -289,18 +297,18 @@ fn append_message(
     }
 }
 
-fn append_result(response: &v1::AppendEntriesResponse) -> Result<StreamAppendResult<TypeConfig>, RpcError> {
+fn append_result(response: &v1::AppendEntriesResponse) -> Result<AppendResult<TypeConfig>, RpcError> {
     use v1::append_entries_response::Outcome;
     let log_id = response.log_id.as_ref().map(types::log_id_from_wire);
     match response.outcome() {
         Outcome::Success | Outcome::Partial => Ok(Ok(log_id)),
         Outcome::Conflict => {
             let log_id = log_id.ok_or_else(|| invalid_response(types::MissingField("conflicting log id")))?;
-            Ok(Err(StreamAppendError::Conflict(log_id)))
+            Ok(Err(AppendError::Conflict { log_id, hint: None }))
         }
         Outcome::HigherVote => {
             let vote = types::vote_from_wire(response.vote.as_ref()).map_err(invalid_response)?;
-            Ok(Err(StreamAppendError::HigherVote(vote)))
+            Ok(Err(AppendError::HigherVote(vote)))
         }
         Outcome::Unspecified => Err(invalid_response(types::MissingField("outcome"))),
     }

@@ -6,9 +6,7 @@ use std::future::ready;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, stream};
 use openraft::errors::Fatal;
-use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest, VoteRequest,
-};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest};
 use openraft::storage::Snapshot;
 use tokio::sync::oneshot;
 use tonic::{Request, Response, Status, Streaming};
@@ -21,14 +19,14 @@ use crate::node::raft_handle::{RaftHandle, to_status};
 use crate::node::removal::MembershipObservation;
 use crate::transport::heartbeat::answer_heartbeat;
 use crate::transport::network::MAX_MESSAGE_BYTES;
-use crate::types::{self, MissingField, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::types::{self, MissingField, SnapshotMeta, StoredMembership, TypeConfig, Vote};
 
 /// The gRPC service `xebec.raft.v1.Raft`.
 pub type RaftService = v1::raft_server::RaftServer<RaftRpc>;
 /// The gRPC service `xebec.raft.v1.Peer`.
 pub type PeerService = v1::peer_server::PeerServer<PeerRpc>;
 
-type AppendResult = Result<StreamAppendResult<TypeConfig>, Fatal<TypeConfig>>;
+type AppendAnswer = Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>;
 
 /// Serves Raft's own messages.
 pub struct RaftRpc(RaftHandle);
@@ -78,6 +76,17 @@ impl RaftHandle {
         if request.entries.is_empty() { Ok(()) } else { self.check_log_has_room() }
     }
 
+    /// The vote of the leader that hands over to this candidate, if this master follows that leader.
+    ///
+    /// openraft ends a leader's lease early only for a transfer from that leader, and the message does not name it.
+    /// But a successor asks for the term after its leader's, and each term has one leader.
+    async fn transferring_leader(&self, candidate: Vote) -> Result<Option<Vote>, Status> {
+        let own = self.raft.with_raft_state(|state| *state.vote_ref()).await;
+        let own = own.map_err(|error| Status::unavailable(error.to_string()))?;
+        let is_next_term = own.leader_id.term.checked_add(1) == Some(candidate.leader_id.term);
+        Ok((own.committed && is_next_term).then_some(own))
+    }
+
     /// Makes the leader back off, so that entries do not pile up in this master's memory.
     fn check_log_has_room(&self) -> Result<(), Status> {
         self.log
@@ -100,7 +109,7 @@ impl v1::raft_server::Raft for RaftRpc {
         let requests = admitted_requests(handle.clone(), request.into_inner(), refusal);
         let peers = handle.peers.clone();
         let responses = answer_append_stream(handle, requests.boxed()).await.inspect(move |result| {
-            if matches!(result, Ok(Ok(_) | Err(StreamAppendError::Conflict(_)))) {
+            if matches!(result, Ok(Ok(_) | Err(AppendError::Conflict { .. }))) {
                 peers.record_leader_contact();
             }
         });
@@ -116,11 +125,12 @@ impl v1::raft_server::Raft for RaftRpc {
         self.0.admit(wire.envelope.as_ref())?;
         let from = wire.envelope.as_ref().map_or(0, |envelope| envelope.from);
         self.0.check_may_vote(from)?;
-        let request = VoteRequest {
-            vote: types::vote_from_wire(wire.vote.as_ref()).map_err(invalid_argument)?,
-            last_log_id: wire.last_log_id.as_ref().map(types::log_id_from_wire),
-            leadership_transfer: wire.leadership_transfer,
-        };
+        let vote = types::vote_from_wire(wire.vote.as_ref()).map_err(invalid_argument)?;
+        let last_log_id = wire.last_log_id.as_ref().map(types::log_id_from_wire);
+        let mut request = VoteRequest::new(vote, last_log_id);
+        if wire.leadership_transfer {
+            request.leadership_transfer_from = self.0.transferring_leader(vote).await?;
+        }
         let raft = &self.0.raft;
         let response = if wire.pre_vote { raft.pre_vote(request).await } else { raft.vote(request).await };
         let response = response.map_err(|error| Status::unavailable(error.to_string()))?;
@@ -282,7 +292,7 @@ impl v1::peer_server::Peer for PeerRpc {
 async fn answer_append_stream(
     handle: RaftHandle,
     mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-) -> BoxStream<'static, AppendResult> {
+) -> BoxStream<'static, AppendAnswer> {
     let Some(first) = requests.next().await else { return stream::empty().boxed() };
     if !first.entries.is_empty() {
         return handle.raft.stream_append(stream::iter([first]).chain(requests)).boxed();
@@ -323,13 +333,14 @@ fn append_request(wire: v1::AppendEntriesRequest) -> Result<AppendEntriesRequest
     })
 }
 
-fn append_response(result: AppendResult) -> Result<v1::AppendEntriesResponse, Status> {
+fn append_response(result: AppendAnswer) -> Result<v1::AppendEntriesResponse, Status> {
     use v1::append_entries_response::Outcome;
     let result = result.map_err(|error| Status::unavailable(error.to_string()))?;
     let (outcome, log_id, vote) = match result {
         Ok(log_id) => (Outcome::Success, log_id, None),
-        Err(StreamAppendError::Conflict(log_id)) => (Outcome::Conflict, Some(log_id), None),
-        Err(StreamAppendError::HigherVote(vote)) => (Outcome::HigherVote, None, Some(vote)),
+        // Without the hint, the leader finds the last common entry by a binary search.
+        Err(AppendError::Conflict { log_id, hint: _ }) => (Outcome::Conflict, Some(log_id), None),
+        Err(AppendError::HigherVote(vote)) => (Outcome::HigherVote, None, Some(vote)),
     };
     Ok(v1::AppendEntriesResponse {
         outcome: outcome.into(),

@@ -1,6 +1,9 @@
 //! Tests of membership changes.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use futures::FutureExt as _;
+use openraft::EntryPayload;
 use openraft::async_runtime::WatchReceiver as _;
 
 use super::partition::Isolation;
@@ -135,10 +138,16 @@ async fn next_leader_completes_a_joint_change() {
         let metrics = metrics.borrow_watched();
         metrics.membership_config.membership().get_joint_config().len()
     };
+    // This is the first of the two entries with which a leader of release 0.3.0 removes a voter.
+    let nodes = BTreeMap::from_iter(members.iter().map(|member| (member.id, member.member.clone())));
+    let old_voters = BTreeSet::from_iter(nodes.keys().copied());
+    let new_voters = &old_voters - &BTreeSet::from([members[leaving].id]);
+    let joint = crate::types::Membership::new(vec![old_voters, new_voters], nodes).expect("valid");
+    let first_step = members[leader].node.handle.raft.append_membership(joint, EntryPayload::Blank, []);
     // The new configuration has no majority without this member. The request is dropped halfway.
     let isolation = Isolation::new(cluster_id(dir.path()), members[remaining].id);
     tokio::select! {
-        outcome = members[leader].node.remove(members[leaving].id) => panic!("{outcome:?}"),
+        outcome = first_step => panic!("{outcome:?}"),
         () = eventually("the joint configuration is active", || configs() == 2) => {}
     }
     drop(isolation);

@@ -118,3 +118,27 @@ async fn invalid_snapshot_is_refused() {
     assert_eq!(single.node.state().revision(), 0);
     single.stop().await;
 }
+
+/// The request is that of every release: a flag, without the name of the leader that hands over.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_transfer_from_the_present_leader_ends_its_lease() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    // The lease of a single voter never ends by itself.
+    let single = start_single(dir.path(), 1).await;
+    let term = single.node.leadership().borrow().term;
+    let mut raft = RaftClient::new(channel(&single).await);
+    let mut is_granted = async |asked_term, leadership_transfer| {
+        let request = v1::VoteRequest {
+            envelope: envelope(&single, &dir),
+            vote: Some(v1::Vote { term: asked_term, node_id: 9, committed: false }),
+            last_log_id: Some(v1::LogId { term, index: 100, node_id: 0 }),
+            pre_vote: false,
+            leadership_transfer,
+        };
+        raft.vote(request).await.expect("answered").into_inner().granted
+    };
+    assert!(!is_granted(term + 1, false).await, "an ordinary election");
+    assert!(!is_granted(term + 2, true).await, "a transfer from another leader");
+    assert!(is_granted(term + 1, true).await);
+    single.stop().await;
+}
