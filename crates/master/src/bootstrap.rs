@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use xebec_files::text_file;
 use xebec_raft::identity::Identity;
 use xebec_raft::{
-    EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher,
+    EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftSettings, RaftTimings, RecordCipher,
 };
 use xebec_rpc::pinned::PinnedConnectError;
 use xebec_rpc::tls::Connector;
@@ -266,6 +266,7 @@ pub(crate) fn node_options(
         member: member_from_config(config),
         peer_tls: Some(peer_tls),
         timings: RaftTimings::default(),
+        settings: RaftSettings::SHIPPED,
         expect_log: matches!(membership.origin, MembershipOrigin::Member),
     }
 }

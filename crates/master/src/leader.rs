@@ -60,6 +60,8 @@ use crate::pki::ClusterKeys;
 pub(crate) const THREADS: usize = 2;
 /// The delay before the loops restart after a failure.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// The [`LeaderContext::max_held_bytes`] of a real master.
+const MAX_HELD_BYTES: usize = 16 << 20;
 
 /// When a node was last heard from.
 pub(crate) type LastSeen = Arc<dyn Fn(&str) -> Option<Timestamp> + Send + Sync>;
@@ -92,6 +94,9 @@ pub(crate) struct LeaderContext {
     pub(crate) peers: MasterAddresses,
     /// The nodes that were heard from for the first time, or after a silence.
     pub(crate) returned_nodes: Arc<ReturnedNodes>,
+    /// How many bytes of decoded changes may wait for the controllers, which get them after the index. More changes
+    /// are decoded a second time.
+    pub(crate) max_held_bytes: usize,
 }
 
 /// One term of this master's leadership.
@@ -175,6 +180,7 @@ impl LeaderContext {
                 for_peers.node.members().into_iter().map(|known| known.member.peer_address).collect()
             }),
             returned_nodes: shared.liveness.returned_nodes(),
+            max_held_bytes: MAX_HELD_BYTES,
         }
     }
 }

@@ -17,6 +17,7 @@ mod health;
 mod history;
 mod log;
 mod node;
+mod settings;
 mod state;
 mod transport;
 mod types;
@@ -40,6 +41,7 @@ pub use node::seed::seed_databases;
 pub use node::start_error::StartError;
 pub use node::stopped_state::{StoppedState, read_state_without_log, read_stopped_state, reclaim_raft_id};
 pub use node::{MemberStatus, RaftNode};
+pub use settings::RaftSettings;
 pub use transport::service::{PeerService, RaftService};
 pub use types::Member;
 

@@ -90,14 +90,15 @@ impl RaftNode {
             None => StartError::Raft(error),
         };
         let OpenStores { log, log_closed, store, applied } =
-            OpenStores::open_or_rebuild(dir, name, &options.cipher, options.expect_log)?;
+            OpenStores::open_or_rebuild(dir, name, &options.cipher, options.expect_log, options.settings)?;
         generation::remove_others(dir, &options.cipher)?;
         let published = PublishedState::new(&applied);
         let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
         let state_writer = store.observer();
         let history = store.history.clone();
         let machine = StateMachine::new(applied, store, published.clone(), log.clone());
-        let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
+        let peers =
+            PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls, options.settings);
         let config = Arc::new(
             raft_config(options.timings, !health.is_rebuilding())
                 .map_err(|error| StartError::Raft(error.to_string()))?,
@@ -122,6 +123,7 @@ impl RaftNode {
             health,
             stop_reason: Arc::default(),
             membership_lock: Arc::default(),
+            settings: options.settings,
         };
         handle.lead_if_only_voter().await.map_err(|error| raft_error(error.to_string()))?;
         let (barrier, barrier_task) = ReadBarrier::new(handle.clone());

@@ -38,8 +38,6 @@ const FREE_READS: usize = 200;
 /// How long the key rests for each further object. This is about ten times as long as decoding a pod takes.
 const REST_PER_READ: Duration = Duration::from_micros(500);
 const MAX_REST: Duration = Duration::from_secs(10);
-/// The index gets all changes before the controllers do. If they take more bytes, they are decoded a second time.
-const MAX_HELD_BYTES: usize = if cfg!(test) { 32 << 10 } else { 16 << 20 };
 
 /// A controller's index, and one of its keys.
 pub(super) type WorkItem = (usize, ObjectKey);
@@ -173,16 +171,17 @@ impl ControllerDriver {
             self.view.index = ObjectIndex::from_state(&state);
             return self.add_all();
         };
+        let max_held_bytes = self.view.term.context.max_held_bytes;
         let mut held = Vec::new();
         let mut bytes = 0;
         for change in changes {
             self.view.index.apply_change(&change);
             bytes += object_tree_bytes(&change.object);
-            if bytes <= MAX_HELD_BYTES { held.push(change) } else { held.clear() }
+            if bytes <= max_held_bytes { held.push(change) } else { held.clear() }
         }
-        let decoded_again = (bytes > MAX_HELD_BYTES).then(read_changes).flatten().into_iter().flatten();
+        let decoded_again = if bytes > max_held_bytes { read_changes() } else { None };
         self.view.earlier = Some(earlier.clone());
-        for change in held.into_iter().chain(decoded_again) {
+        for change in held.into_iter().chain(decoded_again.into_iter().flatten()) {
             self.add(&change.resource, &change.object);
         }
         self.view.earlier = None;

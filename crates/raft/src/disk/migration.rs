@@ -19,6 +19,7 @@ use crate::node::feature_level::FeatureLevel;
 use crate::node::start_error::StartError;
 use crate::node::stopped_state::state_after_log;
 use crate::node::stores::OpenStores;
+use crate::settings::RaftSettings;
 use crate::state::database::StateDatabase;
 use crate::types::LogId;
 
@@ -44,8 +45,10 @@ pub fn upgrade_folder(
     }
     // Its lock keeps other processes out until the end.
     let old = catch_sled_panic(&log_dir, || SledLog::open(&log_dir, cipher.clone())).map_err(damaged)?;
-    let (_, loaded) =
-        catch_sled_panic(&state_dir, || StateDatabase::open(&state_dir, cipher.clone())).map_err(damaged)?;
+    let (_, loaded) = catch_sled_panic(&state_dir, || {
+        StateDatabase::open(&state_dir, cipher.clone(), RaftSettings::SHIPPED)
+    })
+    .map_err(damaged)?;
     old.positions.check_against_state(loaded.applied.last, loaded.durable_position).map_err(damaged)?;
     let positions = without_applied(old.positions, loaded.applied.last);
     write_log(&log_dir, segments::is_log_file, || {

@@ -9,6 +9,7 @@ use crate::disk::generation;
 use crate::history::store::HistoryStore;
 use crate::log::wal::WriteAheadLog;
 use crate::node::stores::OpenStores;
+use crate::settings::RaftSettings;
 use crate::state::database::StateDatabase;
 use crate::{RecordCipher, StartError};
 
@@ -24,7 +25,7 @@ pub(super) fn copy_databases(
     let summary = |stores: &OpenStores| (stores.log.positions(), stores.applied.state.hash());
     let copy = || {
         write_copy(dir, &source, to).map_err(|error| error.to_string())?;
-        match OpenStores::open(dir, name, to, true) {
+        match OpenStores::open(dir, name, to, true, RaftSettings::SHIPPED) {
             Ok(found) if summary(&found) == summary(&source) => Ok(()),
             Err(StartError::DataDir(fault)) => Err(fault.to_string()),
             // Other errors advise discarding the folder, although only the copy is bad.
@@ -43,7 +44,14 @@ fn write_copy(dir: &Path, source: &OpenStores, cipher: &RecordCipher) -> io::Res
     let [log_dir, state_dir] = generation::folders(dir, cipher);
     let positions = source.log.positions();
     WriteAheadLog::open(&log_dir, cipher.clone())?.import(positions, |indexes| source.log.read(indexes))?;
-    StateDatabase::create(&state_dir, cipher, &source.applied, positions.durable_position(), &mut None)?;
+    StateDatabase::create(
+        &state_dir,
+        cipher,
+        &source.applied,
+        positions.durable_position(),
+        &mut None,
+        RaftSettings::SHIPPED,
+    )?;
 
-    HistoryStore::new(&state_dir, cipher).copy_from(&source.store.history)
+    HistoryStore::new(&state_dir, cipher, RaftSettings::SHIPPED).copy_from(&source.store.history)
 }

@@ -10,6 +10,7 @@ use xebec_state::{Key, Operation, State, Transaction};
 
 use super::*;
 use crate::node::stores::OpenStores;
+use crate::tests::QUICK;
 use crate::{DATA_KEY_FILE, Member, RaftNode, RaftNodeOptions, RaftTimings};
 
 pub(super) const IDENTITY: &str = "identity: {}";
@@ -84,6 +85,7 @@ impl TestFolder {
             member: Member::default(),
             peer_tls: None,
             timings: RaftTimings::default(),
+            settings: QUICK,
             expect_log: true,
         };
         let node = RaftNode::start(options).await.expect("starts");
@@ -203,7 +205,7 @@ async fn released_folder_gets_encrypted() {
     folder.run(&[&key]).await;
     assert!(!folder.contains("\"metadata\""));
     let cipher = folder.plan(&[&key]).await.expect("planned").cipher();
-    let state = OpenStores::open(&folder.data, "m1", &cipher, true).expect("opens").applied.state;
+    let state = OpenStores::open(&folder.data, "m1", &cipher, true, QUICK).expect("opens").applied.state;
     assert!(state.get(&Key::new("configmaps", "harbour", "last")).is_some());
     assert_eq!(state.event_records("secrets", state.revision() - 1).count(), 1, "watches can continue");
 }

@@ -25,7 +25,6 @@ use crate::transport::channels::TrafficClass;
 use crate::types::Member;
 use crate::worker::run_blocking;
 
-pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What one master knows about the health of all.
@@ -119,7 +118,7 @@ impl RaftHandle {
             }
             self.leave_leadership_to_a_better_disk().await;
             // A new member is asked at once, because it gets no vote before that.
-            let _ = timeout(ROUND_INTERVAL, applied_membership.changed()).await;
+            let _ = timeout(self.settings.health_interval, applied_membership.changed()).await;
         }
     }
 
@@ -146,7 +145,7 @@ impl RaftHandle {
             }
             self.peers.snapshot_receiver.drop_abandoned().await;
             // A new voter can heal only with its record.
-            let _ = timeout(ROUND_INTERVAL, applied_membership.changed()).await;
+            let _ = timeout(self.settings.health_interval, applied_membership.changed()).await;
         }
     }
 

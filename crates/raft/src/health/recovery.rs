@@ -5,7 +5,7 @@ use tonic::Status;
 use xebec_rpc::raft::v1::HealthReport;
 
 use crate::disk::rebuild;
-use crate::health::monitor::{ANSWER_TIMEOUT, ROUND_INTERVAL};
+use crate::health::monitor::ANSWER_TIMEOUT;
 use crate::health::voting_right::{VotingRight, newest_term};
 use crate::node::raft_handle::RaftHandle;
 use crate::types::LogId;
@@ -89,7 +89,7 @@ impl RaftHandle {
         let Ok(Ok(index)) = timeout(ANSWER_TIMEOUT, self.read_index()).await else { return false };
         let on_disk = async {
             while self.log.status.durable_position.get().last_index < index {
-                sleep(ROUND_INTERVAL / 100).await;
+                sleep(self.settings.health_interval / 100).await;
             }
         };
         let is_finished =

@@ -12,28 +12,28 @@ use xebec_history::{
 use super::compaction;
 use super::segments::{FrameAge, FrameLocation, SegmentFiles};
 use crate::disk::record_cipher::RecordCipher;
-
-/// Frames are written once they have this size together. A larger buffer would need new pages each time.
-const BATCH_BYTES: usize = if cfg!(test) { 8 << 10 } else { 128 << 10 };
+use crate::settings::RaftSettings;
 
 pub(crate) struct HistoryFolder {
     files: SegmentFiles,
+    batch_bytes: usize,
     index: HistoryIndex<FrameLocation>,
     /// Each of these revisions has its record, is in a gap, or needs neither.
     pub(super) seen: RangeSet<u64>,
 }
 
 impl HistoryFolder {
-    pub(super) fn open(path: &Path, cipher: &RecordCipher) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, cipher: &RecordCipher, settings: RaftSettings) -> io::Result<Self> {
         let mut index = HistoryIndex::default();
         let mut entries = Vec::new();
-        let (files, mut seen) = SegmentFiles::open(path, cipher, |record, bytes, location| {
-            entries.push(index.entry(record, bytes, location))
-        })?;
+        let (files, mut seen) =
+            SegmentFiles::open(path, cipher, settings.history_segment_bytes, |record, bytes, location| {
+                entries.push(index.entry(record, bytes, location))
+            })?;
         index.extend(entries);
         // No change has revision 0.
         seen.insert(0..1);
-        Ok(Self { files, index, seen })
+        Ok(Self { files, batch_bytes: settings.history_batch_bytes, index, seen })
     }
 
     /// Adds the records that are new.
@@ -47,7 +47,7 @@ impl HistoryFolder {
         while records.peek().is_some() {
             let mut location = self.files.end(age);
             let mut entries = Vec::new();
-            while frames.len() < BATCH_BYTES
+            while frames.len() < self.batch_bytes
                 && let Some(record) = records.find(|it| !self.index.contains(it))
             {
                 let bytes = self.files.encode(&record, &mut frames);

@@ -19,9 +19,6 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
 
 const MANIFEST: &str = "manifest";
-/// A segment of this size takes no more frames. Forgetting a part of one means copying the rest, so it is small
-/// beside the quarter that the smallest history forgets at once.
-const SEGMENT_BYTES: u32 = if cfg!(test) { 64 << 10 } else { 1 << 20 };
 /// The last of a disk's space belongs to the log and the state.
 const MIN_FREE_BYTES: u64 = 24 << 20;
 const CIPHER_CONTEXT: &[u8] = b"history";
@@ -58,6 +55,7 @@ struct SegmentManifest {
 pub(super) struct SegmentFiles {
     path: PathBuf,
     cipher: RecordCipher,
+    segment_bytes: u32,
     pub(super) lengths: BTreeMap<u32, u32>,
     /// For each [`FrameAge`], the segment that takes its frames. It may not exist yet.
     active: [u32; 2],
@@ -71,6 +69,7 @@ impl SegmentFiles {
     pub(super) fn open(
         path: &Path,
         cipher: &RecordCipher,
+        segment_bytes: u32,
         mut visit: impl FnMut(&HistoryRecord, u32, FrameLocation),
     ) -> io::Result<(Self, RangeSet<u64>)> {
         let on_disk = read_manifest(path)?;
@@ -78,6 +77,7 @@ impl SegmentFiles {
         let mut files = Self {
             path: path.to_owned(),
             cipher: cipher.clone(),
+            segment_bytes,
             lengths: BTreeMap::new(),
             active: [last, last + 1],
             newest: BTreeMap::new(),
@@ -146,7 +146,7 @@ impl SegmentFiles {
         *newest = newest_revision.max(*newest);
         let length = offset + u32::try_from(frames.len()).expect("frames come in small batches");
         self.lengths.insert(segment, length);
-        if length >= SEGMENT_BYTES {
+        if length >= self.segment_bytes {
             self.close_segment(segment);
         }
         Ok(())

@@ -19,6 +19,7 @@ use super::upkeep::HistoryLimits;
 use super::{HISTORY_FOLDER, segments};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
+use crate::settings::RaftSettings;
 
 /// A queue of this size is written at once.
 const WRITE_BYTES: usize = 1 << 20;
@@ -47,6 +48,7 @@ struct ChangeQueue {
 pub(crate) struct HistoryStore {
     state_dir: PathBuf,
     cipher: RecordCipher,
+    settings: RaftSettings,
     is_on: AtomicBool,
     is_failing: AtomicBool,
     queue: Mutex<ChangeQueue>,
@@ -59,10 +61,11 @@ pub(crate) struct HistoryStore {
 }
 
 impl HistoryStore {
-    pub(crate) fn new(state_dir: &Path, cipher: &RecordCipher) -> Self {
+    pub(crate) fn new(state_dir: &Path, cipher: &RecordCipher, settings: RaftSettings) -> Self {
         Self {
             state_dir: state_dir.to_owned(),
             cipher: cipher.clone(),
+            settings,
             is_on: true.into(),
             ..Self::default()
         }
@@ -103,7 +106,7 @@ impl HistoryStore {
         }
         let mut folder = match slot.take() {
             Some(folder) => folder,
-            None => HistoryFolder::open(&self.state_dir.join(HISTORY_FOLDER), &self.cipher)
+            None => HistoryFolder::open(&self.state_dir.join(HISTORY_FOLDER), &self.cipher, self.settings)
                 .inspect(|_| self.was_opened.notify_one())?,
         };
         let ChangeQueue { applied, revisions, .. } = std::mem::take(&mut *lock(&self.queue));

@@ -10,6 +10,7 @@ use xebec_tests::folder_content::{contains, read_files};
 use super::folder::HistoryFolder;
 use super::store::{AppliedBatch, HistoryStore};
 use crate::RecordCipher;
+use crate::tests::QUICK;
 
 fn change(store: &HistoryStore, state: &mut State, name: &str, bytes: usize) {
     let value = format!(r#"{{"data":"{name}-{}-{}"}}"#, state.revision() + 1, "x".repeat(bytes));
@@ -32,7 +33,7 @@ fn a_replay_after_a_crash_adds_each_change_once_and_nothing_is_plain() {
     let dir = tempfile::tempdir().expect("a folder");
     let cipher = RecordCipher::new(b"key");
     for _ in 0..3 {
-        let store = HistoryStore::new(dir.path(), &cipher);
+        let store = HistoryStore::new(dir.path(), &cipher, QUICK);
         let mut state = State::default();
         change(&store, &mut state, "synced", 10);
         store.sync();
@@ -46,7 +47,7 @@ fn a_replay_after_a_crash_adds_each_change_once_and_nothing_is_plain() {
 fn a_replay_repeats_no_gap_for_a_write_without_an_author() {
     let dir = tempfile::tempdir().expect("a folder");
     let gaps_after_replay = |last: u64| {
-        let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+        let store = HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
         store.enqueue(AppliedBatch { changes: Vec::new(), last_unattributed: Some(last) }, 1..last + 1);
         store.sync();
         Vec::from_iter(store.export(5).map(|gap| (gap.revision, gap.scope())))
@@ -58,7 +59,7 @@ fn a_replay_repeats_no_gap_for_a_write_without_an_author() {
 fn each_change_of_a_batch_has_the_uid_of_its_own_namespace() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut state = State::default();
-    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
     change(&store, &mut state, "web", 1);
     for uid in ["first", "second"] {
         let namespace = format!(r#"{{"metadata":{{"uid":"{uid}"}}}}"#);
@@ -75,7 +76,7 @@ fn each_change_of_a_batch_has_the_uid_of_its_own_namespace() {
 fn damage_anywhere_becomes_a_gap() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut state = State::default();
-    let open = || HistoryStore::new(dir.path(), &RecordCipher::default());
+    let open = || HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
     let running = open();
     (0..2).for_each(|_| change(&running, &mut state, "web", 1));
     running.sync();
@@ -99,7 +100,7 @@ fn damage_anywhere_becomes_a_gap() {
 fn forgotten_changes_leave_the_disk() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut state = State::default();
-    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
     for round in 0..5 {
         change(&store, &mut state, &format!("quiet{round}"), 10);
         (0..200).for_each(|_| change(&store, &mut state, "busy", 1000));
@@ -110,7 +111,7 @@ fn forgotten_changes_leave_the_disk() {
     }
     assert!(contains(dir.path(), "quiet0-1-") && !contains(dir.path(), "busy-2-"));
     assert_eq!(
-        export(&HistoryStore::new(dir.path(), &RecordCipher::default()), &state),
+        export(&HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK), &state),
         export(&store, &state)
     );
 }
@@ -119,7 +120,7 @@ fn forgotten_changes_leave_the_disk() {
 fn a_full_history_copies_little_of_what_it_keeps() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut state = State::default();
-    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
     let mut written = BTreeMap::new();
     for round in 0..24 {
         (0..250).for_each(|number| change(&store, &mut state, &format!("c{round}-{number}"), 1000));
@@ -130,7 +131,7 @@ fn a_full_history_copies_little_of_what_it_keeps() {
     let bytes_per_change = written.values().sum::<usize>() / (24 * 250);
     assert!((1000..1300).contains(&bytes_per_change), "{bytes_per_change}");
     assert_eq!(
-        export(&HistoryStore::new(dir.path(), &RecordCipher::default()), &state),
+        export(&HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK), &state),
         export(&store, &state)
     );
 }
@@ -139,7 +140,7 @@ fn a_full_history_copies_little_of_what_it_keeps() {
 fn a_flood_beyond_the_disk_costs_only_its_own_changes() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut state = State::default();
-    let store = HistoryStore::new(dir.path(), &RecordCipher::default());
+    let store = HistoryStore::new(dir.path(), &RecordCipher::default(), QUICK);
     (0..70).for_each(|number| change(&store, &mut state, &number.to_string(), 1 << 20));
     change(&store, &mut state, "quiet", 10);
     assert_eq!(export(&store, &state)[69..], [(70, RecordScope::Object), (71, RecordScope::Change)]);

@@ -19,7 +19,6 @@ use crate::transport::channels::TrafficClass;
 use crate::worker::run_blocking;
 use crate::{Member, RaftNode};
 
-const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -89,7 +88,7 @@ impl RaftHandle {
         let mut revision = self.published.revision.subscribe();
         while self.history.is_on() {
             let _ = timeout_at(next_expiry, revision.changed()).await;
-            let _ = timeout(ROUND_INTERVAL, self.history.has_work.notified()).await;
+            let _ = timeout(self.settings.history_interval, self.history.has_work.notified()).await;
             if let Err(error) = self.bound_history_once(&mut next_expiry, &mut ceiling).await
                 && self.history.is_on()
             {
@@ -127,7 +126,7 @@ impl RaftHandle {
         let mut revision = self.published.revision.subscribe();
         let mut last_complete = Instant::now();
         while self.history.is_on() {
-            sleep(ROUND_INTERVAL).await;
+            sleep(self.settings.history_interval).await;
             let applied = 0..*revision.borrow_and_update() + 1;
             let history = self.history.clone();
             let missing = self

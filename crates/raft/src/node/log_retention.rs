@@ -19,27 +19,41 @@ use crate::types::{LogId, TypeConfig};
 const KEPT_BYTES: u64 = 2 * SEGMENT_BYTES;
 /// The bytes that may stay for a member that is catching up, in addition to the size of the state.
 const CATCH_UP_BYTES: u64 = 64 << 20;
-/// A member whose log has not grown for this long is not catching up.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 10 });
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The last entry that each member is known to have, and since when.
-#[derive(Default)]
-struct ReplicationProgress(BTreeMap<u64, (u64, Instant)>);
+/// Tells the members that are catching up from those that stand still.
+struct ReplicationProgress {
+    timeout: Duration,
+    members: BTreeMap<u64, MemberProgress>,
+}
+
+/// The last entry that a member is known to have, and since when.
+#[derive(Clone, Copy)]
+struct MemberProgress {
+    index: u64,
+    since: Instant,
+}
 
 impl ReplicationProgress {
+    fn new(timeout: Duration) -> Self {
+        Self { timeout, members: BTreeMap::new() }
+    }
+
     /// The last entry that all members which make progress have.
     fn observe(&mut self, matched: impl Iterator<Item = (u64, u64)>, now: Instant) -> Option<u64> {
-        let since =
-            |id, index| self.0.get(&id).filter(|(known, _)| *known == index).map_or(now, |(_, since)| *since);
-        self.0 = matched.map(|(id, index)| (id, (index, since(id, index)))).collect();
-        self.0.values().filter(|(_, since)| now - *since < PROGRESS_TIMEOUT).map(|(index, _)| *index).min()
+        let progress = |id, index| match self.members.get(&id) {
+            Some(known) if known.index == index => *known,
+            _ => MemberProgress { index, since: now },
+        };
+        self.members = matched.map(|(id, index)| (id, progress(id, index))).collect();
+        let advancing = self.members.values().filter(|member| now - member.since < self.timeout);
+        advancing.map(|member| member.index).min()
     }
 }
 
 /// Purges the log until Raft stops.
 pub(crate) async fn run(handle: RaftHandle) {
-    let mut progress = ReplicationProgress::default();
+    let mut progress = ReplicationProgress::new(handle.settings.progress_timeout);
     loop {
         // Without a new segment it still looks: a member may have caught up.
         let _ = timeout(CHECK_INTERVAL, handle.log.status.grew.notified()).await;
@@ -98,11 +112,11 @@ mod tests {
 
     #[test]
     fn only_members_that_make_progress_hold_the_log() {
-        let mut progress = ReplicationProgress::default();
+        let timeout = Duration::from_secs(10);
+        let mut progress = ReplicationProgress::new(timeout);
         let start = Instant::now();
-        let mut observe = |matched: [u64; 2], rounds: u32| {
-            progress.observe((1..).zip(matched), start + PROGRESS_TIMEOUT * rounds)
-        };
+        let mut observe =
+            |matched: [u64; 2], rounds: u32| progress.observe((1..).zip(matched), start + timeout * rounds);
         assert_eq!(observe([90, 10], 0), Some(10));
         assert_eq!(observe([95, 10], 1), Some(95));
         assert_eq!(observe([95, 11], 2), Some(11));

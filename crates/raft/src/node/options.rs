@@ -6,6 +6,7 @@ use openraft::{Config, SnapshotPolicy};
 use xebec_rpc::tls::Connector;
 
 use crate::disk::record_cipher::RecordCipher;
+use crate::settings::RaftSettings;
 use crate::types::Member;
 
 /// Raft's timeouts, in milliseconds.
@@ -42,6 +43,8 @@ pub struct RaftNodeOptions {
     pub peer_tls: Option<Connector>,
     /// Raft's timeouts.
     pub timings: RaftTimings,
+    /// The intervals and sizes of its background work.
+    pub settings: RaftSettings,
     /// This master was a member before, so an empty log means that the log was lost. The start
     /// fails then.
     pub expect_log: bool,

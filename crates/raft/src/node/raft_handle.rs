@@ -26,6 +26,7 @@ use crate::log::store::LogObserver;
 use crate::node::forwarding::ForwardingQueue;
 use crate::node::leadership::{Leadership, has_lost_quorum};
 use crate::node::proposal_queue::ProposalQueue;
+use crate::settings::RaftSettings;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::StateObserver;
 use crate::transport::channels::{Channel, TrafficClass};
@@ -97,6 +98,7 @@ impl From<LocalProposeError> for ProposeError {
 #[derive(Clone)]
 pub(crate) struct RaftHandle {
     pub(crate) raft: RaftInstance,
+    pub(crate) settings: RaftSettings,
     pub(super) proposals: Arc<ProposalQueue>,
     pub(super) forwarding: Arc<ForwardingQueue>,
     pub(crate) peers: PeerNetwork,
@@ -379,7 +381,7 @@ mod tests {
         let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
         closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
         let address = closed.local_addr().expect("bound");
-        let peers = PeerNetwork::new("test", 1, None);
+        let peers = PeerNetwork::new("test", 1, None, RaftSettings::SHIPPED);
         let member = Member { peer_address: address.to_string(), ..Member::default() };
         let mut client =
             PeerClient::new(peers.channel(2, &member, TrafficClass::Control).expect("an address"));

@@ -15,6 +15,7 @@ use crate::disk::{generation, rebuild};
 use crate::history::store::HistoryStore;
 use crate::log::positions::LogPositions;
 use crate::log::wal::WriteAheadLog;
+use crate::settings::RaftSettings;
 use crate::state::database::StateDatabase;
 use crate::state::store::AppliedState;
 use crate::types::{self, Member, Membership, StoredMembership, Vote};
@@ -44,8 +45,15 @@ pub fn seed_databases(
     let membership = Membership::new(vec![BTreeSet::from([raft_id])], BTreeMap::from([(raft_id, member)]));
     let membership = StoredMembership::new(last, membership.expect("the voter is a member"));
     let applied = AppliedState { state, last, membership };
-    StateDatabase::create(&state_dir, cipher, &applied, positions.durable_position(), &mut None)?;
-    HistoryStore::new(&state_dir, cipher).import(history, applied.state.revision())
+    StateDatabase::create(
+        &state_dir,
+        cipher,
+        &applied,
+        positions.durable_position(),
+        &mut None,
+        RaftSettings::SHIPPED,
+    )?;
+    HistoryStore::new(&state_dir, cipher, RaftSettings::SHIPPED).import(history, applied.state.revision())
 }
 
 /// Keeps the folder itself, which may be a disk of its own.

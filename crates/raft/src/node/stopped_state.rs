@@ -14,6 +14,7 @@ use crate::encryption::load_cipher;
 use crate::history::store::HistoryStore;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
+use crate::settings::RaftSettings;
 use crate::state::database::StateDatabase;
 
 /// What the folder of a stopped master holds.
@@ -86,7 +87,8 @@ pub async fn reclaim_raft_id(
         return None;
     }
     let cipher = load_cipher(dir, encryption_config).await.ok()?;
-    let OpenStores { log: _lock, applied, .. } = OpenStores::open(dir, name, &cipher, true).ok()?;
+    let OpenStores { log: _lock, applied, .. } =
+        OpenStores::open(dir, name, &cipher, true, RaftSettings::SHIPPED).ok()?;
     let (raft_id, _) = applied.membership.membership().nodes().find(|(_, member)| member.name == name)?;
     rebuild::begin(dir).ok()?;
     Some((*raft_id, applied.state))
@@ -109,8 +111,9 @@ pub fn read_state_without_log(
         if !derived_files::has_records(&state_dir) {
             return Err(DatabaseError::Missing { what: format!("{} has no state", state_dir.display()) });
         }
-        let state = StateDatabase::open(&state_dir, cipher.clone())?.1.applied.state;
-        let history = HistoryStore::new(&state_dir, cipher).export(state.revision()).collect();
+        let state = StateDatabase::open(&state_dir, cipher.clone(), RaftSettings::SHIPPED)?.1.applied.state;
+        let history =
+            HistoryStore::new(&state_dir, cipher, RaftSettings::SHIPPED).export(state.revision()).collect();
         Ok(StoppedState { state, history })
     };
     catch_sled_panic(&state_dir, read).map_err(|cause| StartError::from_database_error(dir, name, cause))

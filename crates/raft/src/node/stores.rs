@@ -11,6 +11,7 @@ use crate::disk::{generation, rebuild};
 use crate::log::segments;
 use crate::log::store::LogStore;
 use crate::node::start_error::StartError;
+use crate::settings::RaftSettings;
 use crate::state::store::{AppliedState, LoadedState, StateStore};
 
 /// The verified databases of a master.
@@ -29,13 +30,14 @@ impl OpenStores {
         name: &str,
         cipher: &RecordCipher,
         expect_log: bool,
+        settings: RaftSettings,
     ) -> Result<Self, StartError> {
         let io_error = |source| {
             DataDirError::from_error(dir, &source)
                 .unwrap_or(DataDirError::Io { path: dir.to_owned(), source })
         };
         if !rebuild::is_requested(dir) {
-            match Self::open(dir, name, cipher, expect_log && !rebuild::is_rebuilding(dir)) {
+            match Self::open(dir, name, cipher, expect_log && !rebuild::is_rebuilding(dir), settings) {
                 Err(StartError::Damaged { cause, .. }) if rebuild::is_possible(dir) => {
                     tracing::error!(%cause, "the data folder is damaged");
                     rebuild::request(dir).map_err(io_error)?;
@@ -47,7 +49,7 @@ impl OpenStores {
             "moving the log and the state into `aside` folders, and rebuilding them from the other masters"
         );
         rebuild::set_aside(dir, cipher).map_err(io_error)?;
-        Self::open(dir, name, cipher, false)
+        Self::open(dir, name, cipher, false, settings)
     }
 
     /// Opens the folder of a member that has all the data that it has acknowledged.
@@ -55,7 +57,7 @@ impl OpenStores {
         if rebuild::is_rebuilding(dir) {
             return Err(StartError::Rebuilding { dir: dir.to_owned() });
         }
-        Self::open(dir, name, cipher, true)
+        Self::open(dir, name, cipher, true, RaftSettings::SHIPPED)
     }
 
     /// `name` is the master's. With `expect_log`, an empty log is an error.
@@ -64,6 +66,7 @@ impl OpenStores {
         name: &str,
         cipher: &RecordCipher,
         expect_log: bool,
+        settings: RaftSettings,
     ) -> Result<Self, StartError> {
         let damaged = |damage| StartError::from_database_error(dir, name, damage);
         let [log_dir, state_dir] = generation::folders(dir, cipher);
@@ -77,7 +80,7 @@ impl OpenStores {
         }
         check_files_accessible(&state_dir)?;
         let state = catch_sled_panic(&state_dir, || {
-            StateStore::open(&state_dir, cipher.clone(), log.durable_position())
+            StateStore::open(&state_dir, cipher.clone(), log.durable_position(), settings)
         });
         let (store, LoadedState { applied, durable_position }) = state.map_err(damaged)?;
         log.positions().check_against_state(applied.last, durable_position).map_err(damaged)?;

@@ -12,12 +12,11 @@ use crate::disk::database::{self, CHUNK_PAYLOAD_BYTES, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::sled_tree::SledTree;
 use crate::disk::space;
+use crate::settings::RaftSettings;
 
 const TREE: &str = "state";
 /// How many bytes sled gets at a time.
 const RUN_BYTES: usize = 128 * CHUNK_PAYLOAD_BYTES;
-/// A long read or write frees sled's pages after this many bytes.
-const MAX_TOUCHED_BYTES: u64 = if cfg!(test) { 4 << 20 } else { 64 << 20 };
 /// The pages stay unless the disk has this much room, since opening the database writes an index.
 const ROOM_TO_REOPEN_BYTES: u64 = 256 << 20;
 
@@ -30,13 +29,26 @@ pub(super) struct ChunkStore {
     pub(super) length: u64,
     /// The bytes that were read or written since sled was opened.
     pub(super) touched_bytes: u64,
+    max_touched_bytes: u64,
     unwritten: Vec<u8>,
 }
 
 impl ChunkStore {
-    pub(super) fn open(path: &Path, cipher: RecordCipher) -> Result<Self, DatabaseError> {
+    pub(super) fn open(
+        path: &Path,
+        cipher: RecordCipher,
+        settings: RaftSettings,
+    ) -> Result<Self, DatabaseError> {
         let sled = Some(open_sled(path)?);
-        Ok(Self { path: path.to_owned(), cipher, sled, length: 0, touched_bytes: 0, unwritten: Vec::new() })
+        Ok(Self {
+            path: path.to_owned(),
+            cipher,
+            sled,
+            length: 0,
+            touched_bytes: 0,
+            max_touched_bytes: settings.max_touched_bytes,
+            unwritten: Vec::new(),
+        })
     }
 
     pub(super) fn tree(&self) -> &Tree {
@@ -63,7 +75,7 @@ impl ChunkStore {
     }
 
     fn read_chunk(&mut self, number: u64) -> Result<Vec<u8>, DatabaseError> {
-        self.free_pages_beyond(MAX_TOUCHED_BYTES)?;
+        self.free_pages_beyond(self.max_touched_bytes)?;
         let key = chunk_key(number);
         let what = || format!("chunk {number} of the state");
         let record = self.tree().get(&key).map_err(|source| DatabaseError::Sled { what: what(), source })?;
@@ -78,7 +90,7 @@ impl Write for ChunkStore {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.unwritten.len() == RUN_BYTES {
             self.flush()?;
-            self.free_pages_beyond(MAX_TOUCHED_BYTES)?;
+            self.free_pages_beyond(self.max_touched_bytes)?;
         }
         self.unwritten.write(&bytes[..bytes.len().min(RUN_BYTES - self.unwritten.len())])
     }

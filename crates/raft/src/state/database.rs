@@ -27,6 +27,7 @@ use crate::disk::database::{self, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::{derived_files, space};
 use crate::log::durable_position::DurablePosition;
+use crate::settings::RaftSettings;
 use crate::state::chunk_store::ChunkStore;
 use crate::state::store::{AppliedState, LoadedState};
 use crate::state::{checkpoint, keyed_objects, reserve};
@@ -82,8 +83,12 @@ pub(crate) struct StateDatabase {
 
 impl StateDatabase {
     /// Opens or creates the database, and reads the state that it holds. The caller holds the log's lock.
-    pub(crate) fn open(path: &Path, cipher: RecordCipher) -> Result<(Self, LoadedState), DatabaseError> {
-        let mut database = Self::open_unread(path, cipher)?;
+    pub(crate) fn open(
+        path: &Path,
+        cipher: RecordCipher,
+        settings: RaftSettings,
+    ) -> Result<(Self, LoadedState), DatabaseError> {
+        let mut database = Self::open_unread(path, cipher, settings)?;
         let loaded = if database.record == StateRecord::default() {
             LoadedState::default()
         } else {
@@ -92,14 +97,14 @@ impl StateDatabase {
         Ok((database, loaded))
     }
 
-    fn open_unread(path: &Path, cipher: RecordCipher) -> Result<Self, DatabaseError> {
+    fn open_unread(path: &Path, cipher: RecordCipher, settings: RaftSettings) -> Result<Self, DatabaseError> {
         let io_error = |source: io::Error| DatabaseError::Sled {
             what: format!("open {}", path.display()),
             source: source.into(),
         };
         if_found(fs::remove_dir_all(path.join(NEXT_FOLDER))).map_err(io_error)?;
         reserve::free_for_start(path).map_err(io_error)?;
-        let mut store = ChunkStore::open(path, cipher)?;
+        let mut store = ChunkStore::open(path, cipher, settings)?;
         let record = read_record(&store)?;
         store.length = record.chunks;
         let file = OpenOptions::new().write(true).open(path.join("db")).map_err(io_error)?;
@@ -114,8 +119,9 @@ impl StateDatabase {
         applied: &AppliedState,
         durable_position: DurablePosition,
         previous: &mut Option<Self>,
+        settings: RaftSettings,
     ) -> io::Result<Self> {
-        Self::replace(path, cipher, previous, |new| {
+        Self::replace(path, cipher, previous, settings, |new| {
             new.add_checkpoint(&applied.state, all_objects(&applied.state))?;
             new.commit(applied, durable_position)
         })
@@ -134,19 +140,20 @@ impl StateDatabase {
             // The log cannot rebuild this copy, so its hash is checked before it replaces the original.
             Ok(new.load().map(drop)?)
         };
-        Self::replace(path, cipher, &mut None, write).map(drop)
+        Self::replace(path, cipher, &mut None, RaftSettings::SHIPPED, write).map(drop)
     }
 
     fn replace(
         path: &Path,
         cipher: &RecordCipher,
         previous: &mut Option<Self>,
+        settings: RaftSettings,
         write: impl FnOnce(&mut Self) -> io::Result<()>,
     ) -> io::Result<Self> {
         let next = path.join(NEXT_FOLDER);
         if_found(fs::remove_dir_all(&next))?;
         let write_new = || {
-            let mut new = Self::open_unread(&next, cipher.clone())?;
+            let mut new = Self::open_unread(&next, cipher.clone(), settings)?;
             write(&mut new)?;
             new.file.sync_all()
         };
@@ -158,7 +165,7 @@ impl StateDatabase {
         database::free_retired_pages();
         derived_files::remove_indexes(path)?;
         rename_durably(&next.join("db"), &path.join("db"))?;
-        Ok(Self::open_unread(path, cipher.clone())?)
+        Ok(Self::open_unread(path, cipher.clone(), settings)?)
     }
 
     /// Stores a state in which only the objects of `dirty` have changed.

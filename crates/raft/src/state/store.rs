@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use tokio::sync::watch;
 use xebec_state::{Key, State};
@@ -22,20 +22,14 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
 use crate::history::store::HistoryStore;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
+use crate::settings::RaftSettings;
 use crate::state::database::{StateDatabase, fits_compressed};
 use crate::state::reserve;
 use crate::types::{LogId, StoredMembership};
 use crate::worker::{DiskWorker, WorkerThread};
 
-/// The interval between two writes, unless a caller waits for one. An object that changes often is written only
-/// once in this time, and a restart replays as much of the log.
-const WRITE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 500 } else { 5000 });
-/// The least pause between two new databases, except for a snapshot.
-const REWRITE_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 /// A database may exceed its expected size by this many bytes.
 const SLACK_BYTES: u64 = 32 << 20;
-/// The checkpoints may be this much longer than twice their content. That bounds the time of a start.
-const REPLAY_SLACK_BYTES: u64 = if cfg!(test) { 8 << 20 } else { 128 << 20 };
 
 /// A state, and its position in the log.
 #[derive(Clone, Default)]
@@ -70,6 +64,7 @@ struct QueueReader<F> {
 }
 
 struct WriterShared {
+    settings: RaftSettings,
     pending: Mutex<PendingState>,
     changed: Condvar,
     /// The last entry of the state on disk, or why nothing can be written anymore.
@@ -92,6 +87,7 @@ pub(crate) struct PendingState {
 
 /// The state of the thread.
 struct StateWriter {
+    settings: RaftSettings,
     history: Arc<HistoryStore>,
     path: PathBuf,
     cipher: RecordCipher,
@@ -113,18 +109,20 @@ impl StateStore {
         path: &Path,
         cipher: RecordCipher,
         durable_position: SharedDurablePosition,
+        settings: RaftSettings,
     ) -> Result<(Self, LoadedState), DatabaseError> {
         #[cfg(test)]
         if crate::tests::simulation::system_calls::is_simulated() {
-            return Ok(crate::tests::simulation::state_disk::open(path, durable_position));
+            return Ok(crate::tests::simulation::state_disk::open(path, durable_position, settings));
         }
-        let (mut database, loaded) = StateDatabase::open(path, cipher.clone())?;
+        let (mut database, loaded) = StateDatabase::open(path, cipher.clone(), settings)?;
         database.reserve_room();
-        let history = Arc::new(HistoryStore::new(path, &cipher));
+        let history = Arc::new(HistoryStore::new(path, &cipher, settings));
         let path = path.to_owned();
         let applied = loaded.applied.clone();
         let database = Some(database);
         let mut writer = StateWriter {
+            settings,
             history: history.clone(),
             path,
             cipher,
@@ -134,7 +132,7 @@ impl StateStore {
             next_rewrite: Instant::now(),
             slack_bytes: SLACK_BYTES,
         };
-        let store = Self::start(loaded.applied.last, move |pending| writer.write(pending));
+        let store = Self::start(loaded.applied.last, settings, move |pending| writer.write(pending));
         let mut store =
             store.map_err(|source| DatabaseError::Io { what: "start the state writer".into(), source })?;
         store.history = history;
@@ -144,10 +142,12 @@ impl StateStore {
     /// Starts the thread. `write` returns the last entry of what it has written, if it could.
     pub(crate) fn start(
         last: Option<LogId>,
+        settings: RaftSettings,
         write: impl FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static,
     ) -> io::Result<Self> {
         let pending = Mutex::new(PendingState { queued: last, ..PendingState::default() });
         let shared = Arc::new(WriterShared {
+            settings,
             pending,
             changed: Condvar::new(),
             written: watch::Sender::new(Ok(last)),
@@ -221,13 +221,17 @@ impl Drop for StateStore {
 }
 
 impl WriterShared {
-    /// The next work. Waits for [`WRITE_INTERVAL`] unless a caller waits, because every write delays the log on
-    /// the same disk. Returns without a state after [`REWRITE_INTERVAL`].
+    /// The next work. Waits for the checkpoint interval unless a caller waits, because every write delays the log
+    /// on the same disk. Returns without a state after the rewrite interval.
     fn next(&self, may_wait: bool) -> PendingState {
         let mut pending = self.lock();
         let started = Instant::now();
         loop {
-            let interval = if pending.next.is_some() { WRITE_INTERVAL } else { REWRITE_INTERVAL };
+            let interval = if pending.next.is_some() {
+                self.settings.checkpoint_interval
+            } else {
+                self.settings.rewrite_interval
+            };
             let left = interval.saturating_sub(started.elapsed());
             let is_urgent = pending.is_closing || pending.is_unrelated || pending.is_awaited;
             if left.is_zero() || is_urgent || !may_wait {
@@ -310,7 +314,7 @@ impl StateWriter {
             !is_closing
                 && (database.has_damaged_events
                     || database.file_bytes() > expected_file_bytes(content_bytes) + self.slack_bytes
-                    || database.checkpoint_bytes() > 2 * content_bytes + REPLAY_SLACK_BYTES)
+                    || database.checkpoint_bytes() > 2 * content_bytes + self.settings.replay_slack_bytes)
         };
         if self.database.as_ref().is_none_or(needs_rewrite) && Instant::now() >= self.next_rewrite {
             self.rewrite(content_bytes)?;
@@ -336,13 +340,19 @@ impl StateWriter {
             return Ok(());
         }
         reserve::free_for_rewrite(&self.path)?;
-        self.next_rewrite = started + REWRITE_INTERVAL;
+        self.next_rewrite = started + self.settings.rewrite_interval;
         let position = self.durable_position.get();
-        let database =
-            StateDatabase::create(&self.path, &self.cipher, &self.applied, position, &mut self.database)?;
+        let database = StateDatabase::create(
+            &self.path,
+            &self.cipher,
+            &self.applied,
+            position,
+            &mut self.database,
+            self.settings,
+        )?;
         tracing::debug!(bytes = database.file_bytes(), took = ?started.elapsed(), "wrote a new state database");
         // A large state must not keep the disk busy.
-        self.next_rewrite = Instant::now() + REWRITE_INTERVAL.max(started.elapsed());
+        self.next_rewrite = Instant::now() + self.settings.rewrite_interval.max(started.elapsed());
         // Even a new file may be larger than expected. It must not be written again and again.
         self.slack_bytes = SLACK_BYTES
             .max(database.file_bytes().saturating_sub(expected_file_bytes(content_bytes)) + SLACK_BYTES / 2);

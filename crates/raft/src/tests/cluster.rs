@@ -21,6 +21,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use xebec_state::{Key, Operation, Precondition, RefusalReason, Transaction, TransactionReply};
 
+use crate::tests::QUICK;
 use crate::{Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher, StartError};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -45,6 +46,7 @@ impl TestMember {
             member: member.clone(),
             peer_tls: None,
             timings: RaftTimings { heartbeat_ms: 50, election_min_ms: 200, election_max_ms: 400 },
+            settings: QUICK,
             expect_log,
         };
         let node = RaftNode::start(options).await?;

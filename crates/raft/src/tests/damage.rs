@@ -18,6 +18,7 @@ use crate::log::sector::SECTOR_BYTES;
 use crate::log::store::LogStore;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::{LoadedState, StateStore};
+use crate::tests::QUICK;
 use crate::types::{Command, Entry, LogId, Vote, log_id, vote_from_wire};
 
 const ENTRIES: u64 = 120;
@@ -53,7 +54,7 @@ async fn populate(dir: &Path) {
         log.blocking_append([entry(index)]).await.expect("appended");
     }
     let (store, loaded) =
-        StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position())
+        StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position(), QUICK)
             .expect("a fresh state opens");
     let published = PublishedState::new(&loaded.applied);
     let mut machine = StateMachine::new(loaded.applied, store, published, log);
@@ -64,7 +65,8 @@ async fn populate(dir: &Path) {
 /// Opens and checks a data folder as a starting master does.
 fn open(dir: &Path) -> Result<(LogStore, LoadedState), DatabaseError> {
     let (log, _) = LogStore::open(&dir.join("log"), RecordCipher::default())?;
-    let (_, loaded) = StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position())?;
+    let (_, loaded) =
+        StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position(), QUICK)?;
     log.positions().check_against_state(loaded.applied.last, loaded.durable_position)?;
     Ok((log, loaded))
 }
@@ -167,9 +169,13 @@ async fn entry_that_stops_a_replica_stops_it_again_after_restart() {
     let entries = [entry(0), Entry::new(log_id(1, 1), EntryPayload::Normal(newer)), entry(2)];
     for _ in 0..2 {
         let (log, _) = LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("opens");
-        let (store, loaded) =
-            StateStore::open(&dir.path().join("state"), RecordCipher::default(), log.durable_position())
-                .expect("opens");
+        let (store, loaded) = StateStore::open(
+            &dir.path().join("state"),
+            RecordCipher::default(),
+            log.durable_position(),
+            QUICK,
+        )
+        .expect("opens");
         let published = PublishedState::new(&loaded.applied);
         let mut machine = StateMachine::new(loaded.applied, store, published, log);
         let (applied, _) = machine.applied_state().await.expect("state is readable");

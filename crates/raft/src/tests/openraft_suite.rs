@@ -7,6 +7,7 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::log::store::LogStore;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::StateStore;
+use crate::tests::QUICK;
 use crate::types::TypeConfig;
 
 struct TempStoreBuilder;
@@ -16,9 +17,13 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for TempStoreBuil
         let dir = tempfile::tempdir().expect("temporary folder");
         let (log, _) =
             LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("a fresh log opens");
-        let (store, loaded) =
-            StateStore::open(&dir.path().join("state"), RecordCipher::default(), log.durable_position())
-                .expect("a fresh state opens");
+        let (store, loaded) = StateStore::open(
+            &dir.path().join("state"),
+            RecordCipher::default(),
+            log.durable_position(),
+            QUICK,
+        )
+        .expect("a fresh state opens");
         let applied = loaded.applied;
         let published = PublishedState::new(&applied);
         Ok((dir, log.clone(), StateMachine::new(applied, store, published, log)))

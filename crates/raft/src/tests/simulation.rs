@@ -9,6 +9,8 @@
 //! All members run on one thread, in paused time. Only sled, HTTP/2 and TLS are left out. Each seed has a process of
 //! its own, because tokio takes its randomness from a counter of the process.
 //!
+//! Even seeds run with the shipped settings. Odd ones run with short timeouts, which more faults outlast.
+//!
 //! `XEBEC_SIMULATION_SEED` sets the first seed, and `XEBEC_SIMULATION_SEEDS` their number. `cargo xtask simulate` sets both.
 
 mod cluster;
@@ -28,6 +30,8 @@ use std::{env, thread};
 
 use self::cluster::SimulatedCluster;
 use self::workload::Workload;
+use crate::RaftSettings;
+use crate::tests::QUICK;
 
 const SEED_VARIABLE: &str = "XEBEC_SIMULATION_SEED";
 const DEFAULT_SEEDS: u64 = 8;
@@ -49,12 +53,13 @@ fn one_seed() {
         std::process::exit(1);
     }));
     let dir = env::current_dir().expect("the parent has made a folder");
+    let settings = if seed.is_multiple_of(2) { RaftSettings::SHIPPED } else { QUICK };
     let run = move || {
         random::seed(seed);
         system_calls::begin_simulation();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         runtime.expect("a runtime").block_on(async {
-            let mut cluster = Box::pin(SimulatedCluster::boot(dir)).await;
+            let mut cluster = Box::pin(SimulatedCluster::boot(dir, settings)).await;
             let workload = Workload::start();
             Box::pin(faults::inject_schedule(&mut cluster)).await;
             workload.finish(&cluster).await;

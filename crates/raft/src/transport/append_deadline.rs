@@ -11,24 +11,28 @@ use futures::{Stream, StreamExt as _, stream};
 use tokio::time::timeout;
 use tonic::Status;
 
-/// A member has between one and two times this long for an answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 15 });
-
 /// Counts the requests of one stream that have no answer yet. Clones share the count.
-#[derive(Clone, Default)]
-pub(super) struct UnansweredAppends(Arc<AtomicUsize>);
+#[derive(Clone)]
+pub(super) struct UnansweredAppends {
+    count: Arc<AtomicUsize>,
+    timeout: Duration,
+}
 
 impl UnansweredAppends {
+    pub(super) fn new(timeout: Duration) -> Self {
+        Self { count: Arc::default(), timeout }
+    }
+
     pub(super) fn add(&self) {
-        self.0.fetch_add(1, Ordering::Relaxed);
+        self.count.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Fails if `answer` takes too long while a request waits.
     pub(super) async fn wait<T>(&self, answer: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
         let mut answer = std::pin::pin!(answer);
         loop {
-            let is_due = self.0.load(Ordering::Relaxed) > 0;
-            match timeout(ANSWER_TIMEOUT, &mut answer).await {
+            let is_due = self.count.load(Ordering::Relaxed) > 0;
+            match timeout(self.timeout, &mut answer).await {
                 Ok(answer) => return answer,
                 Err(_) if is_due => return Err(Status::unavailable("the member does not answer appends")),
                 Err(_) => {}
@@ -46,8 +50,9 @@ impl UnansweredAppends {
             let (unanswered, mut answers) = open?;
             let answer = unanswered.wait(async { answers.next().await.transpose() }).await.transpose()?;
             // A refusal answers no request.
-            let _ =
-                unanswered.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1));
+            let _ = unanswered
+                .count
+                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1));
             let open = answer.is_ok().then_some((unanswered, answers));
             Some((answer, open))
         })

@@ -22,6 +22,7 @@ use xebec_rpc::raft::v1::raft_client::RaftClient;
 use xebec_rpc::tls::Connector;
 
 use crate::node::removal::{MembershipObservation, RemovalEvidence};
+use crate::settings::RaftSettings;
 use crate::state::machine::SnapshotState;
 use crate::transport::address_book::AddressBook;
 use crate::transport::append_deadline::UnansweredAppends;
@@ -41,6 +42,7 @@ pub(crate) const MAX_MESSAGE_BYTES: usize = 64 << 20;
 pub(crate) struct PeerNetwork {
     pub(crate) cluster_id: Arc<str>,
     pub(crate) own_id: u64,
+    settings: RaftSettings,
     pub(crate) channels: PeerChannels,
     pub(crate) addresses: AddressBook,
     pub(crate) snapshots: SnapshotTransfers,
@@ -57,12 +59,13 @@ pub(crate) struct PeerNetwork {
 }
 
 impl PeerNetwork {
-    pub(crate) fn new(cluster_id: &str, own_id: u64, tls: Option<Connector>) -> Self {
+    pub(crate) fn new(cluster_id: &str, own_id: u64, tls: Option<Connector>, settings: RaftSettings) -> Self {
         let removal_evidence = Arc::new(watch::Sender::new(RemovalEvidence::default()));
         let channels = PeerChannels::new(tls);
         Self {
             cluster_id: cluster_id.into(),
             own_id,
+            settings,
             channels,
             addresses: AddressBook::default(),
             snapshots: SnapshotTransfers::default(),
@@ -206,7 +209,7 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             // A heartbeat is a single request without entries.
             let is_heartbeat = first.entries.is_empty() && input.size_hint() == (0, Some(0));
             let traffic = if is_heartbeat { TrafficClass::Control } else { TrafficClass::Data };
-            let unanswered = UnansweredAppends::default();
+            let unanswered = UnansweredAppends::new(peers.settings.append_timeout);
             let counter = unanswered.clone();
             let requests = futures::stream::iter([first]).chain(input).inspect(move |_| counter.add());
             let messages = requests.map(move |request| append_message(&peers, target, &request));
@@ -256,7 +259,12 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             first_part: 0,
         };
         let client = self.client(TrafficClass::Data).map_err(streaming_error)?;
-        let sending = self.peers.snapshots.send(client, header, snapshot.snapshot);
+        let sending = self.peers.snapshots.send(
+            client,
+            header,
+            snapshot.snapshot,
+            self.peers.settings.snapshot_part_timeout,
+        );
         let response = tokio::select! {
             closed = cancel => return Err(StreamingError::Closed(closed)),
             response = sending => response.map_err(|status| streaming_error(rpc_error(status)))?,

@@ -20,8 +20,6 @@ use crate::transport::channels::Channel;
 
 /// The size of a part, in bytes.
 const PART_BYTES: usize = 1 << 20;
-/// How long the receiver may take for one part.
-const PART_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 30 });
 /// The slowest disk that the sender waits for after the last part.
 const MIN_INSTALLED_BYTES_PER_SECOND: u64 = 2 << 20;
 /// How many attempts in a row may bring no part to the receiver, and the pause before each.
@@ -54,6 +52,7 @@ impl SnapshotTransfers {
         mut client: RaftClient<Channel>,
         header: v1::SnapshotHeader,
         state: State,
+        part_timeout: Duration,
     ) -> Result<v1::InstallSnapshotResponse, Status> {
         self.lock().insert(header.snapshot_id.clone(), header.last_log_id.map_or(0, |id| id.index));
         let _guard = TransferGuard(self, &header.snapshot_id);
@@ -64,6 +63,7 @@ impl SnapshotTransfers {
                 &mut client,
                 v1::SnapshotHeader { first_part, ..header.clone() },
                 state.clone(),
+                part_timeout,
             )
             .await
             {
@@ -98,6 +98,7 @@ async fn send_parts(
     client: &mut RaftClient<Channel>,
     header: v1::SnapshotHeader,
     state: State,
+    part_timeout: Duration,
 ) -> Result<v1::InstallSnapshotResponse, Status> {
     let install_time = Duration::from_secs(state.object_bytes() / MIN_INSTALLED_BYTES_PER_SECOND);
     let first_part = header.first_part;
@@ -113,9 +114,9 @@ async fn send_parts(
     let messages = stream::iter([Part::Header(header)]).chain(parts.skip(first_part as usize));
     let stalled = async {
         // The stream drops the sender after its last part.
-        while let Ok(outcome) = timeout(PART_TIMEOUT, progressed.changed()).await {
+        while let Ok(outcome) = timeout(part_timeout, progressed.changed()).await {
             if outcome.is_err() {
-                return sleep(PART_TIMEOUT + install_time).await;
+                return sleep(part_timeout + install_time).await;
             }
         }
     };

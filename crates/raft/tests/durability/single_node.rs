@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher};
+use xebec_raft::{Member, RaftNode, RaftNodeOptions, RaftSettings, RaftTimings, RecordCipher};
 use xebec_state::{Key, Operation, Transaction};
 
 /// Starts the only member of a cluster, and waits until it leads.
@@ -17,6 +17,7 @@ pub(crate) async fn start(dir: &Path, new: bool) -> RaftNode {
         member: member.clone(),
         peer_tls: None,
         timings: RaftTimings { heartbeat_ms: 20, election_min_ms: 60, election_max_ms: 120 },
+        settings: RaftSettings::SHIPPED,
         expect_log: !new,
     };
     let node = RaftNode::start(options).await.expect("master starts");

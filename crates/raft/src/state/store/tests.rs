@@ -6,6 +6,7 @@ mod events;
 use xebec_state::{Operation, Transaction};
 
 use super::*;
+use crate::tests::QUICK;
 use crate::types::{Member, Membership, log_id};
 
 fn key(name: &str) -> Key {
@@ -31,7 +32,7 @@ fn assert_same_objects(loaded: &State, state: &State) {
 fn open_state(dir: &Path, durable_position: DurablePosition) -> (StateStore, LoadedState) {
     let shared = SharedDurablePosition::default();
     shared.set(durable_position);
-    StateStore::open(dir, RecordCipher::default(), shared).expect("opens")
+    StateStore::open(dir, RecordCipher::default(), shared, QUICK).expect("opens")
 }
 
 #[tokio::test]
@@ -99,7 +100,7 @@ async fn snapshot_replaces_everything_on_disk() {
 
 #[tokio::test]
 async fn writer_panic_is_reported_to_callers() {
-    let store = StateStore::start(None, |_| panic!("simulated")).expect("starts");
+    let store = StateStore::start(None, QUICK, |_| panic!("simulated")).expect("starts");
     store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
     let why = store.observer().wait_written().await.expect_err("nothing was written").to_string();
     assert_eq!(why, "sled panicked while writing the state: simulated");
@@ -107,7 +108,8 @@ async fn writer_panic_is_reported_to_callers() {
 
 #[tokio::test]
 async fn closing_on_a_full_disk_releases_those_who_wait() {
-    let store = StateStore::start(None, |_| Err(io::Error::from_raw_os_error(libc::ENOSPC))).expect("starts");
+    let store =
+        StateStore::start(None, QUICK, |_| Err(io::Error::from_raw_os_error(libc::ENOSPC))).expect("starts");
     store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
     let observer = store.observer();
     drop(store);

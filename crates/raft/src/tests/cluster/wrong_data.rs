@@ -132,7 +132,8 @@ async fn member_with_other_objects_is_found_under_load() {
     {
         let folder = dir.path().join(format!("m{}", stopped.id));
         let cipher = RecordCipher::default();
-        let mut stores = crate::node::stores::OpenStores::open(&folder, "m", &cipher, true).expect("opens");
+        let mut stores =
+            crate::node::stores::OpenStores::open(&folder, "m", &cipher, true, QUICK).expect("opens");
         stores.applied.state.apply(&create("invented", 10), 1).expect("applies");
         stores.store.replace(stores.applied);
     }

@@ -11,13 +11,14 @@ use tokio::time::Instant;
 
 use super::network::{self, NetworkFaults};
 use super::{disk, host, random};
-use crate::{Member, ProposeError, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher};
+use crate::{Member, ProposeError, RaftNode, RaftNodeOptions, RaftSettings, RaftTimings, RecordCipher};
 
 /// How long a cluster without faults may take to work again.
 const RECOVERY_TIME: Duration = Duration::from_secs(60);
 
 pub(super) struct SimulatedCluster {
     root: PathBuf,
+    settings: RaftSettings,
     started_at: Instant,
     pub(super) members: Vec<u64>,
     /// The members whose folder is damaged or wrong. No other may lose its vote.
@@ -26,9 +27,9 @@ pub(super) struct SimulatedCluster {
 
 impl SimulatedCluster {
     /// Founds a cluster of three or five.
-    pub(super) async fn boot(root: PathBuf) -> Self {
+    pub(super) async fn boot(root: PathBuf, settings: RaftSettings) -> Self {
         let mut cluster =
-            Self { root, started_at: Instant::now(), members: vec![1], harmed: BTreeSet::new() };
+            Self { root, settings, started_at: Instant::now(), members: vec![1], harmed: BTreeSet::new() };
         cluster.start(1).await;
         cluster.node(1).bootstrap(member(1)).await.expect("founded");
         for _ in 1..random::choose(&[3, 3, 5]) {
@@ -70,6 +71,7 @@ impl SimulatedCluster {
             member: member(id),
             peer_tls: None,
             timings: RaftTimings::default(),
+            settings: self.settings,
         };
         self.trace(format_args!("start m{id}"));
         let start =

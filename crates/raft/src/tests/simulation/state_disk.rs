@@ -8,13 +8,18 @@ use std::path::Path;
 use xebec_state::State;
 
 use crate::log::durable_position::SharedDurablePosition;
+use crate::settings::RaftSettings;
 use crate::state::store::{LoadedState, PendingState, StateStore};
 
 thread_local! {
     static WRITTEN: RefCell<Vec<LoadedState>> = const { RefCell::new(Vec::new()) };
 }
 
-pub(crate) fn open(path: &Path, durable_position: SharedDurablePosition) -> (StateStore, LoadedState) {
+pub(crate) fn open(
+    path: &Path,
+    durable_position: SharedDurablePosition,
+    settings: RaftSettings,
+) -> (StateStore, LoadedState) {
     let loaded = load(path);
     let path = path.to_owned();
     let write = move |pending: PendingState| {
@@ -23,7 +28,7 @@ pub(crate) fn open(path: &Path, durable_position: SharedDurablePosition) -> (Sta
         store(&path, LoadedState { applied, durable_position: durable_position.get() });
         Ok(last)
     };
-    (StateStore::start(loaded.applied.last, write).expect("it needs no thread"), loaded)
+    (StateStore::start(loaded.applied.last, settings, write).expect("it needs no thread"), loaded)
 }
 
 /// Changes the objects of a stopped member.

@@ -12,20 +12,20 @@ fn ciphers() -> [RecordCipher; 2] {
 
 fn write(path: &Path, cipher: &RecordCipher, operation: Operation) -> AppliedState {
     let (mut database, LoadedState { mut applied, .. }) =
-        StateDatabase::open(path, cipher.clone()).expect("opens");
+        StateDatabase::open(path, cipher.clone(), QUICK).expect("opens");
     let dirty = apply_operation(&mut applied, operation).into();
     database.update(&applied, DurablePosition::default(), &dirty).expect("written");
     applied
 }
 
 fn assert_stored(path: &Path, cipher: &RecordCipher, expected: &AppliedState) {
-    let found = StateDatabase::open(path, cipher.clone()).expect("opens").1.applied.state;
+    let found = StateDatabase::open(path, cipher.clone(), QUICK).expect("opens").1.applied.state;
     assert_same_objects(&found, &expected.state);
     assert_eq!(found.events_after("pods", 0), expected.state.events_after("pods", 0));
 }
 
 fn count_chunks(path: &Path) -> usize {
-    ChunkStore::open(path, RecordCipher::default()).expect("opens").tree().scan_prefix(b"p").count()
+    ChunkStore::open(path, RecordCipher::default(), QUICK).expect("opens").tree().scan_prefix(b"p").count()
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn interrupted_checkpoint_does_not_count() {
     for cipher in ciphers() {
         let dir = tempfile::tempdir().expect("temporary folder");
         let applied = write(dir.path(), &cipher, Operation::Put(key("a"), "1".into()));
-        let mut store = ChunkStore::open(dir.path(), cipher.clone()).expect("opens");
+        let mut store = ChunkStore::open(dir.path(), cipher.clone(), QUICK).expect("opens");
         store.length = 1;
         store.write_all(&[7; 100_000]).and_then(|()| store.flush()).expect("written");
         drop(store);
@@ -67,11 +67,11 @@ fn lost_or_changed_chunk_is_damage() {
         let dir = tempfile::tempdir().expect("temporary folder");
         let cipher = RecordCipher::default();
         write(dir.path(), &cipher, Operation::Put(key("a"), incompressible(100_000)));
-        let mut store = ChunkStore::open(dir.path(), cipher.clone()).expect("opens");
+        let mut store = ChunkStore::open(dir.path(), cipher.clone(), QUICK).expect("opens");
         store.tree().fetch_and_update(b"p\0\0\0\0\0\0\0\x02", |_| replacement).expect("changed");
         store.flush().expect("flushed");
         drop(store);
-        StateDatabase::open(dir.path(), cipher).err().expect("damage").to_string()
+        StateDatabase::open(dir.path(), cipher, QUICK).err().expect("damage").to_string()
     });
     assert_eq!(
         errors,
@@ -104,7 +104,8 @@ async fn old_versions_leave_the_disk_however_well_they_compress() {
         store.observer().wait_written().await.expect("written");
     }
     drop(store);
-    let bytes = StateDatabase::open(dir.path(), RecordCipher::default()).expect("opens").0.checkpoint_bytes();
+    let bytes =
+        StateDatabase::open(dir.path(), RecordCipher::default(), QUICK).expect("opens").0.checkpoint_bytes();
     assert!(bytes < 12 << 20, "{bytes} of the 19 MiB that were written");
     assert_stored(dir.path(), &RecordCipher::default(), &applied);
 }

@@ -14,11 +14,13 @@ use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::chunk_store::ChunkStore;
 use crate::state::database::{STATE_RECORD_KEY, StateDatabase, StateRecord};
 use crate::state::store::{AppliedState, StateStore};
+use crate::tests::QUICK;
 use crate::types::log_id;
 
 fn open(dir: &Path) -> (StateStore, AppliedState) {
     let (store, loaded) =
-        StateStore::open(dir, RecordCipher::default(), SharedDurablePosition::default()).expect("opens");
+        StateStore::open(dir, RecordCipher::default(), SharedDurablePosition::default(), QUICK)
+            .expect("opens");
     (store, loaded.applied)
 }
 
@@ -132,7 +134,7 @@ async fn damaged_events_cost_the_history_only_once() {
     put_object(&store, &mut applied, "a", "1".into());
     drop(store);
     StateDatabase::create_keyed(dir.path(), &cipher, &applied, DurablePosition::default()).expect("written");
-    let mut chunks = ChunkStore::open(dir.path(), cipher).expect("opens");
+    let mut chunks = ChunkStore::open(dir.path(), cipher, QUICK).expect("opens");
     chunks.tree().insert("rpods", "damaged record").expect("inserted").expect("the ring has a record");
     chunks.flush().expect("flushed");
     drop(chunks);
