@@ -47,11 +47,18 @@ impl State {
                 return Ok(TransactionReply::Refused(RefusalReason::Precondition { index, found }));
             }
         }
+        let before = self.revision;
         let revisions = transaction
             .operations
             .iter()
             .map(|operation| self.apply_operation(operation, transaction.id))
             .collect();
+        debug_assert!(
+            self.revision - before <= transaction.operations.len() as u64,
+            "an operation takes at most one revision"
+        );
+        debug_assert_eq!(self.objects.is_empty(), self.object_bytes == 0, "the size follows the objects");
+        debug_assert!(!self.objects.is_empty() || self.hash == 0, "the hash depends on the objects alone");
         Ok(TransactionReply::Applied { revisions })
     }
 

@@ -31,10 +31,12 @@ impl NodeIndex {
         }
         let on = |node: &str| [node.into(), key.namespace.clone(), key.name.clone()];
         if let Some(node) = before {
-            self.0.remove(&on(node));
+            let removed = self.0.remove(&on(node));
+            debug_assert!(removed.is_some(), "the index has every bound pod");
         }
         if let Some(node) = after {
-            self.0.insert(on(node));
+            let replaced = self.0.insert(on(node));
+            debug_assert!(replaced.is_none(), "the index has a pod only on its own node");
         }
     }
 }

@@ -273,4 +273,19 @@ mod tests {
         "#]]
         .assert_debug_eq(&errors);
     }
+
+    #[test]
+    fn revisions_that_later_changes_would_repeat_are_refused() {
+        let mut state = State::default();
+        let operations =
+            ["a", "b"].map(|name| crate::Operation::Put(Key::new("pods", "", name), "{}".into()));
+        state
+            .apply(&crate::Transaction { operations: operations.into(), ..Default::default() }, 1)
+            .expect("applies");
+        let refusal = |state: &State| read(&encode_snapshot(state), 64).expect_err("refused").to_string();
+        let set_back = State { revision: 1, ..state.clone() };
+        assert_eq!(refusal(&set_back), "invalid snapshot: a record is newer than the state");
+        state.rings.get_mut("pods").expect("a ring").events.swap(0, 1);
+        assert_eq!(refusal(&state), "invalid snapshot: events are out of order");
+    }
 }

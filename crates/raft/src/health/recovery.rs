@@ -30,6 +30,9 @@ impl RaftHandle {
 
     /// Stops Raft, and marks the folder so that the next start sets its data aside.
     pub(crate) async fn stop_for_rebuild(&self, why: &str) {
+        let applied = self.published.applied.borrow().map(|id| id.index);
+        let revision = *self.published.revision.borrow();
+        tracing::warn!(why, applied, revision, "stopping for a rebuild");
         self.stop_reason.get_or_init(|| match rebuild::request(&self.health.dir) {
             Ok(()) => why.to_owned(),
             Err(error) => format!("{why}, and its folder cannot be marked for a rebuild: {error}"),
@@ -49,8 +52,11 @@ impl RaftHandle {
         knowledge.peers.expire(Instant::now());
         drop(knowledge);
         self.raft.runtime_config().elect(false);
+        let durable = self.log.status.durable_position.get();
         tracing::warn!(
             witness = witness.name,
+            term = durable.term,
+            last_index = durable.last_index,
             "the data folder was set back to an older copy: this master does not vote until it has caught up"
         );
         if let Err(error) = rebuild::begin(&self.health.dir) {
@@ -71,6 +77,7 @@ impl RaftHandle {
                 else {
                     return;
                 };
+                tracing::info!(min_term, "this master knows the newest term, and catches up");
                 VotingRight::CatchingUp { min_term }
             }
             VotingRight::CatchingUp { .. } if self.finish_rebuild().await => VotingRight::Granted,
@@ -95,7 +102,7 @@ impl RaftHandle {
         let is_finished =
             timeout(ANSWER_TIMEOUT, on_disk).await.is_ok() && rebuild::finish(&self.health.dir).is_ok();
         if is_finished {
-            tracing::info!("this master has caught up, and votes again");
+            tracing::info!(index, "this master has caught up, and votes again");
         }
         is_finished
     }

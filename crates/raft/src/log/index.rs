@@ -52,6 +52,8 @@ impl EntryIndex {
         for (index, range) in entries {
             self.truncate(index);
             if index != self.indexes().end {
+                // The entries before this one were purged. If they were lost, the recovery reports it.
+                tracing::debug!(index, before = ?self.indexes(), "the log's index begins anew");
                 self.first = index;
                 self.locations = VecDeque::new();
             }

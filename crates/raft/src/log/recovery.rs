@@ -99,6 +99,13 @@ impl RecoveredLog {
                 _ => {}
             }
         }
+        if end > self.offset {
+            tracing::info!(
+                batch = self.next_batch,
+                bytes = end - self.offset,
+                "erasing an interrupted write"
+            );
+        }
         let erased = segment.file.write_all_at(&vec![0; (end - self.offset) as usize], self.offset);
         // What an earlier process wrote but did not sync counts as durable from now on.
         erased.and_then(|()| segment.file.sync_data()).map_err(io_error)

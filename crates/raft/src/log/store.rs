@@ -9,7 +9,7 @@ use std::iter::Peekable;
 use std::ops::{Bound, Range, RangeBounds};
 use std::path::Path;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
 use openraft::storage::{IOFlushed, RaftLogReader, RaftLogStorage};
 use openraft::{LogState, OptionalSend};
@@ -22,6 +22,7 @@ use crate::log::durable_position::SharedDurablePosition;
 use crate::log::positions::LogPositions;
 use crate::log::wal::{BATCH_BYTES, WalReader, WriteAheadLog};
 use crate::log::writer::{FlushListener, LogWrite, LogWriter, WriterStatus};
+use crate::state::store::StateObserver;
 use crate::types::{self, Entry, LogId, TypeConfig, Vote};
 
 /// The log. Clones read the same log.
@@ -40,6 +41,8 @@ struct SharedLog {
     writer: LogWriter,
     reader: WalReader,
     cache: Mutex<LogCache>,
+    /// The state that this log continues. Only tests of the log alone have none.
+    state: OnceLock<StateObserver>,
     // Dropped last: signals that the folder can be opened again.
     _closed: oneshot::Sender<()>,
 }
@@ -61,7 +64,15 @@ impl LogStore {
         let writer = LogWriter::start(wal)
             .map_err(|source| DatabaseError::Io { what: "start the log writer".into(), source })?;
         let (closed, when_closed) = oneshot::channel();
-        Ok((Self(Arc::new(SharedLog { writer, reader, cache, _closed: closed })), when_closed))
+        Ok((
+            Self(Arc::new(SharedLog { writer, reader, cache, state: OnceLock::new(), _closed: closed })),
+            when_closed,
+        ))
+    }
+
+    /// From now on, the log asserts that it and this state together hold every entry.
+    pub(crate) fn continue_state(&self, state: StateObserver) {
+        self.0.state.get_or_init(|| state);
     }
 
     /// Whether the log has neither a vote nor an entry.
@@ -193,6 +204,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        let saved_term = self.positions().durable_position().term;
+        assert!(vote.leader_id.term >= saved_term, "the vote {vote} goes back from term {saved_term}");
+        tracing::debug!(%vote, "saving a vote");
         self.0.writer.write_durably(self.update(|cache| cache.positions.vote = Some(*vote))).await
     }
 
@@ -214,7 +228,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         loop {
             let entries = take_batch(&mut rest);
             let positions = self.update(|cache| {
-                entries.iter().for_each(|entry| cache.push(entry.clone()));
+                for entry in &entries {
+                    if self.0.state.get().is_some() {
+                        assert_eq!(entry.log_id.index, cache.positions.indexes().end, "the log has no holes");
+                    }
+                    cache.push(entry.clone());
+                }
                 cache.evict(self.0.writer.status.durable_position.get().last_index);
             });
             if rest.peek().is_none() {
@@ -229,10 +248,20 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
+        let before = self.positions();
+        let from = last_log_id.map_or(0, |id| id.index + 1);
+        let entries = before.indexes().end.saturating_sub(from);
+        tracing::info!(from, entries, committed = before.committed.map(|id| id.index), "truncating the log");
         self.0.writer.write_durably(self.update(|cache| cache.truncate(last_log_id))).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
+        if let Some(state) = self.0.state.get() {
+            assert!(!state.is_behind(log_id.index), "purging up to {log_id}, which the state on disk lacks");
+        }
+        let before = self.positions().indexes();
+        let kept = before.end.saturating_sub(log_id.index + 1);
+        tracing::debug!(from = before.start, to = log_id.index, kept, "purging the log");
         // Raft's task does not wait for the disk: if this write is lost, the log only begins earlier.
         let positions = self.update(|cache| cache.purge(log_id));
         self.0.writer.write(LogWrite { entries: Vec::new(), positions, listener: FlushListener::Nobody })

@@ -50,6 +50,8 @@ pub(crate) struct WriteAheadLog {
     next_batch: u64,
     positions: LogPositions,
     reader: WalReader,
+    /// A batch was begun and is not known to be on disk.
+    has_unsynced_batch: bool,
     _lock: File,
 }
 
@@ -72,7 +74,16 @@ impl WriteAheadLog {
         segments.last().inspect(|last| last.drop_cached_pages());
         xebec_files::sync_folder(path).map_err(io_error)?;
         let reader = WalReader { index: Arc::new(Mutex::new(index)), cipher };
-        Ok(Self { folder, segments: segments.into(), offset, next_batch, positions, reader, _lock: lock })
+        Ok(Self {
+            folder,
+            segments: segments.into(),
+            offset,
+            next_batch,
+            positions,
+            reader,
+            has_unsynced_batch: false,
+            _lock: lock,
+        })
     }
 
     /// The positions on disk.
@@ -101,14 +112,17 @@ impl WriteAheadLog {
         positions: LogPositions,
         entries: impl IntoIterator<Item = &'a Entry>,
     ) -> Result<(), WriteError> {
+        assert!(!self.has_unsynced_batch, "a batch is written only after the one before it is on disk");
         let (content, ranges) = batch::encode(&self.reader.cipher, &positions, entries);
         let mut sectors = sector::seal(self.next_batch, &content);
         let bytes = sectors.len() as u64;
         let is_full = |error| if space::is_full(&error) { WriteError::NoRoom(error) } else { error.into() };
         let segment = self.segment_with_room(bytes).map_err(is_full)?;
         sectors.resize(((self.offset + bytes).next_multiple_of(PAGE_BYTES) - self.offset) as usize, 0);
+        self.has_unsynced_batch = true;
         segment.file.write_all_at(&sectors, self.offset)?;
         segment.file.sync_data()?;
+        self.has_unsynced_batch = false;
         let mut index = self.reader.index();
         let location = BatchLocation {
             segment,
@@ -123,6 +137,11 @@ impl WriteAheadLog {
         self.next_batch += 1;
         self.offset += bytes;
         while let Some(oldest) = self.segments.pop_front_if(|oldest| oldest.first_batch < oldest_needed) {
+            tracing::debug!(
+                first_batch = oldest.first_batch,
+                kept = self.segments.len(),
+                "retiring a segment"
+            );
             self.folder.retire(&oldest, self.segments.len())?;
         }
         Ok(())

@@ -207,6 +207,7 @@ fn commit(wal: &mut WriteAheadLog, writes: &[LogWrite], status: &WriterStatus) -
             outcome => break outcome?,
         }
     }
+    assert_eq!(wal.positions(), positions, "a write is acknowledged only once it is on disk");
     status.durable_position.set(positions.durable_position());
     status.set_busy_since(None);
     status.syncs.fetch_add(1, Ordering::Relaxed);

@@ -82,7 +82,12 @@ fn last_needless_entry(handle: &RaftHandle, progress: &mut ReplicationProgress) 
         handle.log.last_before(KEPT_BYTES).min(needed_after.or(Some(u64::MAX))).max(at_least)
     };
     let last = last.min(metrics.last_applied.map(|id| id.index));
-    last.filter(|_| last > metrics.purged.map(|id| id.index))
+    let purged = metrics.purged.map(|id| id.index);
+    if last <= purged {
+        return None;
+    }
+    tracing::debug!(last, purged, needed_after, "asking for a purge of the log");
+    last
 }
 
 impl RaftHandle {

@@ -90,6 +90,13 @@ impl OpenStores {
         {
             tracing::warn!(entries = last.index, "the state is empty: rebuilding it from the log");
         }
+        log.continue_state(store.observer());
+        tracing::debug!(
+            entries = ?log.positions().indexes(),
+            applied = applied.last.map(|id| id.index),
+            revision = applied.state.revision(),
+            "opened the log and the state"
+        );
         Ok(Self { log, log_closed, store, applied })
     }
 }

@@ -51,6 +51,11 @@ impl ChunkStore {
         })
     }
 
+    /// Whether all bytes that were written are on disk.
+    pub(super) fn is_flushed(&self) -> bool {
+        self.unwritten.is_empty()
+    }
+
     pub(super) fn tree(&self) -> &Tree {
         self.sled.as_ref().expect("the store is not used after an error")
     }

@@ -195,6 +195,14 @@ impl StateDatabase {
 
     /// Makes all that was written count.
     fn commit(&mut self, applied: &AppliedState, durable_position: DurablePosition) -> io::Result<()> {
+        assert!(self.store.is_flushed(), "a checkpoint counts only once all its chunks are on disk");
+        assert!(self.store.length >= self.record.chunks, "a checkpoint replaces no chunk that counts");
+        tracing::debug!(
+            index = applied.last.map(|id| id.index),
+            revision = applied.state.revision(),
+            chunks = self.store.length - self.record.chunks,
+            "committing a checkpoint"
+        );
         self.record = StateRecord {
             last: applied.last.as_ref().map(types::log_id_to_wire),
             membership_log_id: applied.membership.log_id().as_ref().map(types::log_id_to_wire),

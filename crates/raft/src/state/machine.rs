@@ -179,6 +179,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: State) -> Result<(), io::Error> {
+        tracing::info!(
+            index = meta.last_log_id.map(|id| id.index),
+            applied = self.applied.last.map(|id| id.index),
+            revision = snapshot.revision(),
+            bytes = snapshot.object_bytes(),
+            "installing a snapshot"
+        );
         self.applied = AppliedState {
             state: snapshot,
             last: meta.last_log_id,
@@ -215,6 +222,9 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         &mut self,
     ) -> Result<openraft::type_config::alias::SnapshotOf<TypeConfig, State>, io::Error> {
         self.writer.wait_written().await?;
+        let index = self.applied.last.map(|id| id.index);
+        assert!(index.is_none_or(|index| !self.writer.is_behind(index)), "a snapshot's state is on disk");
+        tracing::debug!(index, revision = self.applied.state.revision(), "built a snapshot");
         Ok(snapshot_from_applied(&self.applied))
     }
 }

@@ -162,6 +162,8 @@ impl StateStore {
     /// Queues a state, with the keys that changed since the previous one.
     pub(crate) fn write_behind(&self, applied: AppliedState, dirty: impl IntoIterator<Item = Key>) {
         let mut pending = self.shared.lock();
+        let index = |last: Option<LogId>| last.map(|id| id.index);
+        assert!(index(applied.last) >= index(pending.queued), "checkpoints follow the order of the log");
         pending.queued = applied.last;
         pending.dirty.extend(dirty);
         if pending.next.replace(applied).is_none() {
@@ -184,6 +186,11 @@ impl StateStore {
 }
 
 impl StateObserver {
+    /// Whether the writer still works, and has not written this entry yet.
+    pub(crate) fn is_behind(&self, index: u64) -> bool {
+        is_behind(&self.0.written.borrow(), index)
+    }
+
     /// Waits until every queued state is on disk. A full disk only delays that.
     ///
     /// # Errors
@@ -199,18 +206,19 @@ impl StateObserver {
     /// # Errors
     /// If a write failed, or the store was closed before.
     pub(crate) async fn wait_for(&self, index: u64) -> io::Result<()> {
-        let is_decided = |written: &Result<Option<LogId>, String>| {
-            !written.as_ref().is_ok_and(|last| last.is_none_or(|last| last.index < index))
-        };
         let mut written = self.0.written.subscribe();
-        if !is_decided(&written.borrow()) {
+        if self.is_behind(index) {
             let mut pending = self.0.lock();
             pending.is_awaited = pending.next.is_some();
             self.0.changed.notify_all();
         }
-        let outcome = written.wait_for(is_decided).await;
+        let outcome = written.wait_for(|written| !is_behind(written, index)).await;
         outcome.expect("this observer shares the sender").clone().map(drop).map_err(io::Error::other)
     }
+}
+
+fn is_behind(written: &Result<Option<LogId>, String>, index: u64) -> bool {
+    written.as_ref().is_ok_and(|last| last.is_none_or(|last| last.index < index))
 }
 
 impl Drop for StateStore {

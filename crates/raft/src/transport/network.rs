@@ -259,6 +259,12 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             first_part: 0,
         };
         let client = self.client(TrafficClass::Data).map_err(streaming_error)?;
+        let to = &self.member.name;
+        let index = header.last_log_id.map(|id| id.index);
+        let bytes = snapshot.snapshot.object_bytes();
+        // Attempts repeat for as long as a member is down, so only a success is worth the default level.
+        tracing::debug!(to, index, bytes, "sending a snapshot");
+        let started = Instant::now();
         let sending = self.peers.snapshots.send(
             client,
             header,
@@ -267,8 +273,13 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         );
         let response = tokio::select! {
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            response = sending => response.map_err(|status| streaming_error(rpc_error(status)))?,
+            response = sending => response,
         };
+        let response = response.map_err(|status| {
+            tracing::debug!(to, index, why = status.message(), "failed to send a snapshot");
+            streaming_error(rpc_error(status))
+        })?;
+        tracing::info!(to, index, bytes, took = ?started.elapsed(), "sent a snapshot");
         let vote = types::vote_from_wire(response.vote.as_ref())
             .map_err(|error| streaming_error(invalid_response(error)))?;
         Ok(SnapshotResponse { vote })

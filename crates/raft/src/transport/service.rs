@@ -68,6 +68,9 @@ impl RaftHandle {
     /// Refuses an append that openraft would accept, and must not.
     fn check_append(&self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Status> {
         self.health.check_may_follow(request.vote.leader_id.term)?;
+        if !is_consecutive(request) {
+            return Err(Status::invalid_argument("entries: not consecutive"));
+        }
         let mut ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
         // A deposed leader may have such entries, and openraft refuses it.
         if request.vote.leader_id.term >= self.log.status.durable_position.get().term {
@@ -331,6 +334,19 @@ fn append_request(wire: v1::AppendEntriesRequest) -> Result<AppendEntriesRequest
         leader_commit: wire.leader_commit.as_ref().map(types::log_id_from_wire),
         entries: wire.entries.into_iter().map(types::entry_from_wire).collect::<Result<_, _>>()?,
     })
+}
+
+/// Whether each entry follows the one before it, in the same term or a later one.
+fn is_consecutive(request: &AppendEntriesRequest<TypeConfig>) -> bool {
+    let mut previous = request.prev_log_id;
+    for entry in &request.entries {
+        let next_index = previous.map_or(Some(0), |id| id.index.checked_add(1));
+        if Some(entry.log_id.index) != next_index || Some(entry.log_id) < previous {
+            return false;
+        }
+        previous = Some(entry.log_id);
+    }
+    true
 }
 
 fn append_response(result: AppendAnswer) -> Result<v1::AppendEntriesResponse, Status> {

@@ -24,6 +24,8 @@ pub struct SnapshotReader {
     received: HashMap<Key, Bytes>,
     objects: u64,
     events: u64,
+    /// The highest revision of an object or an event so far.
+    newest_revision: u64,
     /// The attachments so far.
     pub attachments: Vec<Bytes>,
 }
@@ -51,6 +53,9 @@ impl SnapshotReader {
         let end = self.end.ok_or(SnapshotError::Malformed("missing end record"))?;
         if (end.objects, end.events) != (self.objects, self.events) {
             return Err(SnapshotError::Malformed("records are missing"));
+        }
+        if self.newest_revision > head.revision {
+            return Err(SnapshotError::Malformed("a record is newer than the state"));
         }
         self.state.revision = head.revision;
         self.state.floor = head.floor;
@@ -123,6 +128,10 @@ impl SnapshotReader {
         let resource = self.ring.clone().ok_or(SnapshotError::Malformed("an event without a ring"))?;
         let ring =
             self.state.rings.get_mut(&resource).ok_or(SnapshotError::Malformed("an event without a ring"))?;
+        if ring.last_revision() >= Some(event.revision) {
+            return Err(SnapshotError::Malformed("events are out of order"));
+        }
+        self.newest_revision = self.newest_revision.max(event.revision);
         let kind = decode_event_kind(event.kind)?;
         let key = Key { resource, namespace: event.namespace.into(), name: event.name.into() };
         let known = self.received.get(&key);
@@ -144,6 +153,7 @@ impl SnapshotReader {
 
     fn read_object(&mut self, object: wire::Object) -> Result<(), SnapshotError> {
         self.objects += 1;
+        self.newest_revision = self.newest_revision.max(object.revision);
         let key = Key::new(&object.resource, &object.namespace, &object.name);
         let value = object.value.or_else(|| self.received.get(&key).cloned());
         let value = value.ok_or(SnapshotError::Malformed("an object shares a value that was not sent"))?;

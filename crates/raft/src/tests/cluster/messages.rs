@@ -64,10 +64,18 @@ async fn append_stream_ends_with_the_reason() {
     let other =
         envelope(&single, &dir).map(|envelope| v1::Envelope { cluster_id: "other".into(), ..envelope });
     let vote = Some(v1::Vote { term: 99, node_id: 9, committed: true });
-    for (envelope, vote, code) in
-        [(other, vote, Code::FailedPrecondition), (envelope(&single, &dir), None, Code::InvalidArgument)]
-    {
-        let request = v1::AppendEntriesRequest { envelope, vote, ..Default::default() };
+    let blank = |index| {
+        crate::types::entry_to_wire(&crate::types::Entry {
+            log_id: crate::types::log_id(99, index),
+            payload: openraft::EntryPayload::Blank,
+        })
+    };
+    for (envelope, vote, entries, code) in [
+        (other, vote, vec![], Code::FailedPrecondition),
+        (envelope(&single, &dir), None, vec![], Code::InvalidArgument),
+        (envelope(&single, &dir), vote, vec![blank(0), blank(2)], Code::InvalidArgument),
+    ] {
+        let request = v1::AppendEntriesRequest { envelope, vote, entries, ..Default::default() };
         let mut answers =
             raft.append_entries(futures::stream::iter([request])).await.expect("opens").into_inner();
         let ended = answers.message().await.expect_err("refused");
