@@ -50,9 +50,17 @@ fn other_networks_are_refused(masters: &mut Masters) {
 }
 
 fn leader_switches_a_part_off_for_a_follower(masters: &mut Masters) {
+    // A restarted master can win an election by chance. Such a round says nothing about followers.
+    let has_stayed_a_follower = (0..3).any(|_| switch_a_part_off_and_on_at_a_follower(masters));
+    assert!(has_stayed_a_follower, "the restarted master became the leader in every round");
+}
+
+/// Returns whether that master was still a follower after each step.
+fn switch_a_part_off_and_on_at_a_follower(masters: &mut Masters) -> bool {
     let leader = masters.eventually("a leader", || masters.xctl().leader());
     let follower = if leader == "m2" { "m3" } else { "m2" };
     let config = masters.read_config(follower);
+    let mut has_stayed_a_follower = true;
     for (list, expected) in [("['local-path']", ""), ("[]", "local-path")] {
         masters.restart_with(follower, &format!("{config}[cluster]\ndisable = {list}\n"));
         masters.eventually("the storage classes", || {
@@ -61,10 +69,11 @@ fn leader_switches_a_part_off_for_a_follower(masters: &mut Masters) {
             ensure!(classes.trim() == expected, "{classes}");
             Ok(())
         });
-        assert_ne!(masters.eventually("a leader", || masters.xctl().leader()), follower);
+        has_stayed_a_follower &= masters.eventually("a leader", || masters.xctl().leader()) != follower;
     }
     masters.write_config(follower, &config);
     wait_for_members(masters, &ALL);
+    has_stayed_a_follower
 }
 
 fn copy_of_a_running_master_is_refused(masters: &mut Masters) {

@@ -1,4 +1,7 @@
 //! Several members in one process, connected over loopback.
+//!
+//! On a busy machine, a late heartbeat can cause an election at any time. So the members of a new cluster do not
+//! campaign until a test allows it, and a test that allows it relies on no member's role afterwards.
 
 mod catching_up;
 mod faults;
@@ -22,9 +25,10 @@ use tokio_util::sync::CancellationToken;
 use xebec_state::{Key, Operation, Precondition, RefusalReason, Transaction, TransactionReply};
 
 use crate::tests::QUICK;
-use crate::{Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher, StartError};
+use crate::{Member, ProposeError, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher, StartError};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 struct TestMember {
     node: RaftNode,
@@ -45,7 +49,7 @@ impl TestMember {
             raft_id: id,
             member: member.clone(),
             peer_tls: None,
-            timings: RaftTimings { heartbeat_ms: 50, election_min_ms: 200, election_max_ms: 400 },
+            timings: RaftTimings { heartbeat_ms: 50, election_min_ms: 300, election_max_ms: 800 },
             settings: QUICK,
             expect_log,
         };
@@ -59,6 +63,11 @@ impl TestMember {
             server.serve_with_incoming_shutdown(incoming, stopped.cancelled_owned()).await.expect("serves");
         });
         Ok(Self { node, id, member, stop, server })
+    }
+
+    /// Lets this member campaign when it misses its leader.
+    fn allow_elections(&self) {
+        self.node.handle.raft.runtime_config().elect(true);
     }
 
     /// The index of the last purged entry.
@@ -96,11 +105,26 @@ fn cluster_id(dir: &Path) -> String {
 }
 
 /// Polls until the condition holds. Panics after [`TIMEOUT`].
-async fn eventually(what: &str, condition: impl Fn() -> bool) {
+async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + TIMEOUT;
     while !condition() {
         assert!(tokio::time::Instant::now() < deadline, "{what}: not within {TIMEOUT:?}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Repeats a request while it fails for a change of leader. Doing it twice must be harmless.
+async fn despite_elections<T>(request: impl AsyncFn() -> Result<T, ProposeError>) -> Result<T, ProposeError> {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    loop {
+        match request().await {
+            Err(ProposeError::NoLeader(_) | ProposeError::Unknown(_))
+                if tokio::time::Instant::now() < deadline =>
+            {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            outcome => return outcome,
+        }
     }
 }
 
@@ -116,26 +140,38 @@ async fn start_single(dir: &Path, id: u64) -> TestMember {
     single
 }
 
-/// Starts a cluster with three voters.
+/// Starts a cluster with three voters. The first one leads until a test calls [`TestMember::allow_elections`].
 async fn start_three(dir: &TempDir) -> Vec<TestMember> {
     let mut members = Vec::new();
     for id in 1..=3 {
-        members.push(TestMember::start(dir.path(), id, bind().await, false).await.expect("starts"));
+        let member = TestMember::start(dir.path(), id, bind().await, false).await.expect("starts");
+        member.node.handle.raft.runtime_config().elect(false);
+        members.push(member);
     }
     members[0].node.bootstrap(members[0].member.clone()).await.expect("cluster is bootstrapped");
     wait_for_leader(&members[..1]).await;
     for joiner in &members[1..] {
-        members[0].node.add_learner(joiner.id, joiner.member.clone()).await.expect("learner is added");
-        members[0].node.promote(joiner.id).await.expect("a voter");
+        let leader = &members[0].node;
+        let add = async || leader.add_learner(joiner.id, joiner.member.clone()).await;
+        despite_elections(add).await.expect("learner is added");
+        despite_elections(async || leader.promote(joiner.id).await).await.expect("a voter");
     }
+    // A member that still takes itself for a learner would never campaign.
+    let voters = |member: &TestMember| member.node.members().iter().filter(|known| known.voter).count();
+    eventually("all know the voters", || members.iter().all(|member| voters(member) == 3)).await;
     members
 }
 
 /// Waits for a leader, and returns its index in `members`.
 async fn wait_for_leader<M: std::borrow::Borrow<TestMember>>(members: &[M]) -> usize {
     let is_leader = |member: &M| member.borrow().node.leadership().borrow().leading.is_some();
-    eventually("a leader is elected", || members.iter().any(is_leader)).await;
-    members.iter().position(is_leader).unwrap_or_default()
+    let mut leader = None;
+    eventually("a leader is elected", || {
+        leader = members.iter().position(is_leader);
+        leader.is_some()
+    })
+    .await;
+    leader.expect("one was found")
 }
 
 fn key(name: &str) -> Key {

@@ -32,8 +32,7 @@ async fn folder_gives_its_space_back() {
     eventually("the state shrinks", || state_file() < 40 * MIB).await;
     eventually("the log shrinks", || log_bytes(dir.path(), &single) < 41 * MIB).await;
     let hash = single.node.state().hash();
-    single.stop().await;
-    let again = TestMember::start(dir.path(), 1, bind().await, true).await.expect("starts");
+    let again = single.stop().await.restart(&dir).await;
     again.node.barrier().await.expect("a leader");
     assert_eq!(again.node.state().hash(), hash);
     again.stop().await;
@@ -79,18 +78,35 @@ async fn interrupted_snapshot_resumes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hanging_disk_of_a_follower_does_not_hold_the_log() {
+    assert_purges_beside_a_hanging_disk(None).await;
+}
+
+/// The follower cannot even save the new term, and the new leader does not know which entries it has.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hanging_disk_of_a_follower_does_not_hold_the_log_of_the_next_leader() {
+    assert_purges_beside_a_hanging_disk(Some(30)).await;
+}
+
+/// Writes 60 MiB while one follower's disk hangs. The leader hands over before the write `transfer_at`.
+async fn assert_purges_beside_a_hanging_disk(transfer_at: Option<u32>) {
     let dir = tempfile::tempdir().expect("temporary folder");
     let members = start_three(&dir).await;
-    let leader = wait_for_leader(&members).await;
-    let follower = &members[(leader + 1) % 3];
-    let leader = &members[leader];
+    let [first, second, follower] = &members[..] else { panic!("three members") };
     let hanging = HangingDisk::new(follower.node.handle.log.status.clone());
-    for _ in 0..60 {
-        leader.node.propose(&overwrite("busy", 1 << 20)).await.expect("two are a quorum");
+    members.iter().for_each(TestMember::allow_elections);
+    for number in 0..60 {
+        if transfer_at == Some(number) {
+            despite_elections(async || first.node.transfer(Some(second.id)).await).await.expect("it starts");
+        }
+        let write = async || first.node.propose(&overwrite("busy", 1 << 20)).await;
+        despite_elections(write).await.expect("two are a quorum");
     }
-    eventually("the leader purges", || log_bytes(dir.path(), leader) < 41 * MIB).await;
+    // Either may lead by now.
+    for healthy in [first, second] {
+        eventually("the log is purged", || log_bytes(dir.path(), healthy) < 41 * MIB).await;
+    }
     drop(hanging);
-    wait_until_equal(follower, leader).await;
+    wait_until_equal(follower, first).await;
     for member in members {
         member.stop().await;
     }

@@ -2,7 +2,6 @@
 
 use super::partition::Isolation;
 use super::*;
-use crate::ProposeError;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_change_keeps_writes_and_invalidates_the_fence() {
@@ -16,8 +15,11 @@ async fn leader_change_keeps_writes_and_invalidates_the_fence() {
         TransactionReply::Applied { .. }
     ));
     members.remove(leader).stop().await;
+    members.iter().for_each(TestMember::allow_elections);
     let next = wait_for_leader(&members).await;
-    members[next].node.propose(&create("after", 10)).await.expect("write succeeds");
+    despite_elections(async || members[next].node.propose(&create("after", 10)).await)
+        .await
+        .expect("write succeeds");
     let state = members[next].node.state();
     assert!(state.get(&key("fenced")).is_some() && state.get(&key("after")).is_some());
     let late = Transaction { fence: Some(term), ..create("late", 10) };
@@ -82,10 +84,13 @@ async fn isolated_leader_commits_nothing() {
     let fenced = Transaction { fence: Some(term), ..create("fenced", 10) };
     let isolated_write = members[leader].node.propose(&fenced);
     let others: Vec<&TestMember> = members.iter().filter(|member| member.id != members[leader].id).collect();
+    others.iter().for_each(|member| member.allow_elections());
     let ahead = async {
         let is_leader = |member: &&&TestMember| member.node.leadership().borrow().leading.is_some();
         eventually("a new leader is elected", || others.iter().any(|member| is_leader(&member))).await;
-        others[0].node.propose(&create("ahead", 10)).await.expect("two are a quorum");
+        despite_elections(async || others[0].node.propose(&create("ahead", 10)).await)
+            .await
+            .expect("two are a quorum");
     };
     let (outcome, ()) = tokio::join!(isolated_write, ahead);
     assert!(matches!(outcome, Err(ProposeError::Unknown(_) | ProposeError::NotLeading)), "{outcome:?}");
@@ -99,7 +104,7 @@ async fn isolated_leader_commits_nothing() {
     // The old leader follows the new one and drops its uncommitted entries.
     let mut leadership = members[leader].node.leadership();
     leadership.wait_for(|known| known.leader.is_some()).await.expect("running");
-    members[leader].node.barrier().await.expect("read barrier passes");
+    despite_elections(async || members[leader].node.barrier().await).await.expect("read barrier passes");
     let state = members[leader].node.state();
     assert!(state.get(&key("ahead")).is_some() && state.get(&key("fenced")).is_none());
     let late = members[leader].node.propose(&Transaction { fence: Some(term), ..create("late", 10) }).await;
@@ -124,6 +129,7 @@ async fn isolated_follower_reports_no_leader() {
     let known = || follower.node.leadership().borrow().leader.clone();
     eventually("the follower knows the leader", || known().is_some()).await;
     let isolation = Isolation::new(cluster_id(dir.path()), follower.id);
+    follower.allow_elections();
     eventually("the follower knows no leader", || known().is_none()).await;
     let why = follower.node.barrier().await.expect_err("there is no majority").to_string();
     assert_eq!(why, "no leader can be reached: no majority of the masters answers");
@@ -141,6 +147,7 @@ async fn writes_continue_during_a_leader_change() {
     let mut members = start_three(&dir).await;
     let leader = wait_for_leader(&members).await;
     let killed = members.remove(leader);
+    members.iter().for_each(TestMember::allow_elections);
     let write = async |writer: usize| {
         let mut acknowledged = Vec::new();
         for number in 0..40 {
@@ -158,7 +165,7 @@ async fn writes_continue_during_a_leader_change() {
     let acknowledged: Vec<String> = acknowledged.into_iter().flatten().collect();
     assert!(acknowledged.len() > 8 * 30, "{}", acknowledged.len());
     for reader in &members {
-        reader.node.barrier().await.expect("read barrier passes");
+        despite_elections(async || reader.node.barrier().await).await.expect("read barrier passes");
         let state = reader.node.state();
         let lost: Vec<&String> = acknowledged.iter().filter(|name| state.get(&key(name)).is_none()).collect();
         assert_eq!(lost, Vec::<&String>::new());

@@ -8,7 +8,6 @@ use openraft::async_runtime::WatchReceiver as _;
 
 use super::partition::Isolation;
 use super::*;
-use crate::ProposeError;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_can_be_removed_from_another_master() {
@@ -22,8 +21,11 @@ async fn leader_can_be_removed_from_another_master() {
     removed.expect("removed");
     detected.expect("removal is detected");
     let removed = members.remove(leader);
+    members.iter().for_each(TestMember::allow_elections);
     let next = wait_for_leader(&members).await;
-    members[next].node.propose(&create("after", 10)).await.expect("write succeeds");
+    despite_elections(async || members[next].node.propose(&create("after", 10)).await)
+        .await
+        .expect("write succeeds");
     let expected: Vec<u64> = members.iter().map(|member| member.id).collect();
     for member in &members {
         eventually("two members", || {
@@ -48,6 +50,7 @@ async fn removed_master_learns_of_its_removal_from_peers() {
     let follower = (leader + 1) % 3;
     members[leader].node.remove(members[follower].id).await.expect("removed");
     let mut removed = members.remove(follower);
+    removed.allow_elections();
     // In the second round the master has restarted, and its own log still lists it as a voter.
     for _ in 0..2 {
         let detected = tokio::time::timeout(TIMEOUT, removed.node.removed()).await;

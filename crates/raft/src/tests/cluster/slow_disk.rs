@@ -11,7 +11,7 @@ use crate::log::writer::{LogWrite, WriterStatus};
 /// Writes of an object with this name are delayed. No other test uses it.
 const SLOW_OBJECT: &str = "slow-to-write";
 /// Longer than the leader's lease and the followers' election timeout.
-const WRITE_DELAY: Duration = Duration::from_millis(1_500);
+const WRITE_DELAY: Duration = Duration::from_millis(2_000);
 
 static HANGING: Mutex<Vec<Arc<WriterStatus>>> = Mutex::new(Vec::new());
 static RELEASED: Condvar = Condvar::new();
@@ -56,6 +56,8 @@ async fn leader_keeps_its_term_while_disks_are_slow() {
     let leader = wait_for_leader(&members).await;
     let mut leadership = members[leader].node.leadership();
     let term = leadership.borrow_and_update().leading;
+    // That no election happens is the point of this test.
+    members.iter().for_each(TestMember::allow_elections);
     // Larger than the log cache.
     members[leader].node.propose(&create(SLOW_OBJECT, 9 << 20)).await.expect("write succeeds");
     assert_eq!(members[leader].node.leadership().borrow().leading, term, "the leader keeps its term");

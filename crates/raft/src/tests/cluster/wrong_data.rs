@@ -40,7 +40,7 @@ fn set_back(dir: &TempDir, id: u64) {
 
 /// Writes an object, and waits until `member` has it on its disk and has told the others.
 async fn write_through(member: &TestMember, name: &str) {
-    member.node.propose(&create(name, 10)).await.expect("accepted");
+    despite_elections(async || member.node.propose(&create(name, 10)).await).await.expect("accepted");
     let position = || member.node.statistics().report;
     eventually("it is on disk", || position().position.expect("known").index == position().applied_index)
         .await;
@@ -49,11 +49,12 @@ async fn write_through(member: &TestMember, name: &str) {
 
 async fn assert_healed(members: [TestMember; 3], present: &[&str]) {
     eventually("all vote", || members.iter().all(|member| !member.node.is_rebuilding())).await;
+    members.iter().for_each(TestMember::allow_elections);
     wait_for_leader(&members).await;
     for member in &members {
         // A member that has long been without a leader fails at once until it hears of the new one.
         eventually("it knows the leader", || member.node.leadership().borrow().leader.is_some()).await;
-        member.node.barrier().await.expect("read barrier passes");
+        despite_elections(async || member.node.barrier().await).await.expect("read barrier passes");
         let state = member.node.state();
         assert_eq!(Vec::from_iter(state.list("configmaps", None).map(|(_, name, _)| &**name)), present);
     }
@@ -83,6 +84,7 @@ async fn follower_that_was_set_back_elects_nobody() {
     let follower = follower.stop().await;
     let leader = leader.stop().await;
     set_back(&dir, follower.id);
+    third.allow_elections();
     // Its network comes up after its first round of reports.
     let isolation = Isolation::new(cluster_id(dir.path()), follower.id);
     let follower = follower.restart(&dir).await;
@@ -140,7 +142,8 @@ async fn member_with_other_objects_is_found_under_load() {
     let isolation = Isolation::new(cluster_id(dir.path()), stopped.id);
     let wrong = stopped.restart(&dir).await;
     drop(isolation);
-    let load = async { while leader.node.propose(&overwrite("busy", 10)).await.is_ok() {} };
+    let write = async || leader.node.propose(&overwrite("busy", 10)).await;
+    let load = async { while despite_elections(&write).await.is_ok() {} };
     tokio::select! {
         why = wrong.node.stopped() => assert_eq!(why, "its objects differ from those of a majority of the masters"),
         _ = tokio::time::timeout(TIMEOUT, load) => panic!("the difference was not found"),
