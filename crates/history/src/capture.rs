@@ -3,7 +3,6 @@
 //! The first step runs between two entries of the log and copies no object. The second runs on another thread.
 
 use bytes::Bytes;
-use memchr::memmem;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, UID};
 use xebec_model::pod;
 use xebec_state::{ChangeAuthor, Key, Operation, State, Transaction, json_scan};
@@ -126,19 +125,13 @@ fn uid(object: &[u8]) -> Option<&str> {
 }
 
 fn is_terminating(object: &[u8]) -> bool {
-    find_rare(object, DELETION_TIMESTAMP.path())
+    json_scan::find_rare(object, DELETION_TIMESTAMP.path())
         .is_some_and(|value| json_scan::plain_text(value, []).is_some())
-}
-
-/// Like [`json_scan::find`], and quicker for a member that most objects lack.
-fn find_rare<'a>(object: &'a [u8], path: &[&str]) -> Option<&'a [u8]> {
-    memmem::find(object, path.last()?.as_bytes())?;
-    json_scan::find(object, path.iter().copied())
 }
 
 /// Finalizers are the bookkeeping of controllers.
 fn differs(before: Option<&[u8]>, after: Option<&[u8]>) -> bool {
-    let has_finalizers = |object| find_rare(object, FINALIZERS.path()).is_some();
+    let has_finalizers = |object| json_scan::find_rare(object, FINALIZERS.path()).is_some();
     let content = |object| json_scan::without_members(object, &[FINALIZERS.path()]);
     match (before, after) {
         (Some(old), Some(new)) if has_finalizers(old) || has_finalizers(new) => content(old) != content(new),

@@ -37,6 +37,13 @@ pub fn find<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<
     })
 }
 
+/// Like [`find`], and quicker for a member that most objects lack: it first searches the bytes for the member's name.
+#[must_use]
+pub fn find_rare<'a>(json: &'a [u8], path: &[&str]) -> Option<&'a [u8]> {
+    memchr::memmem::find(json, path.last()?.as_bytes())?;
+    find(json, path.iter().copied())
+}
+
 /// A copy of an object without the members at these paths, made in one pass.
 #[must_use]
 pub fn without_members(json: &[u8], paths: &[&[&str]]) -> Vec<u8> {
