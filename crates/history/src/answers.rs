@@ -14,7 +14,7 @@ use crate::record::HistoryRecord;
 pub struct ChangeList {
     /// The changes.
     pub items: Vec<ObjectChange>,
-    /// Asks for the next page.
+    /// The value of `continue` that asks for the next page.
     #[serde(rename = "continue", skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
     /// What the answer lacks.
@@ -120,13 +120,13 @@ pub struct ObjectChange {
     /// Who sent it, if that is somebody else.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub impersonator: String,
-    /// The program, by its own word.
+    /// The program that sent it, from the `User-Agent` header. Nothing verifies it.
     pub client: String,
     /// What happened.
     pub action: WriteAction,
-    /// To what.
+    /// The object that changed.
     pub target: ObjectName,
-    /// Empty unless it is an update.
+    /// The fields that an update changed. Empty for other actions.
     pub diff: ObjectDiff,
 }
 
@@ -163,7 +163,7 @@ pub struct UndoStep {
     pub warnings: Vec<String>,
 }
 
-/// An object as part of an answer, in which it takes no more memory than its text.
+/// Serializes an object for an answer. As text, it takes far less memory than as a tree.
 #[must_use]
 pub fn embed(object: &Object) -> Box<RawValue> {
     serde_json::value::to_raw_value(object.as_map()).expect("a map of JSON values always serializes")

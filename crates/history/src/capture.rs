@@ -1,6 +1,7 @@
 //! Turns an applied transaction into a record. Every master does that itself, so the log carries only the author.
 //!
-//! The first step runs between two entries of the log and copies no object. The second runs on another thread.
+//! [`AppliedChange::new`] runs between two entries of the log, so it copies no object. The costly part,
+//! [`AppliedChange::into_records`], runs on another thread.
 
 use bytes::Bytes;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, UID};
@@ -62,7 +63,8 @@ impl AppliedChange {
         self.after = None;
     }
 
-    /// Leaves out the changes that only report progress.
+    /// Turns changes into records. A change gets none if it touches only the status or the finalizers, or an object
+    /// that is already being deleted.
     pub fn into_records(changes: impl IntoIterator<Item = Self>) -> impl Iterator<Item = HistoryRecord> {
         // Changes come in runs of one namespace, and reading it costs as much as reading a small object.
         let mut namespace = None;
@@ -79,7 +81,7 @@ impl AppliedChange {
     fn into_record(self, namespace_uid: &str) -> Option<HistoryRecord> {
         let Self { revision, scope, author, key, before, after, .. } = self;
         let [mut before, mut after] = [before, after].map(|object| object.as_deref().map(remembered_form));
-        // A deletion counts when somebody asks for it. What follows is its progress.
+        // The write that sets `deletionTimestamp` is recorded as the deletion. Later writes only carry it out.
         if before.as_deref().is_some_and(is_terminating) {
             return None;
         }
@@ -129,7 +131,7 @@ fn is_terminating(object: &[u8]) -> bool {
         .is_some_and(|value| json_scan::plain_text(value, []).is_some())
 }
 
-/// Finalizers are the bookkeeping of controllers.
+/// Whether two versions differ in more than their finalizers, which are only the bookkeeping of controllers.
 fn differs(before: Option<&[u8]>, after: Option<&[u8]>) -> bool {
     let has_finalizers = |object| json_scan::find_rare(object, FINALIZERS.path()).is_some();
     let content = |object| json_scan::without_members(object, &[FINALIZERS.path()]);

@@ -52,7 +52,7 @@ impl ObjectDiff {
                 self.add(format!("{path}[{index}]"), Some(before), Some(after));
             }
         }
-        // Also an empty map that is new, or a list in another order.
+        // No part differs, so show the whole value: a scalar, a new empty map, or a list in another order.
         if self.count() == known {
             self.add_whole(path, before, after);
         }

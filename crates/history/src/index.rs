@@ -92,7 +92,7 @@ impl<L> HistoryIndex<L> {
             && self.entries.binary_search_by_key(&id, IndexEntry::id).is_ok()
     }
 
-    /// The revision of the newest gap of everything, or 0.
+    /// The revision of the newest cluster-wide gap, or 0. Changes of any object may be missing up to it.
     #[must_use]
     pub fn complete_after(&self) -> u64 {
         self.newest_cluster_gap().map_or(0, |gap| gap.revision)

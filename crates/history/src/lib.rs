@@ -7,7 +7,8 @@
 //! ```
 //!
 //! A record has its object before and after the change, so it needs no other record. Whatever is forgotten or
-//! lost leaves a *gap*, which is a record too. So a reader knows when it cannot tell what was.
+//! lost leaves a *gap*, a record that says whose changes are missing up to which revision. So no reader takes a
+//! partial past for the whole.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -9,16 +9,17 @@ pub const NAMESPACES: &str = "namespaces";
 /// The storage name of Secrets.
 pub const SECRETS: &str = "secrets";
 
-/// What a record is about. All but the first are gaps: changes up to the record's revision are missing there.
+/// What a record is about. All but the first are gaps, which say that changes up to the record's revision may be
+/// missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
 pub enum RecordScope {
     /// One change.
     Change = 0,
-    /// A gap of one object.
+    /// Changes of one object may be missing.
     Object = 1,
-    /// A gap of a namespace, or of the objects that have none.
+    /// Changes in one namespace may be missing. The objects without a namespace count as one.
     Namespace = 2,
-    /// A gap of everything.
+    /// Changes of any object may be missing: a *cluster-wide gap*.
     Cluster = 3,
 }
 
@@ -31,16 +32,16 @@ pub struct HistoryRecord {
     /// A [`RecordScope`].
     #[prost(enumeration = "RecordScope", tag = "2")]
     pub scope: i32,
-    /// A gap has only the time.
+    /// Who made the change, and when. For a gap, only the time is set.
     #[prost(message, required, tag = "3")]
     pub author: ChangeAuthor,
     /// The storage name of the kind.
     #[prost(string, tag = "4")]
     pub resource: String,
-    /// A Namespace is inside itself.
+    /// The object's namespace. For a Namespace it is its own name, so that its history includes its deletion.
     #[prost(string, tag = "5")]
     pub namespace: String,
-    /// Tells namespaces of the same name apart.
+    /// The uid of that namespace, which tells it from an earlier one of the same name.
     #[prost(string, tag = "6")]
     pub namespace_uid: String,
     /// The object's name.
@@ -55,7 +56,7 @@ pub struct HistoryRecord {
 }
 
 impl HistoryRecord {
-    /// A gap that ends with this record.
+    /// Turns this record into the gap that replaces it and the older records of `scope`.
     #[must_use]
     pub fn into_gap(self, scope: RecordScope, time_ms: i64) -> Self {
         let author = ChangeAuthor { time_ms, ..ChangeAuthor::default() };
@@ -80,7 +81,7 @@ impl HistoryRecord {
         Key::new(&self.resource, if self.resource == NAMESPACES { "" } else { &self.namespace }, &self.name)
     }
 
-    /// By the clock of the master that took the request.
+    /// The time of the change, by the clock of the master that took the request.
     #[must_use]
     pub fn time(&self) -> Timestamp {
         Timestamp::from_millisecond(self.author.time_ms).unwrap_or_default()

@@ -27,7 +27,7 @@ pub(crate) fn prepare(state: &State, resource: &str, deleted: &Object) -> (Objec
             Some("it is scheduled anew, without its files and logs".to_owned())
         }
         VOLUMES => {
-            // With the uid of a deleted claim, it would be reclaimed at once.
+            // Keep only the claim's name. A volume with the uid of a deleted claim would be reclaimed at once.
             persistent_volume::spec::claim_ref::UID.remove(&mut object);
             persistent_volume::spec::claim_ref::RESOURCE_VERSION.remove(&mut object);
             Some("its data is there only if the storage has kept it".to_owned())
@@ -41,7 +41,7 @@ pub(crate) fn prepare(state: &State, resource: &str, deleted: &Object) -> (Objec
         "apps/statefulsets" => Some("its pods find their data only if their claims still exist".to_owned()),
         _ => None,
     };
-    // The garbage collector would delete it again for an owner that is gone.
+    // Remove its owners. If one is gone, the garbage collector would delete the object again.
     let ownerless = OWNER_REFERENCES.remove(&mut object).map(|_| "it no longer has an owner".to_owned());
     (object, warning.into_iter().chain(ownerless).collect())
 }

@@ -34,7 +34,7 @@ impl<L: Copy> EvictionPlan<L> {
     pub fn new(index: &HistoryIndex<L>, bytes: u64, oldest_ms: i64) -> Self {
         let is_wide_gap = |entry: &IndexEntry<L>| entry.scope == RecordScope::Cluster;
         let newest_gap = index.newest_cluster_gap();
-        // The newest gap of everything says all that earlier ones do.
+        // Drop the cluster-wide gaps that the newest one covers.
         let (repeated, entries): (Vec<&IndexEntry<L>>, Vec<_>) = index.entries.iter().partition(|it| {
             is_wide_gap(it)
                 && newest_gap.is_some_and(|gap| it.revision < gap.revision && it.time_ms <= gap.time_ms)
@@ -109,7 +109,8 @@ impl<L: Copy> EvictionPlan<L> {
     }
 
     fn forget(&mut self, entries: &[&IndexEntry<L>], scope: RecordScope) {
-        // A gap that is there already keeps its time, so the new one ends at another record.
+        // The new gap takes the revision of the newest record of a narrower scope. At the revision of an existing gap
+        // of this scope it would count as a duplicate, and its later time would be lost.
         let Some(last) = entries.iter().rfind(|entry| entry.scope < scope) else { return };
         let covered = entries.iter().filter(|entry| entry.id() <= last.id());
         let time_ms = covered.clone().fold(last.time_ms, |latest, entry| latest.max(entry.time_ms));
@@ -122,7 +123,7 @@ fn total_bytes<L>(entries: &[&IndexEntry<L>]) -> u64 {
     entries.iter().map(|entry| entry.charged_bytes()).sum()
 }
 
-/// The largest limit for each size at which all fit into `room`.
+/// The largest share for which all sizes, each cut down to that share, fit into `room` together.
 fn fair_share(mut sizes: Vec<u64>, mut room: u64) -> u64 {
     sizes.sort_unstable();
     for (waiting, size) in (1..=sizes.len() as u64).rev().zip(sizes) {

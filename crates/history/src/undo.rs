@@ -19,11 +19,11 @@ use crate::diff::compare;
 use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
 use crate::recreate::{self, CLAIMS, DEFINITIONS, VOLUMES};
 
-/// Deleting one of these destroys what no history has.
+/// The resources that an undo never deletes, because the history could not bring their content back.
 const NEVER_DELETED: [&str; 5] = [NAMESPACES, CLAIMS, VOLUMES, DEFINITIONS, "nodes"];
-/// An update cannot give one of these the spec of its predecessor.
+/// The resources whose spec is immutable. No update turns such an object into an earlier one of the same name.
 const IMMUTABLE: [&str; 4] = ["pods", "batch/jobs", CLAIMS, VOLUMES];
-/// What others need, or must not run without, comes back first.
+/// The resources that an undo writes first, in this order. Workloads need them, or must not run without them.
 const FIRST_RESOURCES: [&str; 10] = [
     NAMESPACES,
     "networking.k8s.io/networkpolicies",
@@ -44,11 +44,11 @@ pub enum UndoDecision {
     Unchanged,
     /// This write brings it back.
     Write(Box<UndoStep>),
-    /// No write does. The text follows the object's name.
+    /// No write can bring it back. The text follows the object's name.
     Refused(&'static str),
 }
 
-/// An object in its remembered form, without one change. `None` is an object that does not exist.
+/// Takes one change back in an object, which is in its remembered form. `None` is an object that does not exist.
 #[must_use]
 pub fn revert(object: Option<&Bytes>, change: &HistoryRecord) -> Option<Bytes> {
     if object == change.after.as_ref() {
@@ -121,7 +121,7 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
             UndoDecision::Refused("was made anew, and cannot become the earlier one")
         }
         (Some(mut present), Some(mut wanted)) => {
-            // Without this field, an update keeps the owners.
+            // Leave `managedFields` out, so that the update keeps the owners of the fields.
             MANAGED_FIELDS.remove(&mut present);
             keep_identity(&key.resource, &present, &mut wanted);
             if wanted == present {
@@ -153,7 +153,7 @@ fn danger_to_data(resource: &str, present: &Object, wanted: &Object) -> Option<&
     }
 }
 
-/// Copies what belongs to the present object, which may be another one of the same name.
+/// Copies the fields that an update must not change into `wanted`, which may be an earlier object of the same name.
 fn keep_identity(resource: &str, present: &Object, wanted: &mut Object) {
     let mut paths = vec![
         UID.path(),

@@ -10,11 +10,11 @@ use crate::pipeline::AdmissionContext;
 
 const MAX_USER_BYTES: usize = 512;
 const MAX_CLIENT_BYTES: usize = 64;
-/// What the controllers delete as a matter of course, although it has no owner.
+/// The kinds that controllers delete routinely, although the objects have no owner. Such deletions are not recorded.
 const TRANSIENT_KINDS: [&str; 5] =
     ["CertificateSigningRequest", "Endpoints", "IPAddress", "PodCertificateRequest", "VolumeAttachment"];
 
-/// `None` for a write that stays out.
+/// The author of a write, or `None` if the history does not record it.
 pub(crate) fn of_write(
     admission: &AdmissionContext<'_>,
     object: &Object,
@@ -24,7 +24,8 @@ pub(crate) fn of_write(
     let kind = admission.target.row.built_in_kind().unwrap_or_default();
     let is_progress = matches!(kind, "Event" | "Lease")
         || !admission.target.part().is_some_and(ObjectPart::is_desired_state);
-    // Nothing makes such an object again, as when it goes with its namespace.
+    // Of the controllers' writes, only deletions of objects that no controller creates again are recorded. So an undo
+    // can bring back the content of a deleted namespace.
     let is_loss = || {
         is_deletion
             && object.controller_uid().is_none()
@@ -48,7 +49,7 @@ pub(crate) fn of_write(
     }))
 }
 
-/// An undo must not run such an object again.
+/// Whether a Job or a pod has finished. Its cleanup is not recorded, because an undo would run it again.
 fn has_ended(kind: &str, object: &Object) -> bool {
     match kind {
         "Job" => ["Complete", "Failed"].into_iter().any(|end| condition::is_true(object, end)),

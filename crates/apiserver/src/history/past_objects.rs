@@ -1,4 +1,5 @@
-//! Shows objects as they were: as before their next change, or else as they are, if they are old enough.
+//! Lists objects as they were at a moment. An object that has changed since is taken from the record of its first
+//! later change. Any other is shown as it is now, unless it was created after that moment.
 
 use jiff::Timestamp;
 use xebec_api::error::{ApiError, bad_request};
@@ -69,8 +70,8 @@ pub(super) async fn list(
     Ok(answer)
 }
 
-/// What a controller has made has no record, so only its age tells whether it existed. A revision has the time of
-/// the last changes up to it.
+/// The time of a moment. For a revision, it is that of the last changes up to it. Objects that controllers create
+/// have no record, so only their creation time tells whether they existed.
 async fn time_of(reader: &HistoryReader<'_>, moment: Moment) -> Result<Timestamp, ApiError> {
     let revision = match moment {
         Moment::Time(time) => return Ok(time),

@@ -1,7 +1,7 @@
 //! Reads the records that a user may see. No question gets a record in any other way.
 //!
-//! The rights are those for the objects themselves, as of now. They are rights in today's namespace, so the records
-//! of an earlier one with that name need the rights in all namespaces.
+//! A user may see the records of the objects that the user may read now. A deleted namespace of the same name may
+//! have been another tenant's, so its records need the right to read in all namespaces.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -24,7 +24,7 @@ use crate::{AccessRequest, ApiServer, RequestContext, Target};
 
 pub(super) const INCOMPLETE: &str =
     "this master lacks a part of the history, and is asking the others for it";
-/// What remembering an object takes beside its JSON.
+/// The memory of an entry of [`RewoundObjects`] beside its JSON.
 const KEY_BYTES: usize = 256;
 
 pub(super) struct HistoryReader<'a> {
@@ -87,7 +87,7 @@ impl<'a> HistoryReader<'a> {
         let mut next = Some(HistoryQuery { selection, ..self.query.clone() });
         let mut is_incomplete = false;
         if let (RecordSelection::Gaps, Some(query)) = (selection, &mut next) {
-            // The gap of a change may be newer than this state.
+            // Read gaps up to the newest revision: a change that was just forgotten may have left a later gap.
             query.revisions.end = self.server.state().revision() + 1;
         }
         while let Some(query) = next {

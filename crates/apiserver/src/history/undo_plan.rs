@@ -50,7 +50,8 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
     Ok(plan)
 }
 
-/// The plan would delete everything, such as what an undo of the namespace's deletion has just brought back.
+/// Refuses a moment before the namespace was created. That plan would delete all its objects, even those that an undo
+/// of the namespace's deletion has just brought back.
 async fn check_namespace_existed(reader: &HistoryReader<'_>) -> Result<(), ApiError> {
     let query =
         HistoryQuery { resources: Some(vec![NAMESPACES.to_owned()]), name: None, ..reader.query.clone() };
@@ -88,7 +89,7 @@ async fn decide(
 ) -> Result<UndoDecision, ApiError> {
     let present = reader.state.get(key).map(codec::decode).transpose()?;
     let mut versions = [present, wanted.map(|json| codec::decode_at(&json, 0)).transpose()?];
-    // Its controller follows the owner.
+    // An undo of a namespace skips controlled objects: their controllers adjust them once the owners are back.
     let is_controlled = |object: &Object| reader.target.is_none() && object.controller_uid().is_some();
     if versions.iter().flatten().all(is_controlled) {
         return Ok(UndoDecision::Unchanged);

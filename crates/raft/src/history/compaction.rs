@@ -7,7 +7,7 @@ use xebec_history::{HistoryIndex, IndexEntry};
 
 use super::segments::{FrameAge, FrameLocation, SegmentFiles};
 
-/// A step reads the whole index, so a large history takes larger steps and not more of them.
+/// About how many steps a compaction may take. Each reads the whole index, so a large history takes larger ones.
 const MAX_STEPS: usize = 32;
 const MIN_SEGMENTS_PER_STEP: usize = 4;
 

@@ -18,7 +18,7 @@ pub(crate) struct HistoryFolder {
     files: SegmentFiles,
     batch_bytes: usize,
     index: HistoryIndex<FrameLocation>,
-    /// Each of these revisions has its record, is in a gap, or needs neither.
+    /// The revisions that are accounted for: each has a record, is covered by a gap, or was no change to record.
     pub(super) seen: RangeSet<u64>,
 }
 
@@ -67,7 +67,8 @@ impl HistoryFolder {
         Ok(HistoryPage { records, next, is_incomplete: self.seen.gaps(&query.revisions).next().is_some() })
     }
 
-    /// The gap for missing revisions. Their changes are older than the next record.
+    /// The cluster-wide gap that covers missing revisions. Their times are unknown, so it gets that of the next
+    /// record.
     pub(super) fn gap_for(&self, missing: &Range<u64>) -> HistoryRecord {
         let (later, _) = self.index.select(&HistoryQuery::copy(missing.end..u64::MAX));
         let time = later
@@ -105,7 +106,7 @@ impl HistoryFolder {
     /// Frees a part of the space of forgotten records. Returns whether more is left.
     pub(super) fn compact(&mut self) -> io::Result<bool> {
         let outcome = compaction::step(&mut self.files, &mut self.index);
-        // On a full disk, too, this deletes the segments that the step has emptied.
+        // Sync even after a failed step: that deletes the emptied segments, which a full disk needs most.
         self.sync()?;
         outcome
     }

@@ -19,7 +19,7 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
 
 const MANIFEST: &str = "manifest";
-/// The last of a disk's space belongs to the log and the state.
+/// The free space below which the history writes nothing. The rest is for the log and the state.
 const MIN_FREE_BYTES: u64 = 24 << 20;
 const CIPHER_CONTEXT: &[u8] = b"history";
 const LENGTH_BYTES: usize = size_of::<u32>();
@@ -31,7 +31,8 @@ pub(super) struct FrameLocation {
     pub(super) offset: u32,
 }
 
-/// Each age has its own segments, so that the frames of a segment tend to be forgotten together.
+/// Whether a frame is new or has outlived others. Each age has its own segments, so that the frames of a segment tend
+/// to be forgotten together.
 #[derive(Clone, Copy)]
 pub(super) enum FrameAge {
     /// New changes.
@@ -140,7 +141,7 @@ impl SegmentFiles {
         let mut options = OpenOptions::new();
         options.write(true).create(true).truncate(offset == 0).mode(PRIVATE_MODE);
         let file = options.open(self.segment_path(segment))?;
-        // A part of the frames may have taken the last of the disk.
+        // Cut a failed write off again, since its first part may have filled the disk.
         file.write_all_at(frames, offset.into()).inspect_err(|_| drop(file.set_len(offset.into())))?;
         let newest = self.newest.entry(segment).or_default();
         *newest = newest_revision.max(*newest);
@@ -196,7 +197,7 @@ impl SegmentFiles {
         unused.try_for_each(|segment| fs::remove_file(self.segment_path(segment)))
     }
 
-    /// A data folder that was removed or unmounted must not appear again.
+    /// Creates the history's folder, but not its parents: a removed or unmounted data folder must not appear again.
     fn create_folder(&self) -> io::Result<()> {
         if !self.path.exists() && self.path.parent().is_some_and(Path::exists) {
             create_private_folder(&self.path)?;
@@ -213,7 +214,7 @@ pub(super) fn check_room(path: &Path) -> io::Result<()> {
     if space::free_bytes(path)? < MIN_FREE_BYTES { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
 }
 
-/// Without an intact manifest, all that the segments hold counts.
+/// Reads the manifest. If it is missing or damaged, returns one under which every segment is read to its end.
 fn read_manifest(path: &Path) -> io::Result<SegmentManifest> {
     let sealed = if_found(fs::read(path.join(MANIFEST)))?.unwrap_or_default();
     if let Some(manifest) =

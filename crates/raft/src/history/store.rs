@@ -23,7 +23,8 @@ use crate::settings::RaftSettings;
 
 /// A queue of this size is written at once.
 const WRITE_BYTES: usize = 1 << 20;
-/// From here on, large changes become gaps of their objects, so that a flood of them costs nobody else anything.
+/// The size of the queue from which a large change is recorded only as a gap of its object. So a flood of large
+/// changes leaves room for everybody else's.
 const CROWDED_BYTES: usize = 48 << 20;
 const LARGE_CHANGE_BYTES: usize = 32 << 10;
 const MAX_QUEUE_BYTES: usize = 64 << 20;
@@ -32,7 +33,8 @@ const MAX_QUEUE_BYTES: usize = 64 << 20;
 #[derive(Default)]
 pub(crate) struct AppliedBatch {
     pub(crate) changes: Vec<AppliedChange>,
-    /// The revision after the last transaction that may be a change, although it has no author.
+    /// The revision of the last write through a master of an earlier release. Such a write names no author, so nobody
+    /// knows whether it belongs in the history.
     pub(crate) last_unattributed: Option<u64>,
 }
 
@@ -43,7 +45,7 @@ struct ChangeQueue {
     bytes: usize,
 }
 
-/// The default keeps nothing.
+/// The history's queue and its folder. The default value is switched off.
 #[derive(Default)]
 pub(crate) struct HistoryStore {
     state_dir: PathBuf,
@@ -56,7 +58,7 @@ pub(crate) struct HistoryStore {
     folder: Mutex<Option<HistoryFolder>>,
     pub(super) limits: OnceLock<HistoryLimits>,
     pub(super) has_work: Notify,
-    /// Opening the folder is what finds damage.
+    /// Notified after the folder was opened. That may have found damage, which the upkeep then repairs.
     pub(super) was_opened: Notify,
 }
 
@@ -111,7 +113,7 @@ impl HistoryStore {
         };
         let ChangeQueue { applied, revisions, .. } = std::mem::take(&mut *lock(&self.queue));
         let AppliedBatch { mut changes, last_unattributed } = applied;
-        // A start replays entries that the folder has.
+        // Skip what the folder has already: a start applies the end of the log again.
         changes.retain(|change| !folder.seen.contains(&change.revision()));
         let gap = last_unattributed
             .filter(|revision| !folder.seen.contains(revision))
@@ -150,13 +152,13 @@ impl HistoryStore {
     /// Makes all queued changes durable, as far as the disk allows.
     pub(crate) fn sync(&self) {
         if self.is_on() {
-            // The caller writes the state, which must go on.
+            // Contain a panic: the caller is the state's writer, which must not fail because of the history.
             let synced = catch_unwind(AssertUnwindSafe(|| self.with_folder(HistoryFolder::sync)));
             self.report(synced.unwrap_or_else(|_| Err(io::Error::other("it met a bug"))));
         }
     }
 
-    /// Waits for whoever uses the folder. Nobody does afterwards.
+    /// Switches the history off, and waits until nobody uses the folder.
     pub(crate) fn close(&self) {
         self.is_on.store(false, Ordering::Relaxed);
         *lock(&self.folder) = None;
@@ -174,7 +176,7 @@ impl HistoryStore {
         read().or_else(|_| read())
     }
 
-    /// All records up to a revision, with a gap for what is missing. They never make a backup fail.
+    /// All records up to a revision, for a backup. What is missing or unreadable becomes a gap, so this never fails.
     pub(crate) fn export(&self, revision: u64) -> impl Iterator<Item = HistoryRecord> {
         let pages =
             std::iter::successors(Some(self.export_page(&HistoryQuery::copy(0..revision + 1))), |page| {
@@ -183,7 +185,8 @@ impl HistoryStore {
         pages.flat_map(|page| page.records)
     }
 
-    /// The records are followed by all later gaps, which may stand for some of them.
+    /// One page of an export. After the wanted records come the gaps with later revisions, because such a gap may
+    /// cover wanted records that were forgotten.
     pub(super) fn export_page(&self, query: &HistoryQuery) -> HistoryPage {
         let Range { start, end } = query.revisions;
         let is_copy = query.selection == RecordSelection::Copy;
@@ -208,7 +211,8 @@ impl HistoryStore {
         })
     }
 
-    /// Stores an export as the whole history up to a revision. Without any record, nothing is known.
+    /// Stores an export as the whole history up to a revision. An empty export, as from an earlier release, leaves
+    /// those revisions missing.
     pub(crate) fn import(&self, records: Vec<HistoryRecord>, revision: u64) -> io::Result<()> {
         self.fill(|folder| {
             folder.seen.extend((!records.is_empty()).then_some(0..revision + 1));
@@ -239,7 +243,7 @@ impl HistoryStore {
     }
 }
 
-/// After a panic, the folder is read anew.
+/// Locks a mutex even if it is poisoned. A panic leaves the folder's slot empty, so the next use reads it anew.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -26,7 +26,7 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 const PEER_PATIENCE: Duration = Duration::from_secs(600);
 /// With less free space, the history stops growing, long before the store refuses writes.
 const LOW_FREE_BYTES: u64 = 512 << 20;
-/// What it may take even then.
+/// How much the history may still grow once the disk is low.
 const MIN_ROOM_BYTES: u64 = 4 << 20;
 
 /// How much history a master keeps.
@@ -38,7 +38,7 @@ pub struct HistoryLimits {
     pub bytes: u64,
 }
 
-/// While the disk is low, about the size that the history had when that began.
+/// The limit of the history while the disk is low: its size when the disk became low, plus [`MIN_ROOM_BYTES`].
 #[derive(Default)]
 struct LowDiskCeiling(Option<u64>);
 
@@ -153,7 +153,7 @@ impl RaftHandle {
         let start = missing.start;
         let ask = |(&id, member)| async move { (id, member, self.ask_for_history(id, member, start).await) };
         let mut answers = join_all(peers.map(ask).collect::<Vec<_>>()).await;
-        // A copy has the gaps of its source.
+        // Try the master with the longest complete history first, because a copy inherits the gaps of its source.
         answers.sort_by_key(|(.., page)| page.as_ref().map_or(u64::MAX, |page| page.complete_after));
         for (id, member, page) in answers {
             match async { self.copy_history(id, member, page?, &missing).await }.await {
@@ -172,8 +172,8 @@ impl RaftHandle {
         }
     }
 
-    /// Returns whether that master had any of the revisions. It copies later records too, since a gap among them
-    /// may stand for these.
+    /// Copies another master's records, and returns whether it had any of the missing revisions. Later records are
+    /// copied too, since a gap among them may cover the missing ones.
     async fn copy_history(
         &self,
         id: u64,
