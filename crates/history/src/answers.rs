@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use xebec_api::object::Object;
-use xebec_state::Key;
+use xebec_state::{ChangeAuthor, Key};
 
 use crate::diff::compare;
 use crate::record::HistoryRecord;
@@ -52,13 +52,23 @@ pub enum WriteAction {
 }
 
 impl WriteAction {
-    /// The verb for a plan, and the one for a report.
+    /// The verb for a plan, such as "create".
     #[must_use]
-    pub fn verbs(self) -> [&'static str; 2] {
+    pub fn verb(self) -> &'static str {
         match self {
-            Self::Create => ["create", "created"],
-            Self::Update => ["change", "changed"],
-            Self::Delete => ["delete", "deleted"],
+            Self::Create => "create",
+            Self::Update => "change",
+            Self::Delete => "delete",
+        }
+    }
+
+    /// The verb for a report, such as "created".
+    #[must_use]
+    pub fn past_verb(self) -> &'static str {
+        match self {
+            Self::Create => "created",
+            Self::Update => "changed",
+            Self::Delete => "deleted",
         }
     }
 }
@@ -81,9 +91,13 @@ pub struct ObjectName {
 impl ObjectName {
     pub(crate) fn new(key: &Key, kind: &str) -> Self {
         let (group, resource) = key.resource.split_once('/').unwrap_or(("", &key.resource));
-        let [group, resource, kind, namespace, name] =
-            [group, resource, kind, &key.namespace, &key.name].map(str::to_owned);
-        Self { group, resource, kind, namespace, name }
+        Self {
+            group: group.to_owned(),
+            resource: resource.to_owned(),
+            kind: kind.to_owned(),
+            namespace: key.namespace.to_string(),
+            name: key.name.to_string(),
+        }
     }
 }
 
@@ -141,9 +155,7 @@ impl From<HistoryRecord> for ObjectChange {
             (None, _) => (WriteAction::Create, ObjectDiff::default()),
             (_, None) => (WriteAction::Delete, ObjectDiff::default()),
         };
-        let user = record.author.user;
-        let impersonator = record.author.impersonator;
-        let client = record.author.client;
+        let ChangeAuthor { user, impersonator, client, .. } = record.author;
         Self { revision: record.revision, time, user, impersonator, client, action, target, diff }
     }
 }

@@ -46,8 +46,7 @@ impl AppliedChange {
             _ => stored_namespace(state, &key.namespace).cloned(),
         };
         let revision = state.revision() + 1;
-        let scope = RecordScope::Change;
-        Some(Self { revision, scope, author, key, stored_namespace, before, after })
+        Some(Self { revision, scope: RecordScope::Change, author, key, stored_namespace, before, after })
     }
 
     /// The memory that it holds.
@@ -80,7 +79,8 @@ impl AppliedChange {
 
     fn into_record(self, namespace_uid: &str) -> Option<HistoryRecord> {
         let Self { revision, scope, author, key, before, after, .. } = self;
-        let [mut before, mut after] = [before, after].map(|object| object.as_deref().map(remembered_form));
+        let mut before = before.as_deref().map(remembered_form);
+        let mut after = after.as_deref().map(remembered_form);
         // The write that sets `deletionTimestamp` is recorded as the deletion. Later writes only carry it out.
         if before.as_deref().is_some_and(is_terminating) {
             return None;
@@ -90,7 +90,7 @@ impl AppliedChange {
             return None;
         }
         if *key.resource == *SECRETS {
-            [before, after] = secret_values::hide([before, after]);
+            secret_values::hide(&mut before, &mut after);
         }
         Some(HistoryRecord {
             revision,

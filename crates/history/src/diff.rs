@@ -79,8 +79,8 @@ impl ObjectDiff {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let old = before.map(text);
         let new = after.map(text);
-        let [before, after] = [(&old, &new), (&new, &old)]
-            .map(|(own, other)| Some(excerpt(own.as_ref()?, other.as_deref().unwrap_or_default())));
+        let before = old.as_ref().map(|old| excerpt(old, new.as_deref().unwrap_or_default()));
+        let after = new.as_ref().map(|new| excerpt(new, old.as_deref().unwrap_or_default()));
         self.fields.push(FieldChange { path, before, after });
     }
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
+use std::ops::Range;
 
 use crate::query::{HistoryQuery, Moment, RecordSelection};
 use crate::record::{HistoryRecord, RecordScope};
@@ -30,9 +31,16 @@ pub struct IndexEntry<L> {
     pub location: L,
 }
 
+/// What identifies a record, and orders the index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RecordId {
+    revision: u64,
+    scope: RecordScope,
+}
+
 impl<L> IndexEntry<L> {
-    pub(crate) fn id(&self) -> (u64, RecordScope) {
-        (self.revision, self.scope)
+    pub(crate) fn id(&self) -> RecordId {
+        RecordId { revision: self.revision, scope: self.scope }
     }
 
     pub(crate) fn charged_bytes(&self) -> u64 {
@@ -58,12 +66,16 @@ pub struct HistoryIndex<L> {
 impl<L> HistoryIndex<L> {
     /// Makes an entry for [`Self::extend`].
     pub fn entry(&self, record: &HistoryRecord, bytes: u32, location: L) -> IndexEntry<L> {
-        let [resource, namespace, name] =
-            [&record.resource, &record.namespace, &record.name].map(|text| self.hash(text));
-        let revision = record.revision;
-        let scope = record.scope();
-        let time_ms = record.author.time_ms;
-        IndexEntry { revision, scope, time_ms, resource, namespace, name, bytes, location }
+        IndexEntry {
+            revision: record.revision,
+            scope: record.scope(),
+            time_ms: record.author.time_ms,
+            resource: self.hash(&record.resource),
+            namespace: self.hash(&record.namespace),
+            name: self.hash(&record.name),
+            bytes,
+            location,
+        }
     }
 
     /// Adds entries in any order.
@@ -87,7 +99,7 @@ impl<L> HistoryIndex<L> {
     /// Whether a record is known.
     #[must_use]
     pub fn contains(&self, record: &HistoryRecord) -> bool {
-        let id = (record.revision, record.scope());
+        let id = RecordId { revision: record.revision, scope: record.scope() };
         self.entries.last().is_some_and(|last| id <= last.id())
             && self.entries.binary_search_by_key(&id, IndexEntry::id).is_ok()
     }
@@ -116,8 +128,7 @@ impl<L> HistoryIndex<L> {
     /// The entries of one page, and the query for the next.
     #[must_use]
     pub fn select(&self, query: &HistoryQuery) -> (Vec<&IndexEntry<L>>, Option<HistoryQuery>) {
-        let start = query.revisions.start;
-        let end = query.revisions.end;
+        let Range { start, end } = query.revisions;
         let position = |revision| self.entries.partition_point(|entry| entry.revision < revision);
         let mut matches =
             self.entries[position(start.min(end))..position(end)].iter().filter(self.matcher(query));
@@ -125,8 +136,9 @@ impl<L> HistoryIndex<L> {
         let mut page = Vec::<&IndexEntry<L>>::new();
         let mut bytes = 0;
         while let Some(entry) = if is_forward { matches.next() } else { matches.next_back() } {
-            if let Some(last) =
-                page.last().filter(|last| bytes >= PAGE_BYTES && last.revision != entry.revision)
+            if let Some(last) = page.last()
+                && bytes >= PAGE_BYTES
+                && last.revision != entry.revision
             {
                 let revisions = if is_forward { last.revision + 1..end } else { start..last.revision };
                 return (page, Some(HistoryQuery { revisions, ..query.clone() }));
@@ -147,12 +159,17 @@ impl<L> HistoryIndex<L> {
                 RecordSelection::Gaps => entry.scope != RecordScope::Change,
                 RecordSelection::Copy => true,
             };
-            has_type
-                && query.after.is_none_or(|moment| entry.is_after(moment))
-                && (entry.scope == RecordScope::Cluster || namespace.is_none_or(|it| it == entry.namespace))
-                && (entry.scope >= RecordScope::Namespace
-                    || name.is_none_or(|it| it == entry.name)
-                        && resources.as_ref().is_none_or(|it| it.contains(&entry.resource)))
+            let has_namespace = || namespace.is_none_or(|it| it == entry.namespace);
+            let has_object = || {
+                name.is_none_or(|it| it == entry.name)
+                    && resources.as_ref().is_none_or(|it| it.contains(&entry.resource))
+            };
+            let is_concerned = || match entry.scope {
+                RecordScope::Cluster => true,
+                RecordScope::Namespace => has_namespace(),
+                RecordScope::Object | RecordScope::Change => has_namespace() && has_object(),
+            };
+            has_type && query.after.is_none_or(|moment| entry.is_after(moment)) && is_concerned()
         }
     }
 

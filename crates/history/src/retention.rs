@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::index::{HistoryIndex, IndexEntry};
+use crate::index::{HistoryIndex, IndexEntry, RecordId};
 use crate::record::RecordScope;
 
 const MIN_SHARE_BYTES: u64 = 64 << 10;
@@ -25,25 +25,37 @@ pub struct PlannedGap<L> {
 pub struct EvictionPlan<L> {
     /// Empty if everything stays.
     pub gaps: Vec<PlannedGap<L>>,
-    forgotten: Vec<(u64, RecordScope)>,
+    forgotten: Vec<RecordId>,
+}
+
+/// Whose share a record counts against, by the hashes of the index.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum ShareOwner {
+    /// The record is a gap of the whole that is being shared out.
+    Nobody,
+    Namespace(u64),
+    Object {
+        resource: u64,
+        name: u64,
+    },
 }
 
 impl<L: Copy> EvictionPlan<L> {
     /// Keeps about `bytes`, and nothing from before `oldest_ms`.
     #[must_use]
     pub fn new(index: &HistoryIndex<L>, bytes: u64, oldest_ms: i64) -> Self {
-        let is_wide_gap = |entry: &IndexEntry<L>| entry.scope == RecordScope::Cluster;
+        let is_cluster_gap = |entry: &IndexEntry<L>| entry.scope == RecordScope::Cluster;
         let newest_gap = index.newest_cluster_gap();
         // Drop the cluster-wide gaps that the newest one covers.
         let (repeated, entries): (Vec<&IndexEntry<L>>, Vec<_>) = index.entries.iter().partition(|it| {
-            is_wide_gap(it)
+            is_cluster_gap(it)
                 && newest_gap.is_some_and(|gap| it.revision < gap.revision && it.time_ms <= gap.time_ms)
         });
         let mut plan =
             Self { gaps: Vec::new(), forgotten: repeated.into_iter().map(IndexEntry::id).collect() };
         let (expired, current): (Vec<&IndexEntry<L>>, _) =
             entries.into_iter().partition(|it| it.time_ms < oldest_ms);
-        if !expired.iter().all(|entry| is_wide_gap(entry)) {
+        if !expired.iter().all(|entry| is_cluster_gap(entry)) {
             plan.forget(&expired, RecordScope::Cluster);
         }
         plan.fit(current, bytes, RecordScope::Cluster);
@@ -87,11 +99,19 @@ impl<L: Copy> EvictionPlan<L> {
         let is_cluster = scope == RecordScope::Cluster;
         let narrower = if is_cluster { RecordScope::Namespace } else { RecordScope::Object };
         let owner = |it: &IndexEntry<L>| {
-            (it.scope != scope).then_some(if is_cluster { (it.namespace, 0) } else { (it.resource, it.name) })
+            if it.scope == scope {
+                ShareOwner::Nobody
+            } else if is_cluster {
+                ShareOwner::Namespace(it.namespace)
+            } else {
+                ShareOwner::Object { resource: it.resource, name: it.name }
+            }
         };
         let mut sizes = HashMap::<_, u64>::new();
-        entries.iter().for_each(|entry| *sizes.entry(owner(entry)).or_default() += entry.charged_bytes());
-        let room = bytes.saturating_sub(sizes.remove(&None).unwrap_or(0));
+        for entry in &entries {
+            *sizes.entry(owner(entry)).or_default() += entry.charged_bytes();
+        }
+        let room = bytes.saturating_sub(sizes.remove(&ShareOwner::Nobody).unwrap_or(0));
         let share = fair_share(sizes.values().copied().collect(), room).max(MIN_SHARE_BYTES);
         let mut large: BTreeMap<_, _> = sizes
             .into_iter()
@@ -99,7 +119,12 @@ impl<L: Copy> EvictionPlan<L> {
             .map(|(owner, _)| (owner, Vec::new()))
             .collect();
         let mut kept = Vec::new();
-        entries.into_iter().for_each(|entry| large.get_mut(&owner(entry)).unwrap_or(&mut kept).push(entry));
+        for entry in entries {
+            match large.get_mut(&owner(entry)) {
+                Some(group) => group.push(entry),
+                None => kept.push(entry),
+            }
+        }
         for group in large.into_values() {
             kept.extend(self.fit(group, share, narrower));
         }
@@ -108,6 +133,7 @@ impl<L: Copy> EvictionPlan<L> {
         kept
     }
 
+    /// Replaces these entries with one gap of `scope`.
     fn forget(&mut self, entries: &[&IndexEntry<L>], scope: RecordScope) {
         // The new gap takes the revision of the newest record of a narrower scope. At the revision of an existing gap
         // of this scope it would count as a duplicate, and its later time would be lost.

@@ -10,23 +10,25 @@ use xebec_model::field::{Field, FieldType, Map};
 use xebec_model::object::metadata::{ANNOTATIONS, LABELS};
 use xebec_model::secret;
 
-/// What stands for a value before and after the change.
-const MARKS: [&str; 2] = ["(old value)", "(new value)"];
+/// Replaces both versions with ones that hold no value.
+pub(crate) fn hide(before: &mut Option<Bytes>, after: &mut Option<Bytes>) {
+    let parse = |json: &Bytes| Object::from_json(json).unwrap_or_default();
+    let old = before.as_ref().map(parse);
+    let new = after.as_ref().map(parse);
+    *before = old.as_ref().map(|old| without_values(old, new.as_ref(), "(old value)"));
+    *after = new.as_ref().map(|new| without_values(new, old.as_ref(), "(new value)"));
+}
 
-pub(crate) fn hide(versions: [Option<Bytes>; 2]) -> [Option<Bytes>; 2] {
-    let secrets = versions.map(|json| json.map(|json| Object::from_json(&json).unwrap_or_default()));
-    [0, 1].map(|side| {
-        let own = secrets[side].as_ref()?;
-        let other = secrets[1 - side].as_ref();
-        let metadata = json!({"name": own.name(), "namespace": own.namespace(), "uid": own.uid()});
-        let mut hidden = Object::from_typed(&json!({
-            "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": secret::IMMUTABLE.get(own),
-        }));
-        mark_changed_keys(secret::DATA, own, other, MARKS[side], &mut hidden);
-        mark_changed_keys(ANNOTATIONS, own, other, MARKS[side], &mut hidden);
-        mark_changed_keys(LABELS, own, other, MARKS[side], &mut hidden);
-        Some(hidden.to_json().into())
-    })
+/// One version with only the keys in which it differs from the other, each with `mark` as its value.
+fn without_values(own: &Object, other: Option<&Object>, mark: &str) -> Bytes {
+    let metadata = json!({"name": own.name(), "namespace": own.namespace(), "uid": own.uid()});
+    let mut hidden = Object::from_typed(&json!({
+        "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": secret::IMMUTABLE.get(own),
+    }));
+    mark_changed_keys(secret::DATA, own, other, mark, &mut hidden);
+    mark_changed_keys(ANNOTATIONS, own, other, mark, &mut hidden);
+    mark_changed_keys(LABELS, own, other, mark, &mut hidden);
+    hidden.to_json().into()
 }
 
 fn mark_changed_keys<T: FieldType>(

@@ -54,16 +54,18 @@ pub fn revert(object: Option<&Bytes>, change: &HistoryRecord) -> Option<Bytes> {
     if object == change.after.as_ref() {
         return change.before.clone();
     }
-    match [object, change.after.as_ref(), change.before.as_ref()].map(|json| Object::from_json(json?).ok()) {
-        [Some(mut object), Some(after), Some(before)]
-            if object.uid() == after.uid()
-                && [&after, &before].map(Object::api_version) == [object.api_version(); 2] =>
-        {
-            revert_fields(object.as_map_mut(), after.as_map(), before.as_map());
-            Some(object.to_json().into())
-        }
-        _ => change.before.clone(),
+    let parse = |json: Option<&Bytes>| Object::from_json(json?).ok();
+    if let Some(mut object) = parse(object)
+        && let Some(after) = parse(change.after.as_ref())
+        && let Some(before) = parse(change.before.as_ref())
+        && object.uid() == after.uid()
+        && object.api_version() == after.api_version()
+        && object.api_version() == before.api_version()
+    {
+        revert_fields(object.as_map_mut(), after.as_map(), before.as_map());
+        return Some(object.to_json().into());
     }
+    change.before.clone()
 }
 
 fn revert_fields(present: &mut Map<String, Value>, after: &Map<String, Value>, before: &Map<String, Value>) {
@@ -91,7 +93,8 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
         UndoDecision::Write(Box::new(UndoStep { action, target, object: embed(&object), diff, warnings }))
     };
     let is_terminating = present.as_ref().is_some_and(Object::is_terminating);
-    match (present.filter(|_| !is_terminating), wanted) {
+    let present = if is_terminating { None } else { present };
+    match (present, wanted) {
         (None, None) => UndoDecision::Unchanged,
         _ if *key.resource == *SECRETS => {
             UndoDecision::Refused("is not taken back: the history keeps no values of Secrets")

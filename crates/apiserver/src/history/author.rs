@@ -33,7 +33,8 @@ pub(crate) fn of_write(
             && !TRANSIENT_KINDS.contains(&kind)
             && (kind, object.name()) != ("ConfigMap", "kube-root-ca.crt")
     };
-    if is_progress || ctx.is_internal || ctx.user.node().is_some() || ctx.fence.is_some() && !is_loss() {
+    let is_by_controller = ctx.fence.is_some();
+    if is_progress || ctx.is_internal || ctx.user.node().is_some() || (is_by_controller && !is_loss()) {
         return None;
     }
     let program = ctx.user_agent.as_ref().and_then(|agent| agent.to_str().ok()?.split_whitespace().next());

@@ -50,9 +50,15 @@ pub(super) async fn list(
     let mut bytes = 0;
     for (key, json) in past.known {
         tokio::task::consume_budget().await;
-        let Some(json) = json.filter(|_| filter.matches_key(&key.namespace, &key.name)) else { continue };
+        let Some(json) = json else { continue };
+        if !filter.matches_key(&key.namespace, &key.name) {
+            continue;
+        }
         let stored = codec::decode_at(&remembered_form(&json), 0)?;
-        let is_unchanged = matches!((moment, reader.state.get(&key)), (Moment::Revision(revision), Some(now)) if now.revision <= revision);
+        let is_unchanged = match moment {
+            Moment::Revision(revision) => reader.state.get(&key).is_some_and(|now| now.revision <= revision),
+            Moment::Time(_) => false,
+        };
         let is_newer =
             !is_unchanged && CREATION_TIMESTAMP.find(&stored).is_some_and(|created| created > time);
         if is_newer || stored.is_terminating() {

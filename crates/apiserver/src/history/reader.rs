@@ -63,8 +63,11 @@ impl<'a> HistoryReader<'a> {
             _ => non_empty(&wanted.namespace),
         };
         let uid = namespace.as_ref().and_then(|name| namespace_uid(&state, name));
-        let only_namespace = uid.filter(|_| !request.earlier_namespaces).map(str::to_owned);
-        let rights_in = namespace.as_deref().filter(|_| only_namespace.is_some()).unwrap_or_default();
+        let only_namespace = if request.earlier_namespaces { None } else { uid.map(str::to_owned) };
+        let rights_in = match &namespace {
+            Some(name) if only_namespace.is_some() => name.as_str(),
+            _ => "",
+        };
         let resources = readable_resources(server, ctx, &state, target.as_ref(), rights_in)?;
         ctx.audit.record_authorization(true);
         let query = HistoryQuery {
@@ -84,12 +87,13 @@ impl<'a> HistoryReader<'a> {
         selection: RecordSelection,
         mut visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
     ) -> Result<bool, ApiError> {
-        let mut next = Some(HistoryQuery { selection, ..self.query.clone() });
-        let mut is_incomplete = false;
-        if let (RecordSelection::Gaps, Some(query)) = (selection, &mut next) {
+        let mut query = HistoryQuery { selection, ..self.query.clone() };
+        if selection == RecordSelection::Gaps {
             // Read gaps up to the newest revision: a change that was just forgotten may have left a later gap.
             query.revisions.end = self.server.state().revision() + 1;
         }
+        let mut next = Some(query);
+        let mut is_incomplete = false;
         while let Some(query) = next {
             let page = self.read_page(query).await?;
             is_incomplete |= page.is_incomplete;
@@ -97,7 +101,10 @@ impl<'a> HistoryReader<'a> {
                 record.scope() == RecordScope::Cluster
                     || self.only_namespace.as_ref().is_none_or(|uid| *uid == record.namespace_uid)
             });
-            next = visible.try_for_each(&mut visit).continue_value().and(page.next);
+            if visible.try_for_each(&mut visit).is_break() {
+                break;
+            }
+            next = page.next;
         }
         Ok(is_incomplete)
     }
@@ -125,9 +132,13 @@ impl<'a> HistoryReader<'a> {
         let size = |object: &Option<Bytes>| KEY_BYTES + object.as_ref().map_or(0, Bytes::len);
         let take_back = |change: HistoryRecord| {
             let key = change.key();
-            let later = objects.known.remove(&key).inspect(|later| bytes -= size(later));
-            let later =
-                later.unwrap_or_else(|| self.state.get(&key).map(|entry| remembered_form(&entry.value)));
+            let later = match objects.known.remove(&key) {
+                Some(later) => {
+                    bytes -= size(&later);
+                    later
+                }
+                None => self.state.get(&key).map(|entry| remembered_form(&entry.value)),
+            };
             let earlier = step(later.as_ref(), &change);
             bytes += size(&earlier);
             objects.known.insert(key, earlier);

@@ -87,11 +87,11 @@ async fn decide(
     key: &Key,
     wanted: Option<Bytes>,
 ) -> Result<UndoDecision, ApiError> {
-    let present = reader.state.get(key).map(codec::decode).transpose()?;
-    let mut versions = [present, wanted.map(|json| codec::decode_at(&json, 0)).transpose()?];
+    let mut present = reader.state.get(key).map(codec::decode).transpose()?;
+    let mut wanted = wanted.map(|json| codec::decode_at(&json, 0)).transpose()?;
     // An undo of a namespace skips controlled objects: their controllers adjust them once the owners are back.
     let is_controlled = |object: &Object| reader.target.is_none() && object.controller_uid().is_some();
-    if versions.iter().flatten().all(is_controlled) {
+    if present.iter().chain(&wanted).all(is_controlled) {
         return Ok(UndoDecision::Unchanged);
     }
     let kinds = reader.server.kinds(&reader.state);
@@ -101,15 +101,14 @@ async fn decide(
     else {
         return Ok(UndoDecision::Refused("has no definition: bring its CustomResourceDefinition back first"));
     };
-    for object in versions.iter_mut().flatten() {
+    for object in present.iter_mut().chain(&mut wanted) {
         *object = reader.server.served_kinds().convert_one(row, std::mem::take(object)).await?;
     }
-    let [present, mut wanted] = versions;
     let is_new_service = present.is_none() && row.built_in_kind() == Some("Service");
     let is_moved =
         is_new_service && wanted.as_mut().is_some_and(|it| allocation::give_up_taken(&reader.state, it));
     let mut decision = undo::decide(&reader.state, key, present, wanted);
-    if let (UndoDecision::Write(step), true) = (&mut decision, is_moved) {
+    if is_moved && let UndoDecision::Write(step) = &mut decision {
         step.warnings
             .push("another Service has its address or a node port now, so it gets a new one".to_owned());
     }

@@ -108,7 +108,7 @@ fn print_changes(session: &Session, changes: &[ObjectChange], out: &mut Output) 
             change.time.to_zoned(now.time_zone().clone()).strftime("%F %T").to_string(),
             format!("{sender}{}", change.user),
             change.client.clone(),
-            format!("{} {}", change.action.verbs()[1], object_reference(&change.target)),
+            format!("{} {}", change.action.past_verb(), object_reference(&change.target)),
         ];
         cells[skipped..].to_vec()
     };

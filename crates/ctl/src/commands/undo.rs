@@ -64,7 +64,7 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
     for step in &plan.steps {
         let name = object_reference(&step.target);
         match execute(&session, step).await {
-            Ok(()) => out.line(format!("{name} {}{}", step.action.verbs()[1], args.dry_run.suffix()))?,
+            Ok(()) => out.line(format!("{name} {}{}", step.action.past_verb(), args.dry_run.suffix()))?,
             Err(error) if is_named => return Err(error),
             Err(error) => {
                 out.error(&format!("{name}: {}", error_hints::format_error(&error)));
@@ -99,7 +99,7 @@ pub(crate) fn renew_preconditions(plan: &mut UndoPlan, newer: UndoPlan) {
 
 fn print_plan(plan: &UndoPlan, out: &mut Output) -> Result<()> {
     for step in &plan.steps {
-        out.line(format!("{} {}", step.action.verbs()[0], object_reference(&step.target)))?;
+        out.line(format!("{} {}", step.action.verb(), object_reference(&step.target)))?;
         print_diff(&step.diff, out)?;
         out.lines(step.warnings.iter().map(|warning| format!("    ! {warning}")))?;
     }

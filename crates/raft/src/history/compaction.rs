@@ -15,7 +15,9 @@ const MIN_SEGMENTS_PER_STEP: usize = 4;
 /// are left.
 pub(super) fn step(files: &mut SegmentFiles, index: &mut HistoryIndex<FrameLocation>) -> io::Result<bool> {
     let mut kept = BTreeMap::<u32, Vec<_>>::new();
-    index.entries_mut().for_each(|entry| kept.entry(entry.location.segment).or_default().push(entry));
+    for entry in index.entries_mut() {
+        kept.entry(entry.location.segment).or_default().push(entry);
+    }
     let mut sparse = Vec::new();
     for (segment, length) in files.lengths.clone() {
         let entries = kept.remove(&segment).unwrap_or_default();
@@ -30,9 +32,11 @@ pub(super) fn step(files: &mut SegmentFiles, index: &mut HistoryIndex<FrameLocat
         }
     }
     let count = MIN_SEGMENTS_PER_STEP.max(files.lengths.len() / MAX_STEPS);
-    let mut sparse = sparse.into_iter();
-    sparse.by_ref().take(count).try_for_each(|(segment, entries)| move_frames(files, segment, entries))?;
-    Ok(sparse.next().is_some())
+    let has_more = sparse.len() > count;
+    for (segment, entries) in sparse.into_iter().take(count) {
+        move_frames(files, segment, entries)?;
+    }
+    Ok(has_more)
 }
 
 fn move_frames(

@@ -58,8 +58,10 @@ pub(super) struct SegmentFiles {
     cipher: RecordCipher,
     segment_bytes: u32,
     pub(super) lengths: BTreeMap<u32, u32>,
-    /// For each [`FrameAge`], the segment that takes its frames. It may not exist yet.
-    active: [u32; 2],
+    /// The segment that takes [`FrameAge::Recent`] frames. It may not exist yet.
+    recent_segment: u32,
+    /// The same for [`FrameAge::Old`] ones.
+    old_segment: u32,
     newest: BTreeMap<u32, u64>,
     on_disk: SegmentManifest,
 }
@@ -80,7 +82,8 @@ impl SegmentFiles {
             cipher: cipher.clone(),
             segment_bytes,
             lengths: BTreeMap::new(),
-            active: [last, last + 1],
+            recent_segment: last,
+            old_segment: last + 1,
             newest: BTreeMap::new(),
             on_disk,
         };
@@ -95,7 +98,9 @@ impl SegmentFiles {
                 offset += bytes;
                 newest = record.revision.max(newest);
             }
-            files.lengths.extend((offset > 0).then_some((segment, offset)));
+            if offset > 0 {
+                files.lengths.insert(segment, offset);
+            }
             files.newest.insert(segment, newest);
             if offset < length {
                 seen.remove(0..files.on_disk.newest.get(&segment).map_or(u64::MAX, |newest| newest + 1));
@@ -127,7 +132,10 @@ impl SegmentFiles {
 
     /// Where the next frames of this age go.
     pub(super) fn end(&self, age: FrameAge) -> FrameLocation {
-        let segment = self.active[age as usize];
+        let segment = match age {
+            FrameAge::Recent => self.recent_segment,
+            FrameAge::Old => self.old_segment,
+        };
         FrameLocation { segment, offset: self.lengths.get(&segment).copied().unwrap_or(0) }
     }
 
@@ -155,13 +163,19 @@ impl SegmentFiles {
 
     /// From now on, no frames go to this segment.
     pub(super) fn close_segment(&mut self, segment: u32) {
-        let unused = self.active[0].max(self.active[1]) + 1;
-        self.active = self.active.map(|active| if active == segment { unused } else { active });
+        let unused = self.recent_segment.max(self.old_segment) + 1;
+        if segment == self.recent_segment {
+            self.recent_segment = unused;
+        } else if segment == self.old_segment {
+            self.old_segment = unused;
+        }
     }
 
     pub(super) fn read_record(&self, location: FrameLocation, bytes: u32) -> io::Result<HistoryRecord> {
-        let decoded = self.decode(&self.read(location, bytes)?);
-        Ok(decoded.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a record is damaged"))?.0)
+        match self.decode(&self.read(location, bytes)?) {
+            Some((record, _)) => Ok(record),
+            None => Err(io::Error::new(io::ErrorKind::InvalidData, "a record is damaged")),
+        }
     }
 
     pub(super) fn read(&self, location: FrameLocation, bytes: u32) -> io::Result<Vec<u8>> {

@@ -135,7 +135,7 @@ impl HistoryStore {
     /// Logs the first failure of a series, and returns whether this was a success.
     fn report(&self, outcome: io::Result<()>) -> bool {
         let was_failing = self.is_failing.swap(outcome.is_err(), Ordering::Relaxed);
-        if let (Err(error), false) = (&outcome, was_failing) {
+        if !was_failing && let Err(error) = &outcome {
             tracing::warn!(%error, "cannot write the history: this master will lack some changes");
         }
         outcome.is_ok()
@@ -171,6 +171,7 @@ impl HistoryStore {
         if_found(fs::remove_dir_all(self.state_dir.join(HISTORY_FOLDER))).map(drop)
     }
 
+    /// Reads one page. If that finds damage, a second attempt opens the folder anew and answers without that part.
     pub(super) fn read(&self, query: &HistoryQuery) -> io::Result<HistoryPage> {
         let read = || self.with_folder(|folder| folder.read(query));
         read().or_else(|_| read())
@@ -203,10 +204,9 @@ impl HistoryStore {
             Ok(page)
         });
         read.unwrap_or_else(|_| {
-            let gap = HistoryRecord::cluster_gap(
-                if is_copy { end } else { start } - 1,
-                Timestamp::now().as_millisecond(),
-            );
+            // The query for the later gaps starts where the export ends.
+            let export_end = if is_copy { end } else { start };
+            let gap = HistoryRecord::cluster_gap(export_end - 1, Timestamp::now().as_millisecond());
             HistoryPage { records: vec![gap], next: None, is_incomplete: true }
         })
     }
@@ -215,7 +215,9 @@ impl HistoryStore {
     /// those revisions missing.
     pub(crate) fn import(&self, records: Vec<HistoryRecord>, revision: u64) -> io::Result<()> {
         self.fill(|folder| {
-            folder.seen.extend((!records.is_empty()).then_some(0..revision + 1));
+            if !records.is_empty() {
+                folder.seen.insert(0..revision + 1);
+            }
             folder.add(records)
         })
     }
@@ -229,7 +231,8 @@ impl HistoryStore {
                 folder.add(page.records)?;
                 next = page.next;
             }
-            source.with_folder(|original| Ok(original.seen.clone())).map(|seen| folder.seen = seen)
+            folder.seen = source.with_folder(|original| Ok(original.seen.clone()))?;
+            Ok(())
         })
     }
 

@@ -45,9 +45,19 @@ struct LowDiskCeiling(Option<u64>);
 impl LowDiskCeiling {
     /// Returns how large the disk lets the history be.
     fn update(&mut self, used_bytes: u64, free_bytes: u64) -> u64 {
-        self.0 = (free_bytes < LOW_FREE_BYTES).then(|| self.0.unwrap_or(used_bytes + MIN_ROOM_BYTES));
-        self.0.unwrap_or(u64::MAX)
+        if free_bytes >= LOW_FREE_BYTES {
+            self.0 = None;
+            return u64::MAX;
+        }
+        *self.0.get_or_insert(used_bytes + MIN_ROOM_BYTES)
     }
+}
+
+/// Another master's answer to the request for the first page of missing records.
+struct PeerAnswer<'a> {
+    id: u64,
+    member: &'a Member,
+    page: Result<ReadHistoryResponse, Status>,
 }
 
 impl RaftNode {
@@ -146,17 +156,21 @@ impl RaftHandle {
         }
     }
 
+    /// Copies one range of missing revisions, or records it as a gap. With `waits_for_all`, it becomes a gap only
+    /// if every master has answered.
     async fn fill(&self, missing: Range<u64>, waits_for_all: bool) {
         let membership = self.membership();
         let mut have_all_answered = true;
         let peers = membership.nodes().filter(|(id, _)| **id != self.peers.own_id);
         let start = missing.start;
-        let ask = |(&id, member)| async move { (id, member, self.ask_for_history(id, member, start).await) };
+        let ask = |(&id, member)| async move {
+            PeerAnswer { id, member, page: self.ask_for_history(id, member, start).await }
+        };
         let mut answers = join_all(peers.map(ask).collect::<Vec<_>>()).await;
         // Try the master with the longest complete history first, because a copy inherits the gaps of its source.
-        answers.sort_by_key(|(.., page)| page.as_ref().map_or(u64::MAX, |page| page.complete_after));
-        for (id, member, page) in answers {
-            match async { self.copy_history(id, member, page?, &missing).await }.await {
+        answers.sort_by_key(|answer| answer.page.as_ref().map_or(u64::MAX, |page| page.complete_after));
+        for answer in answers {
+            match self.copy_history(answer, &missing).await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(status) => have_all_answered &= status.code() == Code::Unimplemented,
@@ -166,7 +180,9 @@ impl RaftHandle {
             // After a failure they are still missing in the next round.
             let _ = self
                 .with_history(|folder| {
-                    folder.add([folder.gap_for(&missing)]).map(|()| folder.seen.insert(missing))
+                    folder.add([folder.gap_for(&missing)])?;
+                    folder.seen.insert(missing);
+                    Ok(())
                 })
                 .await;
         }
@@ -174,13 +190,8 @@ impl RaftHandle {
 
     /// Copies another master's records, and returns whether it had any of the missing revisions. Later records are
     /// copied too, since a gap among them may cover the missing ones.
-    async fn copy_history(
-        &self,
-        id: u64,
-        member: &Member,
-        mut page: ReadHistoryResponse,
-        missing: &Range<u64>,
-    ) -> Result<bool, Status> {
+    async fn copy_history(&self, answer: PeerAnswer<'_>, missing: &Range<u64>) -> Result<bool, Status> {
+        let mut page = answer.page?;
         let ranges = page.seen.iter().map(|(&start, &end)| start.max(missing.start)..end);
         let seen: RangeSet<u64> = ranges.filter(|range| !range.is_empty()).collect();
         if !seen.overlaps(missing) {
@@ -191,13 +202,14 @@ impl RaftHandle {
             let records = records.map_err(io::Error::from)?;
             self.with_history(|folder| folder.add(records)).await?;
             let Some(next) = page.next_revision else { break };
-            page = self.ask_for_history(id, member, next).await?;
+            page = self.ask_for_history(answer.id, answer.member, next).await?;
         }
         let record_as_seen = |folder: &mut HistoryFolder| {
             folder.seen.extend(seen);
             folder.sync()
         };
-        Ok(self.with_history(record_as_seen).await.map(|()| true)?)
+        self.with_history(record_as_seen).await?;
+        Ok(true)
     }
 
     async fn ask_for_history(

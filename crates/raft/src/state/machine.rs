@@ -114,12 +114,11 @@ impl StateMachine {
         let halt = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("entry {id}: {why}"));
         let transaction = Transaction::decode(command.0.clone()).map_err(|error| halt(error.to_string()))?;
         let term = id.leader_id.term;
-        let change = self
-            .store
-            .history
-            .is_on()
-            .then(|| AppliedChange::new(&self.applied.state, &transaction))
-            .flatten();
+        let change = if self.store.history.is_on() {
+            AppliedChange::new(&self.applied.state, &transaction)
+        } else {
+            None
+        };
         let reply = self.applied.state.apply(&transaction, term).map_err(|error| halt(error.to_string()))?;
         if matches!(reply, TransactionReply::Applied { .. }) {
             self.for_history.changes.extend(change);

@@ -149,7 +149,7 @@ fn describe(facts: &ClusterFacts, change: &ObjectChange) -> String {
     };
     let deed = match change.action {
         WriteAction::Update => format!("changed {} in", name_fields(change)),
-        other => other.verbs()[1].to_owned(),
+        other => other.past_verb().to_owned(),
     };
     let remedy = match kind.as_str() {
         "Secret" => "; the history keeps no values of Secrets".to_owned(),

@@ -50,7 +50,7 @@ pub(super) fn view(frame: &PageFrame<'_>, write: &PendingWrite, state: &PageStat
 fn steps(plan: &UndoPlan) -> Markup {
     html! {
         @for step in &plan.steps { div.step {
-            p.row { span.badge.(tone(step.action)) { (step.action.verbs()[0]) } b { (step.target.kind) " " (step.target.name) } small { (step.target.namespace) } }
+            p.row { span.badge.(tone(step.action)) { (step.action.verb()) } b { (step.target.kind) " " (step.target.name) } small { (step.target.namespace) } }
             (field_diff(&step.diff))
             @for warning in &step.warnings { p.banner.waiting { (warning) } }
         } }

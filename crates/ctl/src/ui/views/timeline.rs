@@ -77,7 +77,7 @@ fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
             time title={"Revision " (change.revision)} { (time.strftime(if time.date() == frame.now.date() { "%T" } else { "%F %T" })) }
             div {
                 p.row {
-                    span.badge.(tone(change.action)) { (change.action.verbs()[1]) }
+                    span.badge.(tone(change.action)) { (change.action.past_verb()) }
                     a href=[kind.map(|kind| Route::object(kind, namespace, name))] { (change.target.kind) " " (name) }
                     small {
                         @if !namespace.is_empty() && frame.route.get("ns").is_empty() { "in " (namespace) " " }
