@@ -185,7 +185,9 @@ impl ApiServer {
             let attributes = attributes(verb.as_str(), target, &resource, selectors);
             ctx.audit.record_target(&attributes, target.row.version());
             self.access_control().check_access(ctx, &attributes).await?;
-            if let Some(detail) = deprecated_version(&target.row).filter(|_| ctx.wants_warnings()) {
+            if let Some(detail) = deprecated_version(&target.row)
+                && ctx.wants_warnings()
+            {
                 ctx.warnings.add(detail);
             }
             if !verb.is_read() {

@@ -126,8 +126,10 @@ impl ManifestApplier {
             .set_or_omit(&mut object, stored.as_ref().map_or("", Object::resource_version));
         let context = RequestContext { is_internal: false, ..RequestContext::internal(COMPONENT) };
         let applied = self.api.force_apply(&context, target, object).await?;
-        for warning in context.warnings.take().iter().filter(|_| document.settled_at.is_none()) {
-            tracing::warn!(manifest = document.position, warning, "applied a manifest with a warning");
+        if document.settled_at.is_none() {
+            for warning in context.warnings.take() {
+                tracing::warn!(manifest = document.position, warning, "applied a manifest with a warning");
+            }
         }
         let was_settled =
             std::mem::replace(&mut document.settled_at, applied.resource_version().parse().ok()).is_some();

@@ -82,7 +82,7 @@ pub(crate) fn add_identity(headers: &mut HeaderMap, user: &User) -> Result<(), A
 
 fn append(headers: &mut HeaderMap, name: &str, text: &str) -> Result<(), ApiError> {
     // A receiver trims spaces, and would see another user.
-    let value = HeaderValue::from_bytes(text.as_bytes()).ok().filter(|_| text == text.trim_ascii());
+    let value = if text == text.trim_ascii() { HeaderValue::from_bytes(text.as_bytes()).ok() } else { None };
     let added = HeaderName::try_from(name)
         .ok()
         .zip(value)

@@ -73,7 +73,9 @@ async fn authorize(access: AccessControl<'_>, context: &RequestContext, user: &U
 }
 
 fn add_implied_groups(user: &mut User) {
-    if let Some((namespace, _)) = account_name(&user.name).filter(|_| user.groups.is_empty()) {
+    if let Some((namespace, _)) = account_name(&user.name)
+        && user.groups.is_empty()
+    {
         user.groups = account_groups(namespace);
     }
     let implied = if user.name == ANONYMOUS_USER { UNAUTHENTICATED_GROUP } else { AUTHENTICATED_GROUP };

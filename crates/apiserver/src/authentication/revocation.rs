@@ -31,9 +31,10 @@ const CERTIFICATE_RECORDS: [&str; 4] = ["nodes", node_lock::RESOURCE, REPLACED_C
 /// Refuses a user whose token or certificate is revoked.
 pub(crate) fn check(user: &User, state: &State, now: Timestamp) -> Result<(), ApiError> {
     node_key::check(user, state)?;
-    let Some((namespace, account)) = account_name(&user.name).filter(|_| !user.uid.is_empty()) else {
+    let Some((namespace, account)) = account_name(&user.name) else { return Ok(()) };
+    if user.uid.is_empty() {
         return Ok(());
-    };
+    }
     let extra = |key: &str| user.extra.get(&extra_key(key))?.first().map(String::as_str);
     let secret = extra(SECRET_NAME).zip(extra(SECRET_UID));
     // A token from a Secret is refused from the start of a deletion, as in Kubernetes.

@@ -32,7 +32,10 @@ type StatusDefect = (&'static str, &'static str);
 pub(super) fn check_request(request: &Object) -> Option<FieldError> {
     let stub = decode_field(request, STUB_PKCS10_REQUEST);
     // The kind's own rules report a missing one.
-    let detail = check_stub(&stub).err().filter(|_| !stub.is_empty())?;
+    if stub.is_empty() {
+        return None;
+    }
+    let detail = check_stub(&stub).err()?;
     Some(FieldError::invalid(STUB_PKCS10_REQUEST.to_string(), format!("Invalid value: {detail}")))
 }
 

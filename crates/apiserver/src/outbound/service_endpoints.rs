@@ -101,7 +101,10 @@ impl ServiceReference {
             return Some(Destination::Direct { host: routable(address)?, port });
         }
         let pod = lookup::find(state, "pods", &self.namespace, endpoint::target_ref::NAME.find(endpoint)?)?;
-        Destination::from_pod(&pod, port).filter(|_| pod::status::POD_IP.get(&pod) == address)
+        if pod::status::POD_IP.get(&pod) != address {
+            return None;
+        }
+        Destination::from_pod(&pod, port)
     }
 }
 

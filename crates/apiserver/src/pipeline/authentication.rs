@@ -37,7 +37,7 @@ impl Authentication<'_> {
         let context =
             self.open_context(self.find_user(credentials, &self.store.state()), credentials.peer, timeout)?;
         let certificate =
-            credentials.certificate.filter(|_| credentials.authorization.is_none()).map(Arc::from);
+            if credentials.authorization.is_none() { credentials.certificate.map(Arc::from) } else { None };
         Ok(RequestContext { certificate, ..context })
     }
 

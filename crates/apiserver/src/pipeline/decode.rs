@@ -53,7 +53,9 @@ pub(crate) fn check_duplicates(
 ) -> Result<(), ApiError> {
     let is_refused = !duplicates.is_empty() && ctx.field_validation == FieldValidation::Strict;
     let mut messages = Vec::new();
-    if let Some(object) = whole.filter(|_| is_refused) {
+    if let Some(object) = whole
+        && is_refused
+    {
         depth::check(object)?;
         messages =
             describe_unknown(&decoding::decode_and_prune(row, &mut object.clone()).unwrap_or_default());

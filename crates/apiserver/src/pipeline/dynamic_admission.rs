@@ -96,8 +96,10 @@ impl<'a> DynamicAdmission<'a> {
         let rows = attributes::equivalent_rows(admission);
         let request = attributes::describe_request(admission, operation, &rows);
         let namespace = lookup::find(state, "namespaces", "", &request.namespace);
-        let namespace_value =
-            namespace.clone().filter(|_| request.namespaced).map_or(Value::Null, Object::into_value);
+        let namespace_value = match &namespace {
+            Some(namespace) if request.namespaced => namespace.clone().into_value(),
+            _ => Value::Null,
+        };
         Some(Box::new(Self {
             admission: *admission,
             configuration,
@@ -124,8 +126,8 @@ impl<'a> DynamicAdmission<'a> {
         let object = objects.object();
         let old_object = objects.old_object();
         // A Namespace is selected by the labels that it is about to get.
-        let own =
-            object.filter(|_| attributes::is_namespace(&self.rows[0]) && self.request.subresource.is_empty());
+        let is_namespace = attributes::is_namespace(&self.rows[0]) && self.request.subresource.is_empty();
+        let own = if is_namespace { object } else { None };
         let namespace = own.or(self.namespace.as_ref());
         matcher.find_version(&self.request, SelectedObjects { namespace, object, old_object })
     }

@@ -39,7 +39,9 @@ pub(crate) fn charge(
             continue;
         }
         let is_new_pod = old.is_none() && row.storage_name() == "pods";
-        if let Some(detail) = quota::missing_resources(&quota, new).filter(|_| is_new_pod) {
+        if let Some(detail) = quota::missing_resources(&quota, new)
+            && is_new_pod
+        {
             return Err(forbidden(row, new.name(), &format!("failed quota: {name}: {detail}")));
         }
         let used = quota::count_usage(&admission.kinds.registry(admission.state), &quota, list);

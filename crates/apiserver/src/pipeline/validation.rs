@@ -65,7 +65,9 @@ pub(crate) fn run(
         Some(old) => metadata::validate_update(new, old),
     };
     let mut own = row.strategy.validate(new);
-    if let Some(old) = old.filter(|_| !own.is_empty()) {
+    if let Some(old) = old
+        && !own.is_empty()
+    {
         // Violations in the stored object may stay. Otherwise its status could not be updated, and
         // it could not be deleted.
         let known: HashSet<_> = row.strategy.validate(old).into_iter().collect();

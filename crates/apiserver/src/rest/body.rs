@@ -99,7 +99,9 @@ impl RawBody {
     pub(super) fn configuration(&self, is_strict: bool) -> Result<(Object, Vec<String>), ApiError> {
         // Most clients send JSON, which has a faster parser and escapes that YAML 1.1 lacks.
         let parsed = self.parse(Encoding::Json, None).or_else(|_| self.parse(Encoding::Yaml, None))?;
-        if let Some((line, key)) = parsed.first_duplicate.filter(|_| is_strict) {
+        if let Some((line, key)) = parsed.first_duplicate
+            && is_strict
+        {
             let message = format!("error strict decoding patch: line {line}: key {key:?} already set in map");
             return Err(bad_request(message));
         }

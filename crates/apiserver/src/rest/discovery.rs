@@ -67,11 +67,12 @@ async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
 async fn group(State(api): State<Arc<RestApi>>, Path(name): Path<String>, request: Request) -> Response {
     let external = api.server.aggregator().external_versions().await;
     serve_found(&api.server, Reply::for_request(&request), &|kinds| {
+        if name.is_empty() {
+            return None;
+        }
         let mut group = describe(
             &name,
-            Catalog::new(kinds, external.clone(), api.server.settings().serves_metrics)
-                .group(&name)
-                .filter(|_| !name.is_empty())?,
+            Catalog::new(kinds, external.clone(), api.server.settings().serves_metrics).group(&name)?,
         );
         api_group::KIND.in_json().set(&mut group, "APIGroup");
         api_group::API_VERSION.in_json().set(&mut group, "v1");

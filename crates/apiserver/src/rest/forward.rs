@@ -145,12 +145,12 @@ pub(super) fn replace(headers: &mut HeaderMap, name: HeaderName, value: &[u8]) {
 }
 
 fn remove_hop_by_hop(headers: &mut HeaderMap, keeps_upgrade: bool) {
-    let upgrade = headers.remove(UPGRADE).filter(|_| keeps_upgrade);
+    let upgrade = headers.remove(UPGRADE);
     let listed: Vec<String> = header_tokens(headers, CONNECTION.as_str()).map(str::to_owned).collect();
     for name in listed.iter().map(String::as_str).chain(HOP_BY_HOP) {
         headers.remove(name);
     }
-    if let Some(upgrade) = upgrade {
+    if keeps_upgrade && let Some(upgrade) = upgrade {
         headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
         headers.insert(UPGRADE, upgrade);
     }

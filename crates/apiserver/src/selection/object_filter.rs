@@ -63,14 +63,17 @@ impl ObjectFilter {
 
     /// The only node whose pods can match.
     pub(crate) fn node(&self) -> Option<&str> {
-        self.fields.required("spec.nodeName").filter(|_| self.resource == "pods").and_then(non_empty)
+        if self.resource != "pods" {
+            return None;
+        }
+        self.fields.required("spec.nodeName").and_then(non_empty)
     }
 
     /// Labels that every matching object has in its stored form. A conversion webhook may change labels.
     pub(crate) fn stored_labels(&self) -> Vec<(&str, &str)> {
         let has_webhook =
             self.target.row.custom.as_ref().is_some_and(|kind| kind.definition.webhook.is_some());
-        self.labels.exact().filter(|_| !has_webhook).collect()
+        if has_webhook { Vec::new() } else { self.labels.exact().collect() }
     }
 
     /// Whether an object with this key can match.

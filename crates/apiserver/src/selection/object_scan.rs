@@ -68,10 +68,8 @@ impl ObjectScan {
         let resource = &filter.resource;
         let namespace = if filter.target.row.namespaced { filter.namespace() } else { Some("") };
         let objects: Box<dyn Iterator<Item = _>> = match (namespace.zip(filter.name()), filter.node()) {
-            (Some(only), _) => {
-                let is_ahead = after.is_none_or(|after| after < only);
-                Box::new(state.find(resource, only).filter(|_| is_ahead).into_iter())
-            }
+            (Some(only), _) if after.is_some_and(|after| after >= only) => Box::new(std::iter::empty()),
+            (Some(only), _) => Box::new(state.find(resource, only).into_iter()),
             (None, Some(node)) => Box::new(state.pods_on(node, after)),
             (None, None) => state.list_labeled(resource, filter.namespace(), &filter.stored_labels(), after),
         };

@@ -19,7 +19,9 @@ impl Target {
 
 /// Converts a stored object to the version that the request for `target` uses.
 pub(super) fn decode(target: &Target, mut object: Object) -> Object {
-    if let Some(form) = target.row.stored_as.filter(|_| object.kind() == target.row.kind()) {
+    if let Some(form) = target.row.stored_as
+        && object.kind() == target.row.kind()
+    {
         (form.decode)(&mut object);
     }
     object

@@ -144,7 +144,11 @@ fn narrowest_scope(filter: &ObjectFilter) -> WatchScope<'_> {
 fn indexed_projection(filter: &ObjectFilter) -> Option<&Arc<FieldProjection>> {
     let row = &filter.target.row;
     let takes_all = !filter.has_selectors() && filter.namespace().is_none();
-    filter.projection.as_ref().filter(|_| takes_all && row.custom.is_none() && row.stored_as.is_none())
+    if takes_all && row.custom.is_none() && row.stored_as.is_none() {
+        filter.projection.as_ref()
+    } else {
+        None
+    }
 }
 
 /// The scopes that contain an object before or after its change.

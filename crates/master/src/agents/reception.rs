@@ -95,9 +95,9 @@ mod tests {
             let at = |second| start + Duration::from_secs(second);
             for second in 1..=30 {
                 reception.record_tick(at(second));
-                (0..nodes_per_tick)
-                    .filter(|_| second <= 20)
-                    .for_each(|_| reception.record_return(at(second)));
+                if second <= 20 {
+                    (0..nodes_per_tick).for_each(|_| reception.record_return(at(second)));
+                }
             }
             assert_eq!(reception.unbroken_since(at(30)), at(break_end));
         }
@@ -134,7 +134,9 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         for second in 1..=310 {
             reception.record_tick(at(second));
-            (0..RUSH_NODES).filter(|_| second % 300 == 1).for_each(|_| reception.record_return(at(second)));
+            if second % 300 == 1 {
+                (0..RUSH_NODES).for_each(|_| reception.record_return(at(second)));
+            }
         }
         assert_eq!(reception.unbroken_since(at(310)), at(301));
     }

@@ -27,12 +27,12 @@ pub(crate) async fn check_raft_id(
 ) -> Result<(), MasterError> {
     let members = node.logged_members().await;
     let other = members.iter().find(|known| known.raft_id == own.raft_id && known.member.name != config.name);
-    match other.filter(|_| members.iter().any(|known| known.member.name == config.name)) {
-        Some(other) => {
-            Err(wrong_identity(config, &format!("raft_id is that of master {}", other.member.name)))
-        }
-        None => Ok(()),
+    if let Some(other) = other
+        && members.iter().any(|known| known.member.name == config.name)
+    {
+        return Err(wrong_identity(config, &format!("raft_id is that of master {}", other.member.name)));
     }
+    Ok(())
 }
 
 /// Checks that the identity belongs to the cluster in the store.

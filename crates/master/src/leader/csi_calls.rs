@@ -53,7 +53,7 @@ pub(crate) async fn run(term: LeaderTerm) {
             attempts.extend(start(&term, &view, &mut queue, key));
             tokio::task::coop::consume_budget().await;
         }
-        let due = queue.next_due().filter(|_| attempts.len() < MAX_CONCURRENT_ATTEMPTS);
+        let due = if attempts.len() < MAX_CONCURRENT_ATTEMPTS { queue.next_due() } else { None };
         tokio::select! {
             Some((key, outcome)) = attempts.next() => queue.finish(key, outcome, Instant::now()),
             changed = revisions.changed() => if changed.is_err() { return },

@@ -91,7 +91,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         driver.plans.set_stalled_calls(*stalled_calls.borrow_and_update());
         let has_more = driver.reconcile_ready(Instant::now());
         // While all slots are taken, a key that is due has to wait for one.
-        let due = driver.queue.next_due().filter(|_| driver.plans.has_room());
+        let due = if driver.plans.has_room() { driver.queue.next_due() } else { None };
         let due = due.unwrap_or_else(|| Instant::now() + Duration::from_secs(60));
         if has_more {
             tokio::task::yield_now().await;

@@ -119,7 +119,7 @@ mod tests {
     fn only_an_unbroken_loss_counts() {
         let lost = || Some(lost_node("long ago"));
         assert_eq!(fenced_at(|_| (lost(), 0)), Some(99));
-        assert_eq!(fenced_at(|now| (lost().filter(|_| now != 49), 0)), Some(149), "heard once");
+        assert_eq!(fenced_at(|now| (if now == 49 { None } else { lost() }, 0)), Some(149), "heard once");
         assert_eq!(fenced_at(|now| (lost(), now.min(50))), Some(149), "the leader was stalled");
         let lost_twice = |now| Some(lost_node(if now < 50 { "first" } else { "second" }));
         assert_eq!(fenced_at(|now| (lost_twice(now), 0)), Some(149), "back between two checks");

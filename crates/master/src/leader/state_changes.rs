@@ -57,8 +57,10 @@ pub(crate) fn latest_changes<'a>(
     if state.changed_at(resource) <= earlier.revision() {
         return Box::new(std::iter::empty());
     }
-    let events = state.events(resource, earlier.revision()).ok().filter(|_| earlier.revision() > 0);
-    let Some(events) = events else { return Box::new(compare_states(earlier, state, resource, cache)) };
+    let events = match state.events(resource, earlier.revision()) {
+        Ok(events) if earlier.revision() > 0 => events,
+        _ => return Box::new(compare_states(earlier, state, resource, cache)),
+    };
     let latest: BTreeMap<_, _> = events.map(|event| (&event.key, event)).collect();
     Box::new(latest.into_values().filter_map(|event| object_change(event, cache)))
 }

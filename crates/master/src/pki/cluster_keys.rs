@@ -166,15 +166,19 @@ impl ClusterKeys {
 
     /// The CAs, PEM, whose certificates pass the handshake of a port. The API judges those of replaced CAs itself.
     pub(crate) fn port_bundle(&self, port: MasterPort) -> String {
-        let replaced = self.replaced.iter().filter(|_| port == MasterPort::Client);
-        let accepted = self.accepted_authorities().map(CertificateAuthority::certificate);
-        accepted.chain(replaced.map(|keys| keys.certificate.as_str())).collect()
+        let mut bundle: String = self.accepted_authorities().map(CertificateAuthority::certificate).collect();
+        if port == MasterPort::Client {
+            bundle.extend(self.replaced.iter().map(|keys| keys.certificate.as_str()));
+        }
+        bundle
     }
 
     /// The newest CA with which every master signs. Clients renew their credentials when it changes.
     pub(crate) fn published_authority(&self) -> &CertificateAuthority {
-        let old = self.other.as_ref().filter(|_| self.step == Some(RotationStep::Sign));
-        &old.unwrap_or(&self.signing).authority
+        match &self.other {
+            Some(old) if self.step == Some(RotationStep::Sign) => &old.authority,
+            _ => &self.signing.authority,
+        }
     }
 
     /// What nodes, pods and kubeconfigs get as `ca.crt`: the published CA, and then that of the servers if it differs.
@@ -187,7 +191,7 @@ impl ClusterKeys {
 
     /// When the last rotation ended, if servers still use the CA from before it.
     pub(crate) fn server_ca_replaced_at(&self) -> Option<Timestamp> {
-        self.replaced.iter().map(|keys| keys.replaced_at).max().filter(|_| self.server_ca.is_some())
+        if self.server_ca.is_some() { self.replaced.iter().map(|keys| keys.replaced_at).max() } else { None }
     }
 
     /// The keys that sign and verify ServiceAccount tokens.

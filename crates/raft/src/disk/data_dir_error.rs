@@ -107,8 +107,10 @@ pub fn describe_io_error(path: &Path, error: &io::Error) -> String {
         error.kind(),
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory
     );
-    let fault = DataDirError::from_error(path, error).filter(|_| !needs_no_advice);
-    fault.map_or_else(|| format!("{}: {error}", path.display()), |fault| fault.to_string())
+    match DataDirError::from_error(path, error) {
+        Some(fault) if !needs_no_advice => fault.to_string(),
+        _ => format!("{}: {error}", path.display()),
+    }
 }
 
 /// Reads every file of a database, and checks that it is writable. sled treats an unreadable part

@@ -244,7 +244,10 @@ impl RaftHandle {
     async fn leave_leadership_to_a_better_disk(&self) {
         let own = self.own_report();
         let problem = problem_of(&own).filter(|problem| *problem != MemberProblem::Differs);
-        let Some(problem) = problem.filter(|_| self.leadership.borrow().leading.is_some()) else { return };
+        let Some(problem) = problem else { return };
+        if self.leadership.borrow().leading.is_none() {
+            return;
+        }
         let successor = {
             let knowledge = self.health.knowledge();
             let healthy = knowledge

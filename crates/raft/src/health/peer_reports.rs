@@ -38,11 +38,13 @@ impl PeerReports {
         let position = report.position.unwrap_or_default();
         let known = self.0.remove(&id);
         // A master that rebuilds knows what it has lost.
-        let highest =
-            known.as_ref().filter(|_| !report.is_rebuilding).map_or(position, |known| DiskPosition {
+        let highest = match &known {
+            Some(known) if !report.is_rebuilding => DiskPosition {
                 term: position.term.max(known.highest.term),
                 index: position.index.max(known.highest.index),
-            });
+            },
+            _ => position,
+        };
         let found_earlier =
             known.is_some_and(|known| known.found_difference && known.report.process_id == report.process_id);
         let found_difference = differs.unwrap_or(found_earlier);

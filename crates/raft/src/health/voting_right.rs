@@ -47,7 +47,10 @@ pub(super) fn newest_term<'a>(reports: impl Iterator<Item = (u64, &'a HealthRepo
     let terms =
         Vec::from_iter(reports.iter().filter(|(id, _)| voters.contains(id)).map(|(_, report)| report.term));
     let silent_voters = voters.len() - terms.len();
-    terms.into_iter().max().filter(|_| silent_voters <= voters.len() / 2)
+    if silent_voters > voters.len() / 2 {
+        return None;
+    }
+    terms.into_iter().max()
 }
 
 #[cfg(test)]

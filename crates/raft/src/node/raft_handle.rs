@@ -162,7 +162,8 @@ impl RaftHandle {
         if has_lost_quorum(&self.raft.metrics().borrow_watched()) {
             return failed(no_majority_error());
         }
-        if let Some(why) = self.log.status.congestion().filter(|_| self.leadership.borrow().leading.is_some())
+        if let Some(why) = self.log.status.congestion()
+            && self.leadership.borrow().leading.is_some()
         {
             return failed(ProposeError::NoLeader(format!(
                 "{} takes no writes: {why}",

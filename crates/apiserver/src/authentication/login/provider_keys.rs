@@ -98,7 +98,10 @@ impl ProviderKeys {
 
 /// Skips symmetric keys: whoever reads a published one could sign with it.
 fn parse_key(key: &Value) -> Option<(Option<String>, DecodingKey)> {
-    let jwk = Jwk::deserialize(key).ok().filter(|_| key["kty"] != "oct" && key["use"] != "enc")?;
+    if key["kty"] == "oct" || key["use"] == "enc" {
+        return None;
+    }
+    let jwk = Jwk::deserialize(key).ok()?;
     Some((jwk.common.key_id.clone(), DecodingKey::from_jwk(&jwk).ok()?))
 }
 

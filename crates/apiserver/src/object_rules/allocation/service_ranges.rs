@@ -18,8 +18,10 @@ pub(super) fn usable(state: &State, settings: &ApiServerSettings) -> impl Iterat
 }
 
 fn ready_ranges(cidr: &Object) -> Vec<IpNet> {
-    let is_ready = !cidr.is_terminating() && condition::is_true(cidr, "Ready");
-    service_cidr::spec::CIDRS.get(cidr).filter_map(|text| text.parse().ok()).filter(|_| is_ready).collect()
+    if cidr.is_terminating() || !condition::is_true(cidr, "Ready") {
+        return Vec::new();
+    }
+    service_cidr::spec::CIDRS.get(cidr).filter_map(|text| text.parse().ok()).collect()
 }
 
 /// Whether someone has set an address aside with an IPAddress of their own.

@@ -46,9 +46,10 @@ impl DynamicAdmission<'_> {
             loop {
                 run.run_policies().await?;
                 run.call_webhooks().await?;
-                let Some(changed) = run.objects.object().filter(|_| run.tracker.has_changes()) else {
+                if !run.tracker.has_changes() {
                     return Ok(());
-                };
+                }
+                let Some(changed) = run.objects.object() else { return Ok(()) };
                 object.clone_from(changed);
                 repeat_stages(object)?;
                 if run.objects.replace(object.clone()) {

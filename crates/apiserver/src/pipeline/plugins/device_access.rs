@@ -67,8 +67,11 @@ fn changed_drivers<'a>(new: &'a Object, old: &'a Object) -> BTreeSet<&'a str> {
             .map(|entry| (allocated_device_status::DRIVER.get(entry), entry.json().to_string()))
             .collect()
     });
-    let removed = before.difference(&after).filter(|_| ALLOCATION.is_set(new));
-    after.difference(&before).chain(removed).map(|(driver, _)| *driver).collect()
+    let mut changed: Vec<_> = after.difference(&before).collect();
+    if ALLOCATION.is_set(new) {
+        changed.extend(before.difference(&after));
+    }
+    changed.into_iter().map(|(driver, _)| *driver).collect()
 }
 
 fn is_allocated_on(claim: &Object, node: &str) -> bool {

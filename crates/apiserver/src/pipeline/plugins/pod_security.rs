@@ -19,7 +19,10 @@ pub(crate) fn check(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
-    let Some(pod) = PodSpec::find(row.kind(), new).filter(|_| row.custom.is_none()) else { return Ok(()) };
+    if row.custom.is_some() {
+        return Ok(());
+    }
+    let Some(pod) = PodSpec::find(row.kind(), new) else { return Ok(()) };
     let is_pod = row.kind() == "Pod";
     // Validation fixes all that a level restricts in a pod's containers. So a pod that predates its
     // namespace's level can still be resized, or lose a scheduling gate.

@@ -23,7 +23,9 @@ pub(crate) fn check(
         return Ok(());
     }
     let mut causes = check_expressions(new);
-    if let Some(old) = old.filter(|_| !causes.is_empty()) {
+    if let Some(old) = old
+        && !causes.is_empty()
+    {
         // An earlier release did not compile expressions. Its objects can be repaired step by step.
         let known: BTreeSet<String> = check_expressions(old).into_iter().map(|cause| cause.message).collect();
         causes.retain(|cause| !known.contains(&cause.message));

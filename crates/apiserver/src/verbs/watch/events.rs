@@ -60,7 +60,7 @@ impl ObjectChange {
             (Some(before), None) => (WatchKind::Deleted, before),
             (None, None) => return Ok(None),
         };
-        let previous = self.previous.filter(|_| kind == WatchKind::Modified);
+        let previous = if kind == WatchKind::Modified { self.previous } else { None };
         Ok(Some(StoredEvent {
             previous,
             ..StoredEvent::new(kind, ObjectEntry { value, revision: self.revision })

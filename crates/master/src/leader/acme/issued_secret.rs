@@ -31,9 +31,10 @@ pub(super) fn renewal_time(
     if stored.annotation(FINGERPRINT) != Some(&fingerprint(&chain)) || belongs_to_cert_manager(stored) {
         return Err(ForeignSecret(wanted.secret.clone()));
     }
-    Ok(renewal_of_chain(&chain, &secret_text(stored, "tls.key"), wanted)
-        .filter(|_| stored.annotation(DIRECTORY) == Some(&fingerprint(directory)))
-        .unwrap_or(0))
+    if stored.annotation(DIRECTORY) != Some(&fingerprint(directory)) {
+        return Ok(0);
+    }
+    Ok(renewal_of_chain(&chain, &secret_text(stored, "tls.key"), wanted).unwrap_or(0))
 }
 
 /// `None` unless it covers all hosts and belongs to the key.

@@ -65,8 +65,10 @@ pub(super) async fn inject_schedule(cluster: &mut SimulatedCluster) {
         if matches!(fault, Fault::ReplaceMember | Fault::SetBack | Fault::FlipBit | Fault::InventObject) {
             cluster.settle().await;
         }
-        let victim = cluster.leader().filter(|_| random::one_in(2));
-        let victim = victim.unwrap_or_else(|| random::choose(&cluster.members));
+        let victim = match cluster.leader() {
+            Some(leader) if random::one_in(2) => leader,
+            _ => random::choose(&cluster.members),
+        };
         cluster.trace(format_args!("{fault:?}, m{victim}"));
         inject(cluster, fault, victim).await;
     }
@@ -169,7 +171,9 @@ async fn set_back(cluster: &mut SimulatedCluster, victim: u64) {
     cluster.settle().await;
     cluster.cut_power(victim).await;
     fs::remove_dir_all(&folder).and_then(|()| fs::rename(copy, folder)).expect("restored");
-    if let Some(leader) = cluster.leader().filter(|_| random::one_in(2)) {
+    if let Some(leader) = cluster.leader()
+        && random::one_in(2)
+    {
         cluster.kill(leader).await;
     }
     cluster.start(victim).await;

@@ -118,7 +118,10 @@ impl SharedHistory {
 
     async fn write(&self, node: &RaftNode) {
         let key = Key::new(RESOURCE, "default", random::choose(&NAMES));
-        let condition = node.state().get(&key).map(|entry| entry.revision).filter(|_| random::one_in(2));
+        let condition = match node.state().get(&key) {
+            Some(entry) if random::one_in(2) => Some(entry.revision),
+            _ => None,
+        };
         let (newest, value) = self.lock().begin_write(condition);
         let transaction = Transaction {
             preconditions: Vec::from_iter(condition.map(|at| Precondition::AtRevision(key.clone(), at))),
