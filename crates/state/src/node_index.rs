@@ -12,8 +12,12 @@ use crate::{Key, ObjectEntry, State, json_scan};
 
 const PODS: &str = "pods";
 
-/// Node, namespace and name.
-type BoundPod = [Arc<str>; 3];
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct BoundPod {
+    node: Arc<str>,
+    namespace: Arc<str>,
+    name: Arc<str>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeIndex(OrdSet<BoundPod>);
@@ -29,7 +33,11 @@ impl NodeIndex {
         if before == after {
             return;
         }
-        let on = |node: &str| [node.into(), key.namespace.clone(), key.name.clone()];
+        let on = |node: &str| BoundPod {
+            node: node.into(),
+            namespace: key.namespace.clone(),
+            name: key.name.clone(),
+        };
         if let Some(node) = before {
             let removed = self.0.remove(&on(node));
             debug_assert!(removed.is_some(), "the index has every bound pod");
@@ -49,7 +57,7 @@ impl State {
     /// The names of the nodes that pods are bound to, in order.
     pub fn nodes_with_pods(&self) -> impl Iterator<Item = &str> {
         let mut last = None;
-        self.by_node.0.iter().map(|[node, ..]| &**node).filter(move |node| last.replace(*node) != Some(node))
+        self.by_node.0.iter().map(|pod| &*pod.node).filter(move |node| last.replace(*node) != Some(node))
     }
 
     /// The pods that are bound to a node, ordered by namespace and name. Begins after the pod `after`.
@@ -58,15 +66,22 @@ impl State {
         node: &'a str,
         after: Option<(&str, &str)>,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
+        let pod = |namespace: &str, name: &str| BoundPod {
+            node: node.into(),
+            namespace: namespace.into(),
+            name: name.into(),
+        };
         let from = match after {
-            Some((namespace, name)) => Bound::Excluded([node, namespace, name].map(Arc::from)),
-            None => Bound::Included([node, "", ""].map(Arc::from)),
+            Some((namespace, name)) => Bound::Excluded(pod(namespace, name)),
+            None => Bound::Included(pod("", "")),
         };
         let bound = self.by_node.0.range::<_, BoundPod>((from, Bound::Unbounded));
         let pods = self.objects.get(PODS);
-        bound.take_while(move |[found, ..]| **found == *node).filter_map(move |[_, namespace, name]| {
-            Some((namespace, name, pods?.get(&(namespace.clone(), name.clone()))?))
-        })
+        bound.take_while(move |pod| *pod.node == *node).filter_map(
+            move |BoundPod { namespace, name, .. }| {
+                Some((namespace, name, pods?.get(&(namespace.clone(), name.clone()))?))
+            },
+        )
     }
 }
 

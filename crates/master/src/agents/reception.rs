@@ -25,7 +25,12 @@ pub(super) struct HeartbeatReception {
     last_break_end: Instant,
     returned_since_tick: usize,
     /// The start of the period, and its ticks with a rush.
-    rushes: Option<(Instant, u32)>,
+    rushes: Option<RushPeriod>,
+}
+
+struct RushPeriod {
+    start: Instant,
+    ticks: u32,
 }
 
 impl Default for HeartbeatReception {
@@ -65,10 +70,10 @@ impl HeartbeatReception {
         if self.returned_since_tick != RUSH_NODES {
             return;
         }
-        self.rushes.take_if(|(start, _)| now >= *start + RUSH_PERIOD);
-        let (_, ticks) = self.rushes.get_or_insert((now, 0));
-        *ticks += 1;
-        if *ticks <= MAX_RUSH_TICKS {
+        self.rushes.take_if(|period| now >= period.start + RUSH_PERIOD);
+        let period = self.rushes.get_or_insert(RushPeriod { start: now, ticks: 0 });
+        period.ticks += 1;
+        if period.ticks <= MAX_RUSH_TICKS {
             self.last_break_end = now;
         }
     }

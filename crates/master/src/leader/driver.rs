@@ -40,11 +40,15 @@ const REST_PER_READ: Duration = Duration::from_micros(500);
 const MAX_REST: Duration = Duration::from_secs(10);
 
 /// A controller's index, and one of its keys.
-pub(super) type WorkItem = (usize, ObjectKey);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct WorkItem {
+    pub(super) controller: usize,
+    pub(super) key: ObjectKey,
+}
 
 impl NamespacedKey for WorkItem {
     fn namespace(&self) -> &str {
-        &self.1.namespace
+        &self.key.namespace
     }
 }
 
@@ -116,7 +120,7 @@ impl ControllerDriver {
         for (index, controller) in self.controllers.iter().enumerate() {
             let keys = panics::catch(|| controller.initial_keys(&self.view));
             for key in keys.unwrap_or_else(|| self.keys_of_each_object(controller.as_ref())) {
-                self.queue.add((index, key));
+                self.queue.add(WorkItem { controller: index, key });
             }
         }
     }
@@ -151,7 +155,7 @@ impl ControllerDriver {
         self.view.reads.set(0);
         for (index, controller) in self.controllers.iter().enumerate() {
             for key in self.keys(controller.as_ref(), resource, object) {
-                self.queue.add((index, key));
+                self.queue.add(WorkItem { controller: index, key });
             }
         }
     }
@@ -207,20 +211,20 @@ impl ControllerDriver {
 
     /// Runs a controller on a key, and starts its plan. Returns the time that this took.
     fn reconcile(&mut self, work: WorkItem, now: Instant) -> Duration {
-        self.view.controller_index = work.0;
+        self.view.controller_index = work.controller;
         self.view.reads.set(0);
-        let controller = &self.controllers[work.0];
+        let controller = &self.controllers[work.controller];
         let started_at = Instant::now();
         let name = controller.name();
         let time_of_day = self.view.term.context.clock.now();
-        let plan = panics::catch(|| controller.reconcile(&self.view, &work.1, time_of_day));
+        let plan = panics::catch(|| controller.reconcile(&self.view, &work.key, time_of_day));
         let used = started_at.elapsed();
         self.queue.charge(&work, used);
         match plan {
             Some(plan) => self.follow_plan(work, name, plan, now),
             None => {
                 let term = self.view.term.clone();
-                let key = work.1.clone();
+                let key = work.key.clone();
                 let span = reconcile_span(name, &key);
                 self.plans.start(
                     work,
@@ -244,13 +248,13 @@ impl ControllerDriver {
             return self.queue.finish(work, WorkOutcome::Done(plan.requeue_after), now);
         }
         let term = self.view.term.clone();
-        let key = work.1.clone();
+        let key = work.key.clone();
         let span = reconcile_span(controller, &key);
         self.plans.start(work, plan.size_bytes(), execute_plan(term, controller, key, plan).instrument(span));
     }
 
     fn keep_measurement(&mut self, work: WorkItem, measurement: MetricMeasurement) {
-        self.view.autoscalers.entry(work.1.clone()).or_default().measurement = Some(measurement);
+        self.view.autoscalers.entry(work.key.clone()).or_default().measurement = Some(measurement);
         self.queue.add(work);
     }
 

@@ -38,7 +38,7 @@ impl MetricFetches {
         task: AutoscalerTask,
         memories: &mut AutoscalerMemories,
     ) {
-        let key = &work.1;
+        let key = &work.key;
         match task {
             AutoscalerTask::Forget => drop(memories.remove(key)),
             AutoscalerTask::Remember(history) => {
@@ -61,7 +61,7 @@ impl MetricFetches {
     pub(super) async fn next(&mut self) -> Option<(WorkItem, MetricMeasurement)> {
         // A task is cancelled only when the runtime shuts down.
         let (work, measurement) = self.tasks.join_next().await?.ok()?;
-        self.running.remove(&work.1);
+        self.running.remove(&work.key);
         Some((work, measurement))
     }
 }

@@ -72,26 +72,32 @@ pub(super) struct QueueRecorder {
 
 impl QueueObserver<WorkItem> for QueueRecorder {
     fn queued(&mut self, work: &WorkItem) {
-        self.metrics.adds.get_or_create(&self.labels[work.0]).inc();
-        self.metrics.depth.get_or_create(&self.labels[work.0]).inc();
+        self.metrics.adds.get_or_create(&self.labels[work.controller]).inc();
+        self.metrics.depth.get_or_create(&self.labels[work.controller]).inc();
         self.queued_at.insert(work.clone(), Instant::now());
     }
 
     fn started(&mut self, work: &WorkItem) {
-        self.metrics.depth.get_or_create(&self.labels[work.0]).dec();
+        self.metrics.depth.get_or_create(&self.labels[work.controller]).dec();
         if let Some(at) = self.queued_at.remove(work) {
-            self.metrics.waiting.get_or_create(&self.labels[work.0]).observe(at.elapsed().as_secs_f64());
+            self.metrics
+                .waiting
+                .get_or_create(&self.labels[work.controller])
+                .observe(at.elapsed().as_secs_f64());
         }
         self.started_at.insert(work.clone(), Instant::now());
     }
 
     fn finished(&mut self, work: &WorkItem, outcome: WorkOutcome) {
         if let Some(at) = self.started_at.remove(work) {
-            self.metrics.working.get_or_create(&self.labels[work.0]).observe(at.elapsed().as_secs_f64());
+            self.metrics
+                .working
+                .get_or_create(&self.labels[work.controller])
+                .observe(at.elapsed().as_secs_f64());
         }
         self.metrics
             .retries
-            .get_or_create(&self.labels[work.0])
+            .get_or_create(&self.labels[work.controller])
             .inc_by((outcome == WorkOutcome::Failed).into());
     }
 }

@@ -20,10 +20,16 @@ const MAX_BYTES_PER_NAMESPACE: usize = 8 * MAX_PLAN_BYTES;
 /// The result of a plan: when to reconcile its key again, or why it failed.
 pub(super) type PlanOutcome = Result<Option<Duration>, ApiError>;
 
+struct FinishedPlan {
+    work: WorkItem,
+    bytes: usize,
+    outcome: PlanOutcome,
+}
+
 /// Dropping this ends the plans.
 #[derive(Default)]
 pub(super) struct RunningPlans {
-    tasks: JoinSet<(WorkItem, usize, PlanOutcome)>,
+    tasks: JoinSet<FinishedPlan>,
     by_namespace: BTreeMap<String, NamespaceLoad>,
     stalled: usize,
 }
@@ -56,17 +62,17 @@ impl RunningPlans {
         bytes: usize,
         execution: impl Future<Output = PlanOutcome> + Send + 'static,
     ) {
-        let load = self.by_namespace.entry(work.1.namespace.clone()).or_default();
+        let load = self.by_namespace.entry(work.key.namespace.clone()).or_default();
         load.plans += 1;
         load.bytes += bytes;
-        self.tasks.spawn(async move { (work, bytes, execution.await) });
+        self.tasks.spawn(async move { FinishedPlan { work, bytes, outcome: execution.await } });
     }
 
     /// Waits until a plan has ended. `None` if there is none.
     pub(super) async fn next(&mut self) -> Option<(WorkItem, PlanOutcome)> {
         // A task is cancelled only when the runtime shuts down.
-        let (work, bytes, outcome) = self.tasks.join_next().await?.ok()?;
-        if let Some((namespace, load)) = self.by_namespace.remove_entry(&work.1.namespace)
+        let FinishedPlan { work, bytes, outcome } = self.tasks.join_next().await?.ok()?;
+        if let Some((namespace, load)) = self.by_namespace.remove_entry(&work.key.namespace)
             && load.plans > 1
         {
             self.by_namespace
@@ -92,7 +98,8 @@ mod tests {
             let mut plans = RunningPlans::default();
             let mut started = 0;
             while plans.has_room_for("busy") {
-                plans.start((started, ObjectKey::new("pods", "busy", "a")), bytes, async { Ok(None) });
+                let work = WorkItem { controller: started, key: ObjectKey::new("pods", "busy", "a") };
+                plans.start(work, bytes, async { Ok(None) });
                 started += 1;
             }
             assert_eq!(started, expected);

@@ -12,6 +12,7 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, ObjectEntry, State, json_scan};
 
+use crate::leader::driver::WorkItem;
 use crate::leader::object_index::{IndexKey, ObjectIndex};
 use crate::leader::{LeaderTerm, time_before};
 
@@ -26,7 +27,7 @@ pub(crate) struct StateView {
     pub(crate) controller_index: usize,
     /// Why each controller's last plan for a key was refused. A successful plan removes only its
     /// own refusal, not those of other controllers for the same object.
-    pub(crate) refusals: BTreeMap<(usize, ObjectKey), String>,
+    pub(crate) refusals: BTreeMap<WorkItem, String>,
     pub(crate) autoscalers: BTreeMap<ObjectKey, AutoscalerMemory>,
     pub(crate) term: LeaderTerm,
     pub(crate) state: Arc<State>,
@@ -202,7 +203,7 @@ impl ClusterView for StateView {
     }
 
     fn last_rejection(&self, key: &ObjectKey) -> Option<String> {
-        self.refusals.get(&(self.controller_index, key.clone())).cloned()
+        self.refusals.get(&WorkItem { controller: self.controller_index, key: key.clone() }).cloned()
     }
 
     fn settings(&self) -> &ClusterSettings {

@@ -29,7 +29,13 @@ struct ManifestFile {
 }
 
 /// The inode, the size and the time of the last change, which no tool can set back.
-type FileVersion = (u64, u64, i64, i64);
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct FileVersion {
+    inode: u64,
+    bytes: u64,
+    changed_seconds: i64,
+    changed_nanos: i64,
+}
 
 /// One object of a file.
 pub(super) struct ManifestDocument {
@@ -105,7 +111,12 @@ impl ManifestFolder {
 }
 
 fn version_of(file: &Metadata) -> FileVersion {
-    (file.ino(), file.len(), file.ctime(), file.ctime_nsec())
+    FileVersion {
+        inode: file.ino(),
+        bytes: file.len(),
+        changed_seconds: file.ctime(),
+        changed_nanos: file.ctime_nsec(),
+    }
 }
 
 impl ManifestFile {

@@ -12,7 +12,11 @@ use crate::state::store::AppliedState;
 const MAX_DIGESTS: usize = 8192;
 
 /// The index of an entry, and the digest of the state after it.
-pub(crate) type StateDigest = (u64, u64);
+#[derive(Clone, Copy)]
+pub(super) struct StateDigest {
+    pub(super) index: u64,
+    pub(super) digest: u64,
+}
 
 /// The digests, oldest first.
 #[derive(Default)]
@@ -26,7 +30,7 @@ impl DigestHistory {
         if digests.len() == MAX_DIGESTS {
             digests.pop_front();
         }
-        digests.push_back((last.index, digest));
+        digests.push_back(StateDigest { index: last.index, digest });
     }
 
     pub(super) fn newest(&self) -> Option<StateDigest> {
@@ -34,10 +38,10 @@ impl DigestHistory {
     }
 
     /// Whether another master's digest differs from this one's. `None` if the entry is not known here.
-    pub(super) fn differs(&self, (index, digest): StateDigest) -> Option<bool> {
+    pub(super) fn differs(&self, other: StateDigest) -> Option<bool> {
         let digests = self.lock();
-        let position = digests.binary_search_by_key(&index, |(index, _)| *index).ok()?;
-        Some(digests[position].1 != digest)
+        let position = digests.binary_search_by_key(&other.index, |own| own.index).ok()?;
+        Some(digests[position].digest != other.digest)
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<StateDigest>> {

@@ -15,9 +15,11 @@ use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
 use crate::disk::record_cipher::random_bytes;
 use crate::disk::space::FolderUsage;
 use crate::disk::{rebuild, space};
+use crate::health::digests::StateDigest;
 use crate::health::growth::GrowthLimit;
 use crate::health::peer_reports::PeerReports;
 use crate::health::report::{MemberAnswer, MemberProblem, problem_of};
+use crate::health::store_limit::GrowthRefusal;
 use crate::health::voting_right::VotingRight;
 use crate::node::membership::MembershipChange;
 use crate::node::raft_handle::RaftHandle;
@@ -42,9 +44,10 @@ pub(super) struct HealthKnowledge {
     /// Members that answer, but give no reports.
     pub(super) earlier_releases: BTreeSet<u64>,
     pub(super) quota_bytes: u64,
-    /// The folder, and the size of the objects when it was measured.
-    usage: (FolderUsage, u64),
-    pub(super) refusal: Option<(Instant, String)>,
+    usage: FolderUsage,
+    /// The size of the objects when the folder was measured.
+    object_bytes: u64,
+    pub(super) refusal: Option<GrowthRefusal>,
 }
 
 impl HealthMonitor {
@@ -54,7 +57,8 @@ impl HealthMonitor {
             peers: PeerReports::default(),
             earlier_releases: BTreeSet::new(),
             quota_bytes: u64::MAX,
-            usage: (space::measure(dir), object_bytes),
+            usage: space::measure(dir),
+            object_bytes,
             refusal: None,
         };
         Self {
@@ -67,6 +71,12 @@ impl HealthMonitor {
 
     pub(crate) fn is_rebuilding(&self) -> bool {
         self.knowledge().right.is_rebuilding()
+    }
+
+    fn record_usage(&self, usage: FolderUsage, object_bytes: u64) {
+        let mut knowledge = self.knowledge();
+        knowledge.usage = usage;
+        knowledge.object_bytes = object_bytes;
     }
 
     pub(super) fn limit_bytes(&self) -> u64 {
@@ -139,7 +149,7 @@ impl RaftHandle {
                 )
             };
             let Ok((usage, is_recorded)) = run_blocking(work).await else { return };
-            self.health.knowledge().usage = (usage, object_bytes);
+            self.health.record_usage(usage, object_bytes);
             if is_recorded {
                 recorded = Some(has_other_voters);
             }
@@ -202,8 +212,9 @@ impl RaftHandle {
         {
             self.suspend_vote(&report);
         }
-        let differs =
-            report.digest.and_then(|digest| self.published.digests.differs((report.applied_index, digest)));
+        let differs = report.digest.and_then(|digest| {
+            self.published.digests.differs(StateDigest { index: report.applied_index, digest })
+        });
         let says_it_differs = message.differing_process_id == self.health.process_id;
         self.health.knowledge().peers.record(from, report.clone(), differs, says_it_differs, Instant::now());
         self.peers.record_report(from);
@@ -212,26 +223,26 @@ impl RaftHandle {
 
     pub(super) fn own_report(&self) -> HealthReport {
         let durable = self.log.status.durable_position.get();
-        let digest = self.published.digests.newest();
+        let newest = self.published.digests.newest();
         let voters = self.voters();
-        let applied_index = digest.map_or(0, |(index, _)| index);
+        let applied_index = newest.map_or(0, |newest| newest.index);
         let term = self.raft.metrics().borrow_watched().current_term;
         let knowledge = self.health.knowledge();
-        let (FolderUsage { used_bytes, free_bytes }, object_bytes) = knowledge.usage;
+        let FolderUsage { used_bytes, free_bytes } = knowledge.usage;
         HealthReport {
             name: self.own_member.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             process_id: self.health.process_id,
             term: term.max(durable.term),
             applied_index,
-            digest: digest.map(|(_, digest)| digest),
+            digest: newest.map(|newest| newest.digest),
             position: Some(DiskPosition { term: durable.term, index: applied_index.min(durable.last_index) }),
             is_rebuilding: knowledge.right.is_rebuilding(),
             differing_voters: knowledge.peers.differing(&voters, Instant::now()).count() as u32,
             voters,
             folder_bytes: used_bytes,
             free_bytes,
-            object_bytes,
+            object_bytes: knowledge.object_bytes,
             quota_bytes: knowledge.quota_bytes,
             write_millis: self.log.status.busy_for().as_millis() as u64,
         }

@@ -13,6 +13,12 @@ use crate::node::raft_handle::{ProposeError, RaftHandle};
 /// How long a refusal of growth is repeated before its figures are computed again.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(2);
 
+/// The last explanation of the limit. Computing one reads every object.
+pub(super) struct GrowthRefusal {
+    text: String,
+    computed_at: Instant,
+}
+
 impl RaftHandle {
     /// Refuses a transaction that a full store has no room for.
     pub(crate) fn check_growth(&self, transaction: &Transaction) -> Result<(), ProposeError> {
@@ -48,12 +54,14 @@ impl RaftHandle {
     }
 
     fn explain_limit(&self) -> String {
-        let recent =
-            self.health.knowledge().refusal.clone().filter(|(time, _)| time.elapsed() < REFUSAL_LIFETIME);
-        recent.map(|(_, text)| text).unwrap_or_else(|| {
-            let text = self.health.limit.load().explain(&self.published.state.load_full());
-            self.health.knowledge().refusal = Some((Instant::now(), text.clone()));
-            text
-        })
+        if let Some(last) = &self.health.knowledge().refusal
+            && last.computed_at.elapsed() < REFUSAL_LIFETIME
+        {
+            return last.text.clone();
+        }
+        let text = self.health.limit.load().explain(&self.published.state.load_full());
+        self.health.knowledge().refusal =
+            Some(GrowthRefusal { text: text.clone(), computed_at: Instant::now() });
+        text
     }
 }

@@ -14,8 +14,11 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::log::positions::LogPositions;
 use crate::types::{self, Entry};
 
-/// The index of each entry of a batch, and the range of its bytes.
-pub(super) type EntryRanges = Vec<(u64, Range<usize>)>;
+/// Where an entry is within the content of its batch.
+pub(super) struct EntryRange {
+    pub(super) index: u64,
+    pub(super) range: Range<usize>,
+}
 
 /// Field numbers never change.
 #[derive(Message)]
@@ -37,7 +40,7 @@ pub(super) fn encode<'a>(
     cipher: &RecordCipher,
     positions: &LogPositions,
     entries: impl IntoIterator<Item = &'a Entry>,
-) -> (Vec<u8>, EntryRanges) {
+) -> (Vec<u8>, Vec<EntryRange>) {
     let [purged, last, committed] = [positions.purged, positions.last, positions.committed]
         .map(|id| id.as_ref().map(types::log_id_to_wire));
     let vote = positions.vote.as_ref().map(types::vote_to_wire);
@@ -51,14 +54,14 @@ pub(super) fn encode<'a>(
         encode_varint(index, &mut content);
         encode_varint(record.len() as u64, &mut content);
         content.extend_from_slice(&record);
-        (index, content.len() - record.len()..content.len())
+        EntryRange { index, range: content.len() - record.len()..content.len() }
     };
     let ranges = entries.into_iter().map(add_entry).collect();
     (content, ranges)
 }
 
 /// `None` if the content is not a batch.
-pub(super) fn decode(content: &[u8]) -> Option<(LogPositions, EntryRanges)> {
+pub(super) fn decode(content: &[u8]) -> Option<(LogPositions, Vec<EntryRange>)> {
     let mut rest = content;
     let record = PositionsRecord::decode_length_delimited(&mut rest).ok()?;
     let [purged, last, committed] =
@@ -70,12 +73,12 @@ pub(super) fn decode(content: &[u8]) -> Option<(LogPositions, EntryRanges)> {
         let length = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
         let start = content.len() - rest.len();
         rest = rest.get(length..)?;
-        ranges.push((index, start..start + length));
+        ranges.push(EntryRange { index, range: start..start + length });
     }
     Some((LogPositions { vote, purged, last, committed, truncations: record.truncations }, ranges))
 }
 
-/// Decodes the bytes of one of the [`EntryRanges`].
+/// Decodes the bytes of an [`EntryRange`].
 pub(super) fn decode_entry(cipher: &RecordCipher, index: u64, record: &[u8]) -> Option<Entry> {
     let plain = cipher.decrypt(&index.to_be_bytes(), record)?;
     types::entry_from_wire(v1::Entry::decode(&*plain).ok()?).ok()

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::disk::database::DatabaseError;
 use crate::disk::record_cipher::RecordCipher;
-use crate::log::batch::{self, EntryRanges};
+use crate::log::batch::{self, EntryRange};
 use crate::log::positions::LogPositions;
 use crate::log::sector::{self, DATA_BYTES, SECTOR_BYTES};
 use crate::log::segments::Segment;
@@ -47,9 +47,9 @@ impl EntryIndex {
         batch: &BatchLocation,
         bytes: u64,
         positions: &LogPositions,
-        entries: EntryRanges,
+        entries: Vec<EntryRange>,
     ) {
-        for (index, range) in entries {
+        for EntryRange { index, range } in entries {
             self.truncate(index);
             if index != self.indexes().end {
                 // The entries before this one were purged. If they were lost, the recovery reports it.

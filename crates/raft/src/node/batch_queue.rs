@@ -26,7 +26,10 @@ struct GatheringBatch<Q, A> {
 pub(super) struct BatchReader<Q, A>(Arc<BatchQueue<Q, A>>);
 
 /// Dropping it makes the batch with this number due, unless the reader has it already.
-struct BatchRelease<'a, Q, A>(&'a BatchQueue<Q, A>, u64);
+struct BatchRelease<'a, Q, A> {
+    queue: &'a BatchQueue<Q, A>,
+    number: u64,
+}
 
 impl<Q, A> BatchQueue<Q, A> {
     pub(super) fn new() -> (Arc<Self>, BatchReader<Q, A>) {
@@ -47,7 +50,7 @@ impl<Q, A> BatchQueue<Q, A> {
     fn add(&self, request: Q, caller: oneshot::Sender<A>) -> Option<BatchRelease<'_, Q, A>> {
         let mut batch = self.lock();
         batch.requests.as_mut()?.push((request, caller));
-        Some(BatchRelease(self, batch.number))
+        Some(BatchRelease { queue: self, number: batch.number })
     }
 
     fn lock(&self) -> MutexGuard<'_, GatheringBatch<Q, A>> {
@@ -77,8 +80,8 @@ impl<Q, A> Drop for BatchReader<Q, A> {
 
 impl<Q, A> Drop for BatchRelease<'_, Q, A> {
     fn drop(&mut self) {
-        if self.0.lock().number == self.1 {
-            self.0.due.notify_one();
+        if self.queue.lock().number == self.number {
+            self.queue.due.notify_one();
         }
     }
 }

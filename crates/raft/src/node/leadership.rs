@@ -117,7 +117,10 @@ pub(crate) async fn publish_leadership(
         match tokio::time::timeout(CHECK_INTERVAL, metrics.changed()).await {
             Ok(Ok(())) | Err(_) => {}
             Ok(Err(_)) => {
-                sender.send_modify(|published| (published.leader, published.leading) = (None, None));
+                sender.send_modify(|published| {
+                    published.leader = None;
+                    published.leading = None;
+                });
                 return;
             }
         }

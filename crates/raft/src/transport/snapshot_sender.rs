@@ -32,11 +32,14 @@ const QUESTION_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct SnapshotTransfers(Arc<Mutex<BTreeMap<String, u64>>>);
 
 /// Removes a transfer from [`SnapshotTransfers`] when it is dropped.
-struct TransferGuard<'a>(&'a SnapshotTransfers, &'a str);
+struct TransferGuard<'a> {
+    transfers: &'a SnapshotTransfers,
+    id: &'a str,
+}
 
 impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
-        self.0.lock().remove(self.1);
+        self.transfers.lock().remove(self.id);
     }
 }
 
@@ -55,7 +58,7 @@ impl SnapshotTransfers {
         part_timeout: Duration,
     ) -> Result<v1::InstallSnapshotResponse, Status> {
         self.lock().insert(header.snapshot_id.clone(), header.last_log_id.map_or(0, |id| id.index));
-        let _guard = TransferGuard(self, &header.snapshot_id);
+        let _guard = TransferGuard { transfers: self, id: &header.snapshot_id };
         let mut first_part = 0;
         let mut fruitless_attempts = 0;
         loop {

@@ -37,13 +37,19 @@ pub(super) struct ProviderKeys {
 struct KeySet {
     /// The Unix time of the last fetch, even if it failed.
     fetched_at: i64,
-    keys: Vec<(Option<String>, DecodingKey)>,
+    keys: Vec<ProviderKey>,
+}
+
+#[derive(Clone)]
+struct ProviderKey {
+    id: Option<String>,
+    key: DecodingKey,
 }
 
 impl KeySet {
     fn select(&self, id: Option<&str>) -> Vec<DecodingKey> {
-        let keys = self.keys.iter().filter(|(known, _)| id.is_none() || known.as_deref() == id);
-        keys.map(|(_, key)| key.clone()).collect()
+        let keys = self.keys.iter().filter(|known| id.is_none() || known.id.as_deref() == id);
+        keys.map(|known| known.key.clone()).collect()
     }
 }
 
@@ -84,7 +90,7 @@ impl ProviderKeys {
         self.cached.store(Arc::new(KeySet { fetched_at: clock.now().as_second(), keys }));
     }
 
-    async fn fetch(&self) -> Result<Vec<(Option<String>, DecodingKey)>, String> {
+    async fn fetch(&self) -> Result<Vec<ProviderKey>, String> {
         let configuration = get_json(&self.discovery).await?;
         if configuration["issuer"] != self.issuer {
             return Err(format!("it calls itself {}: set oidc.issuer_url to that", configuration["issuer"]));
@@ -97,12 +103,12 @@ impl ProviderKeys {
 }
 
 /// Skips symmetric keys: whoever reads a published one could sign with it.
-fn parse_key(key: &Value) -> Option<(Option<String>, DecodingKey)> {
+fn parse_key(key: &Value) -> Option<ProviderKey> {
     if key["kty"] == "oct" || key["use"] == "enc" {
         return None;
     }
     let jwk = Jwk::deserialize(key).ok()?;
-    Some((jwk.common.key_id.clone(), DecodingKey::from_jwk(&jwk).ok()?))
+    Some(ProviderKey { id: jwk.common.key_id.clone(), key: DecodingKey::from_jwk(&jwk).ok()? })
 }
 
 fn client(url: &str, ca_pem: &str) -> Result<WebhookClient, String> {

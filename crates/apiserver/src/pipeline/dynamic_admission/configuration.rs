@@ -29,7 +29,12 @@ const VALIDATING: [&str; 3] = [
 ];
 
 /// Compiled objects by name, with the revision that each was compiled from.
-type CompiledObjects<T> = BTreeMap<Arc<str>, (u64, Arc<T>)>;
+type CompiledObjects<T> = BTreeMap<Arc<str>, CompiledObject<T>>;
+
+struct CompiledObject<T> {
+    revision: u64,
+    compiled: Arc<T>,
+}
 
 pub(super) struct AdmissionConfiguration {
     pub(super) mutating: AdmissionPhase,
@@ -85,7 +90,7 @@ impl AdmissionConfiguration {
     fn has_webhooks(&self, plural: &str, subresource: &str) -> bool {
         let configurations =
             self.mutating.configurations.values().chain(self.validating.configurations.values());
-        let mut endpoints = configurations.flat_map(|(_, endpoints)| endpoints.iter());
+        let mut endpoints = configurations.flat_map(|configuration| configuration.compiled.iter());
         endpoints.any(|endpoint| endpoint.webhook.matcher.names_resource(plural, subresource))
     }
 }
@@ -99,8 +104,8 @@ impl AdmissionPhase {
             recompile(state, bindings, previous.map(|phase| &phase.bindings), PolicyBinding::compile);
         let mut bound_policies: Vec<_> = bindings
             .values()
-            .filter_map(|(_, binding)| {
-                Some((policies.get(binding.policy.as_str())?.1.clone(), binding.clone()))
+            .filter_map(|CompiledObject { compiled: binding, .. }| {
+                Some((policies.get(binding.policy.as_str())?.compiled.clone(), binding.clone()))
             })
             .collect();
         bound_policies.sort_by(|(one, _), (other, _)| one.name.cmp(&other.name));
@@ -108,7 +113,7 @@ impl AdmissionPhase {
     }
 
     pub(super) fn endpoints(&self) -> Vec<&WebhookEndpoint> {
-        self.configurations.values().flat_map(|(_, endpoints)| endpoints.iter()).collect()
+        self.configurations.values().flat_map(|configuration| configuration.compiled.iter()).collect()
     }
 }
 
@@ -120,10 +125,10 @@ fn recompile<T>(
 ) -> CompiledObjects<T> {
     let objects = state.list(resource, None).filter_map(|(_, name, entry)| {
         let compiled = match previous.and_then(|previous| previous.get(name)) {
-            Some((revision, compiled)) if *revision == entry.revision => compiled.clone(),
+            Some(known) if known.revision == entry.revision => known.compiled.clone(),
             _ => Arc::new(compile(&codec::decode(entry).ok()?)),
         };
-        Some((name.clone(), (entry.revision, compiled)))
+        Some((name.clone(), CompiledObject { revision: entry.revision, compiled }))
     });
     objects.collect()
 }

@@ -16,15 +16,20 @@ pub(super) type CallKey = (String, usize);
 
 /// The input and result of the last call for each key.
 #[derive(Default)]
-pub(crate) struct ResponseCache(Mutex<BTreeMap<CallKey, (Arc<RequestView>, CallResult)>>);
+pub(crate) struct ResponseCache(Mutex<BTreeMap<CallKey, CachedCall>>);
+
+struct CachedCall {
+    input: Arc<RequestView>,
+    result: CallResult,
+}
 
 impl ResponseCache {
     pub(super) fn get(&self, key: &CallKey, view: &RequestView) -> Option<CallResult> {
         let calls = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        calls.get(key).filter(|(input, _)| **input == *view).map(|(_, result)| result.clone())
+        calls.get(key).filter(|call| *call.input == *view).map(|call| call.result.clone())
     }
 
     pub(super) fn insert(&self, key: CallKey, view: Arc<RequestView>, result: CallResult) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key, (view, result));
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(key, CachedCall { input: view, result });
     }
 }

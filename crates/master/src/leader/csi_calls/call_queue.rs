@@ -30,11 +30,16 @@ pub(super) enum AttemptOutcome {
 pub(super) struct CallQueue {
     keys: WorkQueue<ObjectKey>,
     /// The last delay of each object whose call has failed, and its end.
-    backoffs: BTreeMap<ObjectKey, (Duration, Instant)>,
+    backoffs: BTreeMap<ObjectKey, CallBackoff>,
     /// The volume of each object with a call in progress.
     calling: BTreeMap<ObjectKey, String>,
     /// Those volumes, with the objects that wait for them.
     busy_volumes: BTreeMap<String, BTreeSet<ObjectKey>>,
+}
+
+struct CallBackoff {
+    delay: Duration,
+    end: Instant,
 }
 
 impl CallQueue {
@@ -61,8 +66,10 @@ impl CallQueue {
 
     /// Whether a popped key may call now. If not, it is finished, and returns when it may.
     pub(super) fn begin_call(&mut self, key: &ObjectKey, volume: &str, now: Instant) -> bool {
-        if let Some((_, end)) = self.backoffs.get(key).filter(|(_, end)| *end > now) {
-            self.keys.finish(key.clone(), WorkOutcome::Done(Some(*end - now)), now);
+        if let Some(backoff) = self.backoffs.get(key)
+            && backoff.end > now
+        {
+            self.keys.finish(key.clone(), WorkOutcome::Done(Some(backoff.end - now)), now);
             return false;
         }
         if let Some(waiting) = self.busy_volumes.get_mut(volume) {
@@ -88,8 +95,8 @@ impl CallQueue {
             AttemptOutcome::Stale => WorkOutcome::Failed,
             AttemptOutcome::Failed => {
                 let delay =
-                    self.backoffs.get(&key).map_or(MIN_BACKOFF, |(last, _)| MAX_BACKOFF.min(*last * 2));
-                self.backoffs.insert(key.clone(), (delay, now + delay));
+                    self.backoffs.get(&key).map_or(MIN_BACKOFF, |last| MAX_BACKOFF.min(last.delay * 2));
+                self.backoffs.insert(key.clone(), CallBackoff { delay, end: now + delay });
                 WorkOutcome::Done(Some(delay))
             }
         };

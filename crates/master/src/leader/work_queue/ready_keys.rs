@@ -18,7 +18,11 @@ impl NamespacedKey for ObjectKey {
 }
 
 /// The time that a namespace has used, then the order of arrival.
-type Turn = (Duration, u64);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    used: Duration,
+    arrival: u64,
+}
 
 pub(super) struct ReadyKeys<K> {
     /// The namespaces with keys that are ready or running.
@@ -49,7 +53,7 @@ impl<K: NamespacedKey> ReadyKeys<K> {
 
     /// Takes the next key of a namespace that may start one. Call [`Self::finish`] for it.
     pub(super) fn pop(&mut self, may_start: impl Fn(&str) -> bool) -> Option<K> {
-        let ((used, _), namespace) = self.turns.iter().find(|(_, namespace)| may_start(namespace))?;
+        let (Turn { used, .. }, namespace) = self.turns.iter().find(|(_, namespace)| may_start(namespace))?;
         let namespace = namespace.clone();
         self.current = self.current.max(*used);
         self.change(&namespace, |line| {
@@ -59,7 +63,7 @@ impl<K: NamespacedKey> ReadyKeys<K> {
     }
 
     pub(super) fn charge(&mut self, namespace: &str, time: Duration) {
-        self.change(namespace, |line| line.turn.0 += time);
+        self.change(namespace, |line| line.turn.used += time);
     }
 
     pub(super) fn finish(&mut self, namespace: &str) {
@@ -77,7 +81,7 @@ impl<K: NamespacedKey> ReadyKeys<K> {
         // A namespace keeps its place while it only gets more keys.
         if waiting == 0 || line.keys.len() < waiting {
             self.arrivals += 1;
-            line.turn = (line.turn.0.max(self.current), self.arrivals);
+            line.turn = Turn { used: line.turn.used.max(self.current), arrival: self.arrivals };
         }
         if !line.keys.is_empty() {
             self.turns.insert(line.turn, queued_name.unwrap_or_else(|| name.clone()));

@@ -35,7 +35,7 @@ struct PermitTable {
     held: usize,
     sources: HashMap<IpAddr, SourcePermits>,
     /// The unauthenticated connections by their numbers, with their source addresses.
-    evictable: BTreeMap<u64, (IpAddr, CancellationToken)>,
+    evictable: BTreeMap<u64, EvictableConnection>,
 }
 
 /// The permits of one address.
@@ -52,6 +52,12 @@ pub(super) struct ConnectionPermit {
     number: u64,
     source: IpAddr,
     authenticated: AtomicBool,
+    eviction: CancellationToken,
+}
+
+#[derive(Debug)]
+struct EvictableConnection {
+    source: IpAddr,
     eviction: CancellationToken,
 }
 
@@ -93,7 +99,7 @@ impl ConnectionLimiter {
         permits.held += 1;
         if !authenticated {
             permits.anonymous.insert(number);
-            table.evictable.insert(number, (source, eviction.clone()));
+            table.evictable.insert(number, EvictableConnection { source, eviction: eviction.clone() });
         }
         let authenticated = AtomicBool::new(authenticated);
         Some(ConnectionPermit { limiter: self.clone(), number, source, authenticated, eviction })
@@ -107,7 +113,7 @@ impl ConnectionLimiter {
 impl PermitTable {
     /// Evicts an unauthenticated connection.
     fn evict(&mut self, number: u64) {
-        if let Some((source, eviction)) = self.evictable.remove(&number) {
+        if let Some(EvictableConnection { source, eviction }) = self.evictable.remove(&number) {
             eviction.cancel();
             self.release(source, number);
         }
