@@ -15,6 +15,8 @@ mod rewrite;
 
 use std::path::{Path, PathBuf};
 
+use futures::future::BoxFuture;
+
 use self::configuration::KeyProviders;
 use self::data_key::{DataKey, WrappedKey};
 use crate::disk::identity::{Identity, IdentityError};
@@ -90,17 +92,22 @@ impl EncryptionPlan {
     ///
     /// # Errors
     /// The configuration is invalid, or a key is not available.
-    pub async fn new(dir: &Path, config_file: Option<&Path>) -> Result<Self, EncryptionError> {
-        let providers = config_file.map(KeyProviders::load).transpose()?.unwrap_or_default();
-        let is_member = Identity::exists(dir)?;
-        let current = if is_member { load_data_key(dir, &providers).await? } else { DataKey::default() };
-        let source = is_member.then(|| current.cipher.clone());
-        let target = match &providers.writer {
-            Some(writer) if current.is_up_to_date(writer).await? => current,
-            Some(writer) => DataKey::generate(writer).await?,
-            None => DataKey::default(),
-        };
-        Ok(Self { dir: dir.to_owned(), source, target })
+    pub fn new<'a>(
+        dir: &'a Path,
+        config_file: Option<&'a Path>,
+    ) -> BoxFuture<'a, Result<Self, EncryptionError>> {
+        Box::pin(async move {
+            let providers = config_file.map(KeyProviders::load).transpose()?.unwrap_or_default();
+            let is_member = Identity::exists(dir)?;
+            let current = if is_member { load_data_key(dir, &providers).await? } else { DataKey::default() };
+            let source = is_member.then(|| current.cipher.clone());
+            let target = match &providers.writer {
+                Some(writer) if current.is_up_to_date(writer).await? => current,
+                Some(writer) => DataKey::generate(writer).await?,
+                None => DataKey::default(),
+            };
+            Ok(Self { dir: dir.to_owned(), source, target })
+        })
     }
 
     /// The cipher of the folder after [`EncryptionPlan::apply`].

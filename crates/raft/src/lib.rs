@@ -8,6 +8,9 @@
 //! ```
 //!
 //! The types of openraft stay inside this crate. The formats on disk and on the wire are Xebec's own.
+//!
+//! Its code stays here too. The body of an `async fn` is compiled in every crate that polls it, with all the generic
+//! code that it calls. So public functions return a boxed future, and the gRPC services come as `Routes`.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
@@ -42,7 +45,6 @@ pub use node::start_error::StartError;
 pub use node::stopped_state::{StoppedState, read_state_without_log, read_stopped_state, reclaim_raft_id};
 pub use node::{MemberStatus, RaftNode};
 pub use settings::RaftSettings;
-pub use transport::service::{PeerService, RaftService};
 pub use types::Member;
 
 #[cfg(test)]

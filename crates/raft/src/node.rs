@@ -30,6 +30,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
+use tonic::service::Routes;
 use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
 
@@ -46,7 +47,7 @@ use crate::node::stores::OpenStores;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::transport::channels::{Channel, TrafficClass};
 use crate::transport::network::PeerNetwork;
-use crate::transport::service::{self, PeerService, RaftService};
+use crate::transport::service;
 use crate::types::Member;
 
 /// How long [`RaftNode::persist_state`] waits for the disk.
@@ -82,7 +83,11 @@ impl RaftNode {
     ///
     /// # Errors
     /// [`StartError`].
-    pub async fn start(options: RaftNodeOptions) -> Result<Self, StartError> {
+    pub fn start(options: RaftNodeOptions) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::open_and_start(options))
+    }
+
+    async fn open_and_start(options: RaftNodeOptions) -> Result<Self, StartError> {
         let dir = &options.dir;
         let name = &options.member.name;
         let raft_error = |error: String| match DataDirError::find(dir) {
@@ -151,29 +156,33 @@ impl RaftNode {
     ///
     /// # Errors
     /// [`ProposeError::Refused`] if there is a cluster already.
-    pub async fn bootstrap(&self, member: Member) -> Result<(), ProposeError> {
-        let members = BTreeMap::from([(self.handle.peers.own_id, member)]);
-        let outcome = self.handle.raft.initialize(members).await;
-        outcome.map_err(|error| ProposeError::Refused(format!("cannot bootstrap a cluster: {error}")))
+    pub fn bootstrap(&self, member: Member) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            let members = BTreeMap::from([(self.handle.peers.own_id, member)]);
+            let outcome = self.handle.raft.initialize(members).await;
+            outcome.map_err(|error| ProposeError::Refused(format!("cannot bootstrap a cluster: {error}")))
+        })
     }
 
     /// Stops Raft, and waits until everything is on disk.
-    pub async fn shutdown(self) {
-        let Self { handle, barrier, stop, tasks, log_closed, .. } = self;
-        if let Err(error) = handle.raft.try_shutdown().await {
-            tracing::warn!(%error, "Raft did not shut down cleanly");
-        }
-        stop.cancel();
-        for task in tasks {
-            if let Err(error) = task.await {
-                tracing::warn!(%error, "a task of the store did not shut down cleanly");
+    pub fn shutdown(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let Self { handle, barrier, stop, tasks, log_closed, .. } = self;
+            if let Err(error) = handle.raft.try_shutdown().await {
+                tracing::warn!(%error, "Raft did not shut down cleanly");
             }
-        }
-        drop((handle, barrier));
-        // Completes when openraft's last task has released the log.
-        if tokio::time::timeout(PROPOSE_TIMEOUT, log_closed).await.is_err() {
-            tracing::warn!("the log is still open");
-        }
+            stop.cancel();
+            for task in tasks {
+                if let Err(error) = task.await {
+                    tracing::warn!(%error, "a task of the store did not shut down cleanly");
+                }
+            }
+            drop((handle, barrier));
+            // Completes when openraft's last task has released the log.
+            if tokio::time::timeout(PROPOSE_TIMEOUT, log_closed).await.is_err() {
+                tracing::warn!("the log is still open");
+            }
+        })
     }
 
     /// Replicates a transaction. Returns once this master's own [`RaftNode::state`] contains it.
@@ -181,13 +190,18 @@ impl RaftNode {
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn propose(&self, transaction: &Transaction) -> Result<TransactionReply, ProposeError> {
-        self.handle.check_growth(transaction)?;
-        let bytes = transaction.encode();
-        if transaction.fence.is_some() {
-            return self.handle.propose_with_fence(bytes).await;
-        }
-        self.handle.propose(bytes).await
+    pub fn propose<'a>(
+        &'a self,
+        transaction: &'a Transaction,
+    ) -> BoxFuture<'a, Result<TransactionReply, ProposeError>> {
+        Box::pin(async move {
+            self.handle.check_growth(transaction)?;
+            let bytes = transaction.encode();
+            if transaction.fence.is_some() {
+                return self.handle.propose_with_fence(bytes).await;
+            }
+            self.handle.propose(bytes).await
+        })
     }
 
     /// Waits until [`RaftNode::state`] contains every write that any master acknowledged before this
@@ -195,11 +209,13 @@ impl RaftNode {
     ///
     /// # Errors
     /// [`ProposeError::NoLeader`] if no quorum confirmed the read in time.
-    pub async fn barrier(&self) -> Result<(), ProposeError> {
-        if self.handle.leads_alone() {
-            return Ok(());
-        }
-        self.barrier.wait().await
+    pub fn barrier(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            if self.handle.leads_alone() {
+                return Ok(());
+            }
+            self.barrier.wait().await
+        })
     }
 
     /// The applied state.
@@ -221,10 +237,12 @@ impl RaftNode {
     }
 
     /// Like [`RaftNode::members`], but right after the start it waits until Raft has read those in the log.
-    pub async fn logged_members(&self) -> Vec<MemberStatus> {
-        // Any answer of Raft's task proves that. After an error, the applied members are the best known.
-        let _ = self.handle.raft.is_initialized().await;
-        self.members()
+    pub fn logged_members(&self) -> BoxFuture<'_, Vec<MemberStatus>> {
+        Box::pin(async move {
+            // Any answer of Raft's task proves that. After an error, the applied members are the best known.
+            let _ = self.handle.raft.is_initialized().await;
+            self.members()
+        })
     }
 
     /// All members of the cluster.
@@ -250,83 +268,91 @@ impl RaftNode {
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn add_learner(&self, id: u64, member: Member) -> Result<(), ProposeError> {
-        self.change(MembershipChange::AddLearner(id, member)).await
+    pub fn add_learner(&self, id: u64, member: Member) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(self.change(MembershipChange::AddLearner(id, member)))
     }
 
     /// Makes a learner a voter, once it has caught up.
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn promote(&self, id: u64) -> Result<(), ProposeError> {
-        self.change(MembershipChange::Promote(id)).await
+    pub fn promote(&self, id: u64) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(self.change(MembershipChange::Promote(id)))
     }
 
     /// Removes a member permanently.
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn remove(&self, id: u64) -> Result<(), ProposeError> {
-        self.change(MembershipChange::Remove(id)).await?;
-        if id == self.handle.peers.own_id {
-            self.handle.peers.removal_evidence.send_replace(removal::RemovalEvidence::CONFIRMED);
-        }
-        Ok(())
+    pub fn remove(&self, id: u64) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            self.change(MembershipChange::Remove(id)).await?;
+            if id == self.handle.peers.own_id {
+                self.handle.peers.removal_evidence.send_replace(removal::RemovalEvidence::CONFIRMED);
+            }
+            Ok(())
+        })
     }
 
     /// Records this master's name and addresses at once. Only for the cluster's only master.
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn update_sole_member(&self, member: Member) -> Result<(), ProposeError> {
-        self.wait_for_leader().await?;
-        self.handle.update_member(self.handle.peers.own_id, member).await
+    pub fn update_sole_member(&self, member: Member) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            self.wait_for_leader().await?;
+            self.handle.update_member(self.handle.peers.own_id, member).await
+        })
     }
 
     /// Keeps the other masters informed of this one's addresses, and looks for silent ones on
     /// `seed_hosts`. Returns only if this master is a copy of one that runs. [`RaftNode::stopped`]
     /// reports that.
-    pub async fn announce_addresses(self: Arc<Self>, seed_hosts: Vec<IpAddr>) {
-        let why = self.handle.keep_announcing(&seed_hosts).await;
-        self.handle.stop_reason.get_or_init(|| why);
-        self.stop().await;
+    pub fn announce_addresses(self: Arc<Self>, seed_hosts: Vec<IpAddr>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let why = self.handle.keep_announcing(&seed_hosts).await;
+            self.handle.stop_reason.get_or_init(|| why);
+            self.stop().await;
+        })
     }
 
     /// Transfers leadership to a voter, or to any other voter with `None`.
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn transfer(&self, to: Option<u64>) -> Result<(), ProposeError> {
-        self.change(MembershipChange::Transfer(to)).await
+    pub fn transfer(&self, to: Option<u64>) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(self.change(MembershipChange::Transfer(to)))
     }
 
     /// Waits until Raft has stopped on this master: after [`RaftNode::stop`], a disk failure, or an
     /// entry that cannot be applied. Returns the reason and what to do.
-    pub async fn stopped(&self) -> String {
-        // The full metrics change several times with each write, and would wake the caller's thread as often.
-        let metrics = self.handle.raft.metrics();
-        let mut server = self.handle.raft.server_metrics();
-        let mut has_ended = false;
-        loop {
-            if let Some(why) = self.handle.stop_reason.get() {
-                return why.clone();
-            }
-            let fatal = metrics.borrow_watched().running_state.as_ref().err().map(ToString::to_string);
-            if let Some(why) = fatal {
-                if self.handle.log.has_read_damage() && rebuild::is_possible(&self.handle.health.dir) {
-                    self.handle.stop_for_rebuild(&why).await;
-                    continue;
+    pub fn stopped(&self) -> BoxFuture<'_, String> {
+        Box::pin(async move {
+            // The full metrics change several times with each write, and would wake the caller's thread as often.
+            let metrics = self.handle.raft.metrics();
+            let mut server = self.handle.raft.server_metrics();
+            let mut has_ended = false;
+            loop {
+                if let Some(why) = self.handle.stop_reason.get() {
+                    return why.clone();
                 }
-                let fault = DataDirError::from_message(&self.handle.health.dir, &why);
-                let unknown = || format!("{why}: check the logs, fix the cause and restart");
-                return fault.map_or_else(unknown, |fault| fault.to_string());
+                let fatal = metrics.borrow_watched().running_state.as_ref().err().map(ToString::to_string);
+                if let Some(why) = fatal {
+                    if self.handle.log.has_read_damage() && rebuild::is_possible(&self.handle.health.dir) {
+                        self.handle.stop_for_rebuild(&why).await;
+                        continue;
+                    }
+                    let fault = DataDirError::from_message(&self.handle.health.dir, &why);
+                    let unknown = || format!("{why}: check the logs, fix the cause and restart");
+                    return fault.map_or_else(unknown, |fault| fault.to_string());
+                }
+                if has_ended {
+                    return "Raft has stopped".to_owned();
+                }
+                has_ended =
+                    matches!(tokio::time::timeout(STOP_CHECK_INTERVAL, server.changed()).await, Ok(Err(_)));
             }
-            if has_ended {
-                return "Raft has stopped".to_owned();
-            }
-            has_ended =
-                matches!(tokio::time::timeout(STOP_CHECK_INTERVAL, server.changed()).await, Ok(Err(_)));
-        }
+        })
     }
 
     /// Whether the next start sets this master's data aside, and gets it anew from the others.
@@ -344,22 +370,26 @@ impl RaftNode {
     /// Waits until it is proven that this master was removed from the cluster. Never completes if
     /// no other master answers. Memberships that this master applied before the first call do not
     /// count, except the latest.
-    pub async fn removed(&self) {
-        let applied = self.handle.published.membership.subscribe();
-        removal::wait_until_removed(
-            self.handle.peers.own_id,
-            applied,
-            self.handle.peers.removal_evidence.subscribe(),
-        )
-        .await;
+    pub fn removed(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let applied = self.handle.published.membership.subscribe();
+            removal::wait_until_removed(
+                self.handle.peers.own_id,
+                applied,
+                self.handle.peers.removal_evidence.subscribe(),
+            )
+            .await;
+        })
     }
 
     /// Stops Raft while others still hold this handle.
-    pub async fn stop(&self) {
-        self.stop_tasks();
-        if let Err(error) = self.handle.raft.try_shutdown().await {
-            tracing::warn!(%error, "Raft did not shut down cleanly");
-        }
+    pub fn stop(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.stop_tasks();
+            if let Err(error) = self.handle.raft.try_shutdown().await {
+                tracing::warn!(%error, "Raft did not shut down cleanly");
+            }
+        })
     }
 
     pub(crate) fn stop_tasks(&self) {
@@ -370,14 +400,16 @@ impl RaftNode {
     ///
     /// # Errors
     /// If the state is not on disk in time.
-    pub async fn persist_state(&self) -> Result<(), ProposeError> {
-        let last = self.handle.published.applied.borrow().map_or(0, |last| last.index);
-        match tokio::time::timeout(PERSIST_TIMEOUT, self.handle.state_writer.wait_for(last)).await {
-            Ok(outcome) => outcome.map_err(|error| ProposeError::Stopped(error.to_string())),
-            Err(_) => {
-                Err(ProposeError::Unknown(format!("the state was not written within {PERSIST_TIMEOUT:?}")))
+    pub fn persist_state(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            let last = self.handle.published.applied.borrow().map_or(0, |last| last.index);
+            match tokio::time::timeout(PERSIST_TIMEOUT, self.handle.state_writer.wait_for(last)).await {
+                Ok(outcome) => outcome.map_err(|error| ProposeError::Stopped(error.to_string())),
+                Err(_) => Err(ProposeError::Unknown(format!(
+                    "the state was not written within {PERSIST_TIMEOUT:?}"
+                ))),
             }
-        }
+        })
     }
 
     /// Calls the other masters over new connections from now on, as after a change of this one's certificate.
@@ -387,8 +419,9 @@ impl RaftNode {
 
     /// The gRPC services for the peer port.
     #[must_use]
-    pub fn services(&self) -> (RaftService, PeerService) {
-        (service::raft_service(self.handle.clone()), service::peer_service(self.handle.clone()))
+    pub fn routes(&self) -> Routes {
+        Routes::new(service::raft_service(self.handle.clone()))
+            .add_service(service::peer_service(self.handle.clone()))
     }
 
     /// A channel to a member's peer port.

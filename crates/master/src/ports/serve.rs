@@ -72,13 +72,12 @@ pub(crate) async fn serve_peers(
     gate: ReadyGate,
     stop: CancellationToken,
 ) {
-    let Some((raft, peer)) = node.upgrade().map(|node| node.services()) else { return };
+    let Some(raft) = node.upgrade().map(|node| node.routes()) else { return };
     let server = Server::builder()
         .layer(InterceptorLayer::new(move |request| refuse_replaced_ca(request, &node)))
         .max_concurrent_streams(MAX_STREAMS)
         .http2_keepalive_interval(Some(Duration::from_secs(1)))
-        .add_service(raft)
-        .add_service(peer)
+        .add_routes(raft)
         .add_service(SessionsServer::new(SessionsService(gate.clone())))
         .add_service(HostServer::new(HostService(gate)));
     let serving = server.serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use indicatif::HumanBytes;
 use xebec_rpc::raft::v1::HealthReport;
 
@@ -104,12 +105,14 @@ impl fmt::Display for MemberProblem {
 
 impl RaftNode {
     /// Asks all members how they are. Takes at most a second.
-    pub async fn ask_members(&self) -> Vec<(MemberStatus, MemberAnswer)> {
-        let ask = async |status: MemberStatus| {
-            let answer = self.handle.ask_health(status.raft_id, &status.member).await;
-            (status, answer)
-        };
-        futures::future::join_all(self.members().into_iter().map(ask)).await
+    pub fn ask_members(&self) -> BoxFuture<'_, Vec<(MemberStatus, MemberAnswer)>> {
+        Box::pin(async move {
+            let ask = async |status: MemberStatus| {
+                let answer = self.handle.ask_health(status.raft_id, &status.member).await;
+                (status, answer)
+            };
+            futures::future::join_all(self.members().into_iter().map(ask)).await
+        })
     }
 
     /// Why the cluster refuses new objects, if it does.

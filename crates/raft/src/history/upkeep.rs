@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use jiff::Timestamp;
 use prost::Message as _;
 use rangemap::RangeSet;
@@ -62,31 +62,37 @@ struct PeerAnswer<'a> {
 
 impl RaftNode {
     /// Sets the limits, once. `None` switches the history off and deletes it.
-    pub async fn set_history_limits(&self, limits: Option<HistoryLimits>) {
-        let history = self.handle.history.clone();
-        if let Some(limits) = limits {
-            history.limits.get_or_init(|| limits);
-        } else if let Ok(Err(error)) = run_blocking(move || history.remove()).await {
-            tracing::warn!(%error, "failed to delete the history");
-        }
+    pub fn set_history_limits(&self, limits: Option<HistoryLimits>) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let history = self.handle.history.clone();
+            if let Some(limits) = limits {
+                history.limits.get_or_init(|| limits);
+            } else if let Ok(Err(error)) = run_blocking(move || history.remove()).await {
+                tracing::warn!(%error, "failed to delete the history");
+            }
+        })
     }
 
     /// One page of this master's history. `None` if it is switched off.
     ///
     /// # Errors
     /// If the disk fails.
-    pub async fn read_history(&self, query: HistoryQuery) -> io::Result<Option<HistoryPage>> {
-        let history = self.handle.history.clone();
-        run_blocking(move || history.is_on().then(|| history.read(&query)).transpose()).await?
+    pub fn read_history(&self, query: HistoryQuery) -> BoxFuture<'_, io::Result<Option<HistoryPage>>> {
+        Box::pin(async move {
+            let history = self.handle.history.clone();
+            run_blocking(move || history.is_on().then(|| history.read(&query)).transpose()).await?
+        })
     }
 
     /// Like [`RaftNode::read_history`], for a backup: what cannot be read is a gap.
     ///
     /// # Errors
     /// If this master stops.
-    pub async fn export_history(&self, query: HistoryQuery) -> io::Result<HistoryPage> {
-        let history = self.handle.history.clone();
-        Ok(run_blocking(move || history.export_page(&query)).await?)
+    pub fn export_history(&self, query: HistoryQuery) -> BoxFuture<'_, io::Result<HistoryPage>> {
+        Box::pin(async move {
+            let history = self.handle.history.clone();
+            Ok(run_blocking(move || history.export_page(&query)).await?)
+        })
     }
 }
 

@@ -10,7 +10,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Response, Status};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
@@ -100,21 +100,23 @@ impl RaftNode {
     ///
     /// # Errors
     /// A member is too old, or a member or a leader is still missing after `patience`.
-    pub async fn raise_feature_level(
+    pub fn raise_feature_level(
         &self,
         level: FeatureLevel,
         patience: Duration,
-    ) -> Result<(), FeatureLevelError> {
-        let deadline = Instant::now() + patience;
-        while FeatureLevel::from_state(&self.state()) < level {
-            match self.propose_feature_level(level).await {
-                Ok(()) => {}
-                Err(error @ FeatureLevelError::Unsupported { .. }) => return Err(error),
-                Err(error) if Instant::now() >= deadline => return Err(error),
-                Err(_) => sleep(RETRY_INTERVAL).await,
+    ) -> BoxFuture<'_, Result<(), FeatureLevelError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + patience;
+            while FeatureLevel::from_state(&self.state()) < level {
+                match self.propose_feature_level(level).await {
+                    Ok(()) => {}
+                    Err(error @ FeatureLevelError::Unsupported { .. }) => return Err(error),
+                    Err(error) if Instant::now() >= deadline => return Err(error),
+                    Err(_) => sleep(RETRY_INTERVAL).await,
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     async fn propose_feature_level(&self, level: FeatureLevel) -> Result<(), FeatureLevelError> {

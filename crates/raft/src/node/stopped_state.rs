@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use futures::future::BoxFuture;
 use openraft::EntryPayload;
 use xebec_history::{AppliedChange, HistoryRecord};
 use xebec_state::{State, Transaction, TransactionReply};
@@ -78,20 +79,22 @@ pub(crate) fn state_after_log(
 /// The Raft id under which the state knows master `name`, and that state, for a folder that has lost its identity.
 /// `None` unless other voters have the data too. Nothing proves that the log is that of this id, so the master gives
 /// up its vote until it has caught up.
-pub async fn reclaim_raft_id(
-    dir: &Path,
-    name: &str,
-    encryption_config: Option<&Path>,
-) -> Option<(u64, State)> {
-    if !rebuild::is_possible(dir) {
-        return None;
-    }
-    let cipher = load_cipher(dir, encryption_config).await.ok()?;
-    let OpenStores { log: _lock, applied, .. } =
-        OpenStores::open(dir, name, &cipher, true, RaftSettings::SHIPPED).ok()?;
-    let (raft_id, _) = applied.membership.membership().nodes().find(|(_, member)| member.name == name)?;
-    rebuild::begin(dir).ok()?;
-    Some((*raft_id, applied.state))
+pub fn reclaim_raft_id<'a>(
+    dir: &'a Path,
+    name: &'a str,
+    encryption_config: Option<&'a Path>,
+) -> BoxFuture<'a, Option<(u64, State)>> {
+    Box::pin(async move {
+        if !rebuild::is_possible(dir) {
+            return None;
+        }
+        let cipher = load_cipher(dir, encryption_config).await.ok()?;
+        let OpenStores { log: _lock, applied, .. } =
+            OpenStores::open(dir, name, &cipher, true, RaftSettings::SHIPPED).ok()?;
+        let (raft_id, _) = applied.membership.membership().nodes().find(|(_, member)| member.name == name)?;
+        rebuild::begin(dir).ok()?;
+        Some((*raft_id, applied.state))
+    })
 }
 
 /// The state as it was last written, for a master whose log is lost. It lacks the writes of the last five seconds.

@@ -54,12 +54,12 @@ impl TestMember {
             expect_log,
         };
         let node = RaftNode::start(options).await?;
-        let (raft, peer) = node.services();
+        let routes = node.routes();
         let stop = CancellationToken::new();
         let stopped = stop.clone();
         let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
         let server = tokio::spawn(async move {
-            let server = tonic::transport::Server::builder().add_service(raft).add_service(peer);
+            let server = tonic::transport::Server::builder().add_routes(routes);
             server.serve_with_incoming_shutdown(incoming, stopped.cancelled_owned()).await.expect("serves");
         });
         Ok(Self { node, id, member, stop, server })

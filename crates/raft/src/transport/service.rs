@@ -22,17 +22,17 @@ use crate::transport::network::MAX_MESSAGE_BYTES;
 use crate::types::{self, MissingField, SnapshotMeta, StoredMembership, TypeConfig, Vote};
 
 /// The gRPC service `xebec.raft.v1.Raft`.
-pub type RaftService = v1::raft_server::RaftServer<RaftRpc>;
+type RaftService = v1::raft_server::RaftServer<RaftRpc>;
 /// The gRPC service `xebec.raft.v1.Peer`.
-pub type PeerService = v1::peer_server::PeerServer<PeerRpc>;
+type PeerService = v1::peer_server::PeerServer<PeerRpc>;
 
 type AppendAnswer = Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>;
 
 /// Serves Raft's own messages.
-pub struct RaftRpc(RaftHandle);
+pub(crate) struct RaftRpc(RaftHandle);
 
 /// Serves requests that followers forward.
-pub struct PeerRpc(RaftHandle);
+pub(crate) struct PeerRpc(RaftHandle);
 
 pub(crate) fn raft_service(handle: RaftHandle) -> RaftService {
     let service = v1::raft_server::RaftServer::new(RaftRpc(handle));

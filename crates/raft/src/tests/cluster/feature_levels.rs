@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::FeatureLevel;
+use crate::transport::service::raft_service;
 
 fn level(member: &TestMember) -> FeatureLevel {
     FeatureLevel::from_state(&member.node.state())
@@ -47,7 +48,7 @@ async fn silent_or_older_member_holds_the_level() {
     // Like release 0.1.0, this port serves Raft but no announcements.
     let listener = bind().await;
     let address = listener.local_addr().expect("bound").to_string();
-    let server = tonic::transport::Server::builder().add_service(other.node.services().0);
+    let server = tonic::transport::Server::builder().add_service(raft_service(other.node.handle.clone()));
     let incoming = tonic::transport::server::TcpIncoming::from(listener);
     tokio::spawn(server.serve_with_incoming_shutdown(incoming, other.stop.clone().cancelled_owned()));
     assert_eq!(

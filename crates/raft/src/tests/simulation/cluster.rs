@@ -76,7 +76,7 @@ impl SimulatedCluster {
         self.trace(format_args!("start m{id}"));
         let start =
             RaftNode::start(options).map(|node| node.unwrap_or_else(|error| panic!("m{id}: {error}")));
-        host::start(id, Box::pin(start)).await;
+        host::start(id, start).await;
     }
 
     pub(super) async fn kill(&self, id: u64) {

@@ -17,6 +17,7 @@ use tower::{Service, ServiceExt as _};
 
 use super::host::{self, Host, RunningMember};
 use super::random;
+use crate::transport::service::{peer_service, raft_service};
 
 /// What is wrong with the network.
 #[derive(Default)]
@@ -91,11 +92,10 @@ async fn call(from: Arc<Host>, to: u64, request: Request<Body>) -> Result<Respon
     let outbound = Link { from: from.clone(), to: to.clone() };
     let inbound = Link { from: to, to: from };
     let request = request.map(|body| outbound.carry_body(body));
-    let (raft, peer) = node.services();
     let Ok(response) = if request.uri().path().starts_with("/xebec.raft.v1.Raft/") {
-        raft.oneshot(request).await
+        raft_service(node.handle.clone()).oneshot(request).await
     } else {
-        peer.oneshot(request).await
+        peer_service(node.handle.clone()).oneshot(request).await
     };
     inbound.check().await?;
     Ok(response.map(|body| inbound.carry_body(body)))
