@@ -11,9 +11,26 @@ mod pods;
 mod resource_info;
 mod resources;
 
+use std::sync::Arc;
+
+use tonic::service::Routes;
+use xebec_rpc::v1::history_server::HistoryServer;
+use xebec_rpc::v1::pods_server::PodsServer;
+use xebec_rpc::v1::resources_server::ResourcesServer;
+
+use crate::ApiServer;
+
 pub use crate::authentication::request_identity::PeerCertificates;
 pub use call_gate::guard;
 pub use history::HistoryService;
 pub use identity::authenticate;
 pub use pods::PodsService;
 pub use resources::ResourcesService;
+
+/// The three services, still without the [`guard`]. Their types are erased, so only this crate compiles them.
+#[must_use]
+pub fn routes(server: &Arc<ApiServer>) -> Routes {
+    Routes::new(ResourcesServer::new(ResourcesService::new(server.clone())))
+        .add_service(HistoryServer::new(HistoryService(server.clone())))
+        .add_service(PodsServer::new(PodsService::new(server.clone())))
+}

@@ -15,6 +15,9 @@
 //! [`ApiServer`] owns the parts, and `server.rs` lists what each stage borrows. The server's methods are
 //! the verbs in `verbs/` and their driver in `pipeline.rs`. Only the two APIs and code that calls verbs,
 //! such as [`pod_streams`] and [`system_objects`], take the whole server.
+//!
+//! The verbs that other crates call return boxed futures, and a verb takes its body as one. Otherwise each calling
+//! crate, and each source of a body, would compile its own copy of the pipeline.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

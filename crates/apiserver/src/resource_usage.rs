@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, timeout};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
@@ -19,7 +19,7 @@ use xebec_kinds::resource_table;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::{BuiltInKind, node, pod};
 use xebec_rpc::node::v1::UsageResponse;
-use xebec_rpc::v1::{node_metrics_response, pod_metrics_response};
+use xebec_rpc::v1::{PodMetricsResponse, node_metrics_response, pod_metrics_response};
 
 use crate::{ApiServer, ListOptions, RequestContext, Target};
 
@@ -83,23 +83,25 @@ fn cached_result(last: &CachedUsage) -> Option<&UsageResult> {
 ///
 /// # Errors
 /// `Forbidden` without the permission to list nodes, `NotFound` for an unknown node.
-pub async fn node_metrics(
-    server: &ApiServer,
-    ctx: &RequestContext,
-    agents: &dyn NodeUsage,
-    name: &str,
-) -> Result<Vec<node_metrics_response::Node>, ApiError> {
-    let nodes = measured(server, ctx, node::KIND, "", name, "").await?;
-    let names: Vec<&str> = nodes.iter().map(Object::name).collect();
-    let results = server.usage_cache().nodes_usage(agents, &names, true).await;
-    let reported = names.into_iter().zip(results).map(|(name, result)| {
-        let (usage, error) = match result {
-            Ok(result) => (result.node, String::new()),
-            Err(detail) => (None, detail),
-        };
-        node_metrics_response::Node { name: name.to_owned(), usage, error }
-    });
-    Ok(reported.collect())
+pub fn node_metrics<'a>(
+    server: &'a ApiServer,
+    ctx: &'a RequestContext,
+    agents: &'a dyn NodeUsage,
+    name: &'a str,
+) -> BoxFuture<'a, Result<Vec<node_metrics_response::Node>, ApiError>> {
+    Box::pin(async move {
+        let nodes = measured(server, ctx, node::KIND, "", name, "").await?;
+        let names: Vec<&str> = nodes.iter().map(Object::name).collect();
+        let results = server.usage_cache().nodes_usage(agents, &names, true).await;
+        let reported = names.into_iter().zip(results).map(|(name, result)| {
+            let (usage, error) = match result {
+                Ok(result) => (result.node, String::new()),
+                Err(detail) => (None, detail),
+            };
+            node_metrics_response::Node { name: name.to_owned(), usage, error }
+        });
+        Ok(reported.collect())
+    })
 }
 
 /// The usage of the containers of running pods, sorted by namespace and name, and the nodes that
@@ -107,43 +109,46 @@ pub async fn node_metrics(
 ///
 /// # Errors
 /// `Forbidden` without the permission to list pods, `NotFound` for an unknown pod.
-pub async fn pod_metrics(
-    server: &ApiServer,
-    ctx: &RequestContext,
-    agents: &dyn NodeUsage,
-    namespace: &str,
-    name: &str,
-    label_selector: &str,
-) -> Result<(Vec<pod_metrics_response::Pod>, Vec<String>), ApiError> {
-    let pods = measured(server, ctx, pod::KIND, namespace, name, label_selector).await?;
-    let running = pods.iter().filter(|pod| !is_terminal(pod));
-    let mut nodes: Vec<&str> = running.clone().filter_map(node_name).collect();
-    nodes.sort_unstable();
-    nodes.dedup();
-    let results = server.usage_cache().nodes_usage(agents, &nodes, false).await;
-    let mut errors = Vec::new();
-    // The node is part of the key: an older pod of the same name may have run on another node.
-    let mut used: BTreeMap<(&str, &str, &str), Vec<pod_metrics_response::Container>> = BTreeMap::new();
-    for (&node, result) in nodes.iter().zip(&results) {
-        match result {
-            Ok(result) => {
-                for it in &result.containers {
-                    let name = it.container.clone();
-                    let usage = it.usage;
-                    let containers = used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
-                    containers.push(pod_metrics_response::Container { name, usage });
+pub fn pod_metrics<'a>(
+    server: &'a ApiServer,
+    ctx: &'a RequestContext,
+    agents: &'a dyn NodeUsage,
+    namespace: &'a str,
+    name: &'a str,
+    label_selector: &'a str,
+) -> BoxFuture<'a, Result<PodMetricsResponse, ApiError>> {
+    Box::pin(async move {
+        let pods = measured(server, ctx, pod::KIND, namespace, name, label_selector).await?;
+        let running = pods.iter().filter(|pod| !is_terminal(pod));
+        let mut nodes: Vec<&str> = running.clone().filter_map(node_name).collect();
+        nodes.sort_unstable();
+        nodes.dedup();
+        let results = server.usage_cache().nodes_usage(agents, &nodes, false).await;
+        let mut errors = Vec::new();
+        // The node is part of the key: an older pod of the same name may have run on another node.
+        let mut used: BTreeMap<(&str, &str, &str), Vec<pod_metrics_response::Container>> = BTreeMap::new();
+        for (&node, result) in nodes.iter().zip(&results) {
+            match result {
+                Ok(result) => {
+                    for it in &result.containers {
+                        let name = it.container.clone();
+                        let usage = it.usage;
+                        let containers =
+                            used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
+                        containers.push(pod_metrics_response::Container { name, usage });
+                    }
                 }
+                Err(detail) => errors.push(detail.clone()),
             }
-            Err(detail) => errors.push(detail.clone()),
         }
-    }
-    let measured = running.filter_map(|pod| {
-        let containers = used.remove(&(node_name(pod)?, pod.namespace(), pod.name()))?;
-        let namespace = pod.namespace().to_owned();
-        let name = pod.name().to_owned();
-        Some(pod_metrics_response::Pod { namespace, name, containers })
-    });
-    Ok((measured.collect(), errors))
+        let measured = running.filter_map(|pod| {
+            let containers = used.remove(&(node_name(pod)?, pod.namespace(), pod.name()))?;
+            let namespace = pod.namespace().to_owned();
+            let name = pod.name().to_owned();
+            Some(pod_metrics_response::Pod { namespace, name, containers })
+        });
+        Ok(PodMetricsResponse { pods: measured.collect(), errors })
+    })
 }
 
 /// The requested objects, after the permission check.
@@ -225,7 +230,8 @@ mod tests {
             .map(|node| (node.name.as_str(), node.usage.is_some(), node.error.as_str()))
             .collect();
         assert_eq!(output, [("n1", true, ""), ("n2", false, "node n2 is unreachable")]);
-        let (pods, errors) = pod_metrics(&server, &admin, &FakeAgents, "", "", "").await.expect("measured");
+        let PodMetricsResponse { pods, errors } =
+            pod_metrics(&server, &admin, &FakeAgents, "", "", "").await.expect("measured");
         let output: Vec<(&str, usize)> =
             pods.iter().map(|pod| (pod.name.as_str(), pod.containers.len())).collect();
         assert_eq!((output, errors), (vec![("web", 2)], vec!["node n2 is unreachable".to_owned()]));

@@ -6,7 +6,7 @@ mod default_roles;
 mod reconciliation;
 mod role_rules;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
@@ -29,23 +29,25 @@ pub fn all() -> Vec<Object> {
 ///
 /// # Errors
 /// The first write that failed. The other writes are made anyway, and the call can be repeated.
-pub async fn reconcile(server: &ApiServer, ctx: &RequestContext) -> Result<(), ApiError> {
-    server.store().barrier().await?;
-    let mut namespaces = all();
-    let contents = namespaces.split_off(NAMESPACES.len());
-    let mut outcomes = Vec::new();
-    for objects in [namespaces, contents] {
-        // Concurrent writes share one flush of the log.
-        let writes = objects.into_iter().map(|object| Box::pin(reconcile_object(server, ctx, object)));
-        outcomes.extend(join_all(writes).await);
-    }
-    outcomes.into_iter().collect()
+pub fn reconcile<'a>(server: &'a ApiServer, ctx: &'a RequestContext) -> BoxFuture<'a, Result<(), ApiError>> {
+    Box::pin(async move {
+        server.store().barrier().await?;
+        let mut namespaces = all();
+        let contents = namespaces.split_off(NAMESPACES.len());
+        let mut outcomes = Vec::new();
+        for objects in [namespaces, contents] {
+            // Concurrent writes share one flush of the log.
+            let writes = objects.into_iter().map(|object| Box::pin(reconcile_object(server, ctx, object)));
+            outcomes.extend(join_all(writes).await);
+        }
+        outcomes.into_iter().collect()
+    })
 }
 
 async fn reconcile_object(server: &ApiServer, ctx: &RequestContext, default: Object) -> Result<(), ApiError> {
     let target = Target::from_object(&default)?;
     let stored = server.state().get(&target.key()).map(codec::decode).transpose()?;
-    let Some(stored) = stored else { return Box::pin(server.apply_missing(ctx, default)).await };
+    let Some(stored) = stored else { return server.apply_missing(ctx, default).await };
     let reconciled = reconciliation::reconcile(&stored, &default);
     if reconciled != stored {
         Box::pin(server.update(ctx, &target, reconciled)).await?;

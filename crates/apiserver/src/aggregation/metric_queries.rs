@@ -1,6 +1,7 @@
 //! Answers the queries of autoscalers: from an aggregated metrics API, or from the agents' figures while
 //! no server is in charge of `metrics.k8s.io`.
 
+use futures::future::BoxFuture;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use xebec_api::name;
@@ -17,20 +18,26 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 ///
 /// # Errors
 /// Why the metric's API is missing or did not answer.
-pub async fn query_metric(server: &ApiServer, ctx: &RequestContext, query: &MetricQuery) -> MetricAnswer {
-    let (group, versions) = query.api();
-    let remotes = versions
-        .iter()
-        .filter_map(|version| server.aggregator().remote_api(&format!("/apis/{group}/{version}")));
-    let list = match (remotes.min_by_key(|remote| remote.outage.is_some()), &query.subject) {
-        (Some(remote), _) => Box::pin(ask_remote(server.outbound(), &remote, query)).await?,
-        (None, MetricSubject::PodUsage { pods, .. }) => {
-            let list = Box::pin(pod_metrics_list(server, ctx, [query.namespace.as_str(), ""], pods));
-            list.await.map_err(|error| error.message)?
-        }
-        (None, _) => return Err(format!("no APIService serves {group}: install a metrics adapter")),
-    };
-    Ok(query.samples(&list))
+pub fn query_metric<'a>(
+    server: &'a ApiServer,
+    ctx: &'a RequestContext,
+    query: &'a MetricQuery,
+) -> BoxFuture<'a, MetricAnswer> {
+    Box::pin(async move {
+        let (group, versions) = query.api();
+        let remotes = versions
+            .iter()
+            .filter_map(|version| server.aggregator().remote_api(&format!("/apis/{group}/{version}")));
+        let list = match (remotes.min_by_key(|remote| remote.outage.is_some()), &query.subject) {
+            (Some(remote), _) => Box::pin(ask_remote(server.outbound(), &remote, query)).await?,
+            (None, MetricSubject::PodUsage { pods, .. }) => {
+                let list = Box::pin(pod_metrics_list(server, ctx, [query.namespace.as_str(), ""], pods));
+                list.await.map_err(|error| error.message)?
+            }
+            (None, _) => return Err(format!("no APIService serves {group}: install a metrics adapter")),
+        };
+        Ok(query.samples(&list))
+    })
 }
 
 async fn ask_remote(outbound: &Outbound, remote: &RemoteApi, query: &MetricQuery) -> Result<Value, String> {

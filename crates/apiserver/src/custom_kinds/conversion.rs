@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
@@ -41,15 +42,24 @@ impl ServedKinds {
 
     async fn convert_in_place(&self, row: &Resource, objects: &mut [Object]) -> Result<(), ApiError> {
         if let Some(custom) = &row.custom {
-            // Boxed, so that the futures of requests for built-in kinds stay small.
-            Box::pin(self.convert_custom(custom, &row.api_version(), objects)).await?;
+            self.convert_custom(custom, &row.api_version(), objects).await?;
         } else if let Some(form) = row.stored_as {
             objects.iter_mut().for_each(form.decode);
         }
         Ok(())
     }
 
-    async fn convert_custom(
+    /// Boxed, so that the futures of requests for built-in kinds stay small, and no caller compiles a copy.
+    fn convert_custom<'a>(
+        &'a self,
+        custom: &'a CustomVersion,
+        desired: &'a str,
+        objects: &'a mut [Object],
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(self.convert_to_version(custom, desired, objects))
+    }
+
+    async fn convert_to_version(
         &self,
         custom: &CustomVersion,
         desired: &str,

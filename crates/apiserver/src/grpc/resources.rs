@@ -92,7 +92,7 @@ impl Resources for ResourcesService {
             let target = convert::target(&self.server, request.target).await?;
             let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
             let body = async { convert::object_body(&target.row, request.object) };
-            let object = self.server.create_from(&ctx, &target, body).await?;
+            let object = self.server.create_from(&ctx, &target, Box::pin(body)).await?;
             Ok(convert::response(&ctx, &object, encoding))
         };
         to_grpc_result(call.await)
@@ -105,7 +105,7 @@ impl Resources for ResourcesService {
             let target = convert::target(&self.server, request.target).await?;
             let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
             let body = async { convert::object_body(&target.row, request.object) };
-            let object = self.server.update_from(&ctx, &target, body).await?;
+            let object = self.server.update_from(&ctx, &target, Box::pin(body)).await?;
             Ok(convert::response(&ctx, &object, encoding))
         };
         to_grpc_result(call.await)
@@ -119,7 +119,7 @@ impl Resources for ResourcesService {
             let target = convert::target(&self.server, request.target).await?;
             let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
             let body = async { convert::patch_body(kind, request.patch) };
-            let object = self.server.patch_from(&ctx, &target, body).await?;
+            let object = self.server.patch_from(&ctx, &target, Box::pin(body)).await?;
             Ok(convert::response(&ctx, &object, encoding))
         };
         to_grpc_result(call.await)
@@ -133,7 +133,7 @@ impl Resources for ResourcesService {
             let ctx =
                 RequestContext { field_manager: request.field_manager, dry_run: request.dry_run, ..ctx };
             let body = async { convert::object_body(&target.row, request.object) };
-            let applied = self.server.apply_from(&ctx, &target, request.force, body).await?;
+            let applied = self.server.apply_from(&ctx, &target, request.force, Box::pin(body)).await?;
             Ok(convert::response(&ctx, &applied.object, encoding))
         };
         to_grpc_result(call.await)

@@ -52,7 +52,7 @@ pub(crate) async fn pod_metrics_list(
     labels: &str,
 ) -> Result<Value, ApiError> {
     let agents = agents(server)?;
-    let (measured, _) = pod_metrics(server, ctx, agents, namespace, name, labels).await?;
+    let measured = pod_metrics(server, ctx, agents, namespace, name, labels).await?.pods;
     let now = rfc3339(server.settings().clock.now());
     let items = measured.iter().map(|pod: &pod_metrics_response::Pod| {
         let containers = pod.containers.iter().filter_map(|container| {

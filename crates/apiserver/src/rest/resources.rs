@@ -164,14 +164,14 @@ impl ResourceRequest {
     async fn create(self, request: Request) -> Result<Response, ApiError> {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
         let body = self.receive_object(&ctx, request);
-        let object = self.server.create_from(&ctx, &self.target, body).await?;
+        let object = self.server.create_from(&ctx, &self.target, Box::pin(body)).await?;
         Ok(self.send(StatusCode::CREATED, object))
     }
 
     async fn update(self, request: Request) -> Result<Response, ApiError> {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
         let body = self.receive_object(&ctx, request);
-        let object = self.server.update_from(&ctx, &self.target, body).await?;
+        let object = self.server.update_from(&ctx, &self.target, Box::pin(body)).await?;
         Ok(self.send(StatusCode::OK, object))
     }
 
@@ -191,7 +191,7 @@ impl ResourceRequest {
                 Ok(patch)
             }))
         };
-        let object = self.server.patch_from(&ctx, &self.target, body).await?;
+        let object = self.server.patch_from(&ctx, &self.target, Box::pin(body)).await?;
         Ok(self.send(StatusCode::OK, object))
     }
 
@@ -210,7 +210,8 @@ impl ResourceRequest {
                 Ok(configuration)
             }))
         };
-        let applied = self.server.apply_from(&ctx, &self.target, self.query.flag("force"), body).await?;
+        let applied =
+            self.server.apply_from(&ctx, &self.target, self.query.flag("force"), Box::pin(body)).await?;
         Ok(self.send(if applied.is_created { StatusCode::CREATED } else { StatusCode::OK }, applied.object))
     }
 
@@ -230,7 +231,7 @@ impl ResourceRequest {
 
     async fn delete(self, request: Request) -> Result<Response, ApiError> {
         let requested = self.delete_options(request);
-        let object = self.server.delete_from(&self.ctx, &self.target, requested).await?;
+        let object = self.server.delete_from(&self.ctx, &self.target, Box::pin(requested)).await?;
         let returns_object = object.is_terminating()
             || DELETE_RETURNS_OBJECT.contains(&self.target.row.storage_name().as_str());
         if returns_object {

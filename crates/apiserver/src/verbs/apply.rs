@@ -3,6 +3,7 @@
 //! The merge happens in the version of the request. Its result then takes the way of any create or
 //! update. An apply is authorized as a patch, and also as a create if it is one.
 
+use futures::future::BoxFuture;
 use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_apply::WriteScope;
@@ -32,14 +33,16 @@ impl ApiServer {
     ///
     /// # Errors
     /// As for a create or an update.
-    pub async fn force_apply(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
+    pub fn force_apply<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
         configuration: Object,
-    ) -> Result<Object, ApiError> {
-        let body = std::future::ready(Ok(ReceivedBody::object(false, || Ok(configuration))));
-        Ok(self.apply_from(ctx, target, true, body).await?.object)
+    ) -> BoxFuture<'a, Result<Object, ApiError>> {
+        Box::pin(async move {
+            let body = std::future::ready(Ok(ReceivedBody::object(false, || Ok(configuration))));
+            Ok(self.apply_from(ctx, target, true, Box::pin(body)).await?.object)
+        })
     }
 
     /// Applies the configuration in `body` for the context's manager, which the client must have named.
@@ -49,7 +52,7 @@ impl ApiServer {
         ctx: &RequestContext,
         target: &Target,
         force: bool,
-        body: impl Future<Output = Result<ReceivedBody<'b, Object>, ApiError>>,
+        body: BoxFuture<'_, Result<ReceivedBody<'b, Object>, ApiError>>,
     ) -> Result<AppliedObject, ApiError> {
         let body = async {
             target.check_scope(true)?;

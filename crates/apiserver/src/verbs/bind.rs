@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
@@ -30,23 +30,29 @@ type BindResult = Result<(), ApiError>;
 
 impl ApiServer {
     /// Binds many pods and returns a result for each.
-    pub async fn bind_many(&self, ctx: &RequestContext, bindings: &[Binding]) -> Vec<BindResult> {
-        let mut outcomes = Vec::with_capacity(bindings.len());
-        for batch in bindings.chunks(BATCH_SIZE) {
-            let probe = pod_target(&batch[0]);
-            if self.admission_control().has_dynamic_admission(&probe) {
-                let creates: Vec<_> =
-                    batch.iter().map(|binding| Box::pin(self.bind_one(ctx, binding))).collect();
-                outcomes.extend(join_all(creates).await);
-                continue;
+    pub fn bind_many<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        bindings: &'a [Binding],
+    ) -> BoxFuture<'a, Vec<BindResult>> {
+        Box::pin(async move {
+            let mut outcomes = Vec::with_capacity(bindings.len());
+            for batch in bindings.chunks(BATCH_SIZE) {
+                let probe = pod_target(&batch[0]);
+                if self.admission_control().has_dynamic_admission(&probe) {
+                    let creates: Vec<_> =
+                        batch.iter().map(|binding| Box::pin(self.bind_one(ctx, binding))).collect();
+                    outcomes.extend(join_all(creates).await);
+                    continue;
+                }
+                let handler = self.commit_bindings(ctx, batch);
+                match self.run(ctx, Verb::Create, &probe, Selectors::default(), handler).await {
+                    Ok(batch) => outcomes.extend(batch),
+                    Err(error) => outcomes.extend(batch.iter().map(|_| Err(error.clone()))),
+                }
             }
-            let handler = self.commit_bindings(ctx, batch);
-            match self.run(ctx, Verb::Create, &probe, Selectors::default(), handler).await {
-                Ok(batch) => outcomes.extend(batch),
-                Err(error) => outcomes.extend(batch.iter().map(|_| Err(error.clone()))),
-            }
-        }
-        outcomes
+            outcomes
+        })
     }
 
     /// Binds a pod as another scheduler would, so that webhooks and policies see its Binding.

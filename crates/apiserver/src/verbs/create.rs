@@ -2,6 +2,7 @@
 
 use std::future::ready;
 
+use futures::future::BoxFuture;
 use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
@@ -22,13 +23,17 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`]; `AlreadyExists` if the name is taken.
-    pub async fn create(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
+    pub fn create<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
         object: Object,
-    ) -> Result<Object, ApiError> {
-        self.create_from(ctx, target, ready(Ok(ReceivedBody::object(false, || Ok(object))))).await
+    ) -> BoxFuture<'a, Result<Object, ApiError>> {
+        Box::pin(self.create_from(
+            ctx,
+            target,
+            Box::pin(ready(Ok(ReceivedBody::object(false, || Ok(object))))),
+        ))
     }
 
     /// Like [`ApiServer::create`], with a body that is received and decoded after authorization.
@@ -36,7 +41,7 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        body: impl Future<Output = Result<ReceivedBody<'b, Object>, ApiError>>,
+        body: BoxFuture<'_, Result<ReceivedBody<'b, Object>, ApiError>>,
     ) -> Result<Object, ApiError> {
         let body = async {
             target.check_scope(true)?;
@@ -133,12 +138,18 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`], but never `AlreadyExists`.
-    pub async fn apply_missing(&self, ctx: &RequestContext, object: Object) -> Result<(), ApiError> {
-        let target = Target::from_object(&object)?;
-        let ctx = &RequestContext { is_internal: true, ..ctx.clone() };
-        match self.create(ctx, &target, object).await {
-            Err(error) if error.reason != Reason::AlreadyExists => Err(error),
-            _ => Ok(()),
-        }
+    pub fn apply_missing<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        object: Object,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            let target = Target::from_object(&object)?;
+            let ctx = &RequestContext { is_internal: true, ..ctx.clone() };
+            match self.create(ctx, &target, object).await {
+                Err(error) if error.reason != Reason::AlreadyExists => Err(error),
+                _ => Ok(()),
+            }
+        })
     }
 }

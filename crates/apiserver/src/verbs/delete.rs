@@ -6,6 +6,7 @@
 use std::future::ready;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
@@ -36,13 +37,13 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`]; `Conflict` if a precondition fails.
-    pub async fn delete(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
-        options: &DeleteOptions,
-    ) -> Result<Object, ApiError> {
-        self.delete_from(ctx, target, ready(Ok((options.clone(), ctx.dry_run)))).await
+    pub fn delete<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
+        options: &'a DeleteOptions,
+    ) -> BoxFuture<'a, Result<Object, ApiError>> {
+        Box::pin(self.delete_from(ctx, target, Box::pin(ready(Ok((options.clone(), ctx.dry_run))))))
     }
 
     /// Like [`ApiServer::delete`], with options that are received and decoded after authorization. The
@@ -51,7 +52,7 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        requested: impl Future<Output = Result<(DeleteOptions, bool), ApiError>>,
+        requested: BoxFuture<'_, Result<(DeleteOptions, bool), ApiError>>,
     ) -> Result<Object, ApiError> {
         let handler = move |(options, dry_run): (DeleteOptions, bool)| async move {
             let ctx = RequestContext { dry_run, ..ctx.clone() };

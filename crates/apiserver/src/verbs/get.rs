@@ -1,5 +1,6 @@
 //! Get: a linearizable read of one object.
 
+use futures::future::BoxFuture;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
@@ -15,17 +16,23 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`]; `NotFound` if it does not exist.
-    pub async fn get(&self, ctx: &RequestContext, target: &Target) -> Result<Object, ApiError> {
-        let handler = async {
-            self.prepare_get(target).await?;
-            let object = read_converted(self.served_kinds(), &self.state(), &target.stored()).await?;
-            match target.part() {
-                None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
-                Some(ObjectPart::Scale) => Ok(scale::from_object(&target.row, &object)),
-                Some(_) => Ok(stored_form::decode(target, object)),
-            }
-        };
-        self.run(ctx, Verb::Get, target, Selectors::default(), handler).await
+    pub fn get<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
+    ) -> BoxFuture<'a, Result<Object, ApiError>> {
+        Box::pin(async move {
+            let handler = async {
+                self.prepare_get(target).await?;
+                let object = read_converted(self.served_kinds(), &self.state(), &target.stored()).await?;
+                match target.part() {
+                    None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
+                    Some(ObjectPart::Scale) => Ok(scale::from_object(&target.row, &object)),
+                    Some(_) => Ok(stored_form::decode(target, object)),
+                }
+            };
+            self.run(ctx, Verb::Get, target, Selectors::default(), handler).await
+        })
     }
 
     /// Like [`ApiServer::get`] without a subresource, but the object stays bytes, which it shares with the state.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::sync::watch::error::RecvError;
 use xebec_api::error::{ApiError, FieldError, Reason, bad_request};
 use xebec_state::{ObjectEntry, State};
@@ -44,13 +45,13 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`]; `Expired` if the `continue` token is too old.
-    pub async fn list(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
-        options: &ListOptions,
-    ) -> Result<Page, ApiError> {
-        self.list_stored(ctx, target, options).await?.decode()
+    pub fn list<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
+        options: &'a ListOptions,
+    ) -> BoxFuture<'a, Result<Page, ApiError>> {
+        Box::pin(async move { self.list_stored(ctx, target, options).await?.decode() })
     }
 
     /// Like [`ApiServer::list`], but the objects stay bytes, which they share with the state.

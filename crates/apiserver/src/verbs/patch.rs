@@ -9,6 +9,7 @@ mod pointer;
 use std::borrow::Borrow;
 use std::future::ready;
 
+use futures::future::BoxFuture;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
@@ -28,13 +29,17 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`]; `Invalid` or `BadRequest` if the result is not a valid object.
-    pub async fn patch(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
-        patch: &Patch,
-    ) -> Result<Object, ApiError> {
-        self.patch_from(ctx, target, ready(Ok(ReceivedBody::patch(false, || Ok(patch))))).await
+    pub fn patch<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
+        patch: &'a Patch,
+    ) -> BoxFuture<'a, Result<Object, ApiError>> {
+        Box::pin(self.patch_from(
+            ctx,
+            target,
+            Box::pin(ready(Ok(ReceivedBody::patch(false, move || Ok(patch))))),
+        ))
     }
 
     /// Like [`ApiServer::patch`], with a body that is received and decoded after authorization.
@@ -42,7 +47,7 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        body: impl Future<Output = Result<ReceivedBody<'b, P>, ApiError>>,
+        body: BoxFuture<'_, Result<ReceivedBody<'b, P>, ApiError>>,
     ) -> Result<Object, ApiError> {
         let body = async {
             target.check_scope(true)?;

@@ -4,6 +4,7 @@
 use std::future::ready;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use xebec_api::error::ApiError;
 use xebec_kinds::resource_table;
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
@@ -18,16 +19,21 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`] of the first Event that cannot be moved; others may already be moved.
-    pub async fn move_separate_events(&self, ctx: &RequestContext) -> Result<(), ApiError> {
-        let row = resource_table::stored_kind(xebec_model::event_v1::KIND);
-        let state = self.state();
-        let names = state.list(&row.storage_name(), None);
-        let targets: Vec<Target> =
-            names.map(|(namespace, name, _)| Target::object(row, namespace, name)).collect();
-        for target in targets {
-            self.proposer().commit(ctx, |state| ready(decide(&state, &target))).await?;
-        }
-        Ok(())
+    pub fn move_separate_events<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            let row = resource_table::stored_kind(xebec_model::event_v1::KIND);
+            let state = self.state();
+            let names = state.list(&row.storage_name(), None);
+            let targets: Vec<Target> =
+                names.map(|(namespace, name, _)| Target::object(row, namespace, name)).collect();
+            for target in targets {
+                self.proposer().commit(ctx, |state| ready(decide(&state, &target))).await?;
+            }
+            Ok(())
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::future::ready;
 
+use futures::future::BoxFuture;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
@@ -28,13 +29,17 @@ impl ApiServer {
     ///
     /// # Errors
     /// [`ApiError`]; `Conflict` if the uid or version differs.
-    pub async fn update(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
+    pub fn update<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        target: &'a Target,
         object: Object,
-    ) -> Result<Object, ApiError> {
-        self.update_from(ctx, target, ready(Ok(ReceivedBody::object(false, || Ok(object))))).await
+    ) -> BoxFuture<'a, Result<Object, ApiError>> {
+        Box::pin(self.update_from(
+            ctx,
+            target,
+            Box::pin(ready(Ok(ReceivedBody::object(false, || Ok(object))))),
+        ))
     }
 
     /// Like [`ApiServer::update`], with a body that is received and decoded after authorization.
@@ -42,7 +47,7 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
-        body: impl Future<Output = Result<ReceivedBody<'b, Object>, ApiError>>,
+        body: BoxFuture<'_, Result<ReceivedBody<'b, Object>, ApiError>>,
     ) -> Result<Object, ApiError> {
         let body = async {
             target.check_scope(true)?;

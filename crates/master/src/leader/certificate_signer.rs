@@ -48,7 +48,7 @@ async fn answer_changed(term: &LeaderTerm, state: &State, revision: u64) -> bool
     for request in requests {
         let target = Target::object(row, "", request.name()).subresource("status");
         let answered = answer(request, &term.context);
-        if let Err(error) = Box::pin(term.context.api.update(&context, &target, answered)).await {
+        if let Err(error) = term.context.api.update(&context, &target, answered).await {
             tracing::debug!(request = target.name, %error, "failed to store a certificate; will retry");
             is_done = false;
         }

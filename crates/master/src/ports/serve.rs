@@ -4,11 +4,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use tonic::service::{InterceptorLayer, Routes};
+use tonic::service::InterceptorLayer;
 use tonic::transport::Server;
 use tonic::{Request, Status};
 use xebec_apiserver::authentication::certificate_revocation::is_of_replaced_ca;
-use xebec_apiserver::grpc::{HistoryService, PodsService, ResourcesService, guard};
+use xebec_apiserver::grpc::{self, guard};
 use xebec_apiserver::rest;
 use xebec_raft::RaftNode;
 use xebec_rpc::raft::v1::host_server::HostServer;
@@ -49,14 +49,12 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         .build_v1()
         .expect("our own descriptors are valid");
-    let grpc = Routes::new(health_service)
+    let grpc = grpc::routes(&shared.api)
+        .add_service(health_service)
         .add_service(v1::metrics_server::MetricsServer::new(MetricsService(shared.clone())))
         .add_service(reflection)
-        .add_service(v1::history_server::HistoryServer::new(HistoryService(shared.api.clone())))
-        .add_service(v1::resources_server::ResourcesServer::new(ResourcesService::new(shared.api.clone())))
         .add_service(v1::cluster_server::ClusterServer::new(ClusterService(shared.clone())))
-        .add_service(v1::nodes_server::NodesServer::new(NodesService(shared.clone())))
-        .add_service(v1::pods_server::PodsServer::new(PodsService::new(shared.api.clone())));
+        .add_service(v1::nodes_server::NodesServer::new(NodesService(shared.clone())));
     let rest = rest::router(shared.api.clone());
     let grpc = guard(grpc.prepare().into_axum_router(), shared.api.clone());
     let stop = shared.stop.clone();

@@ -46,7 +46,6 @@ impl Metrics for MetricsService {
         let PodMetricsRequest { namespace, name, label_selector } = request.into_inner();
         let measured =
             pod_metrics(&self.0.api, &context, &self.agents(), &namespace, &name, &label_selector).await;
-        let (pods, errors) = measured.map_err(|error| to_status(&error))?;
-        Ok(Response::new(PodMetricsResponse { pods, errors }))
+        measured.map(Response::new).map_err(|error| to_status(&error))
     }
 }

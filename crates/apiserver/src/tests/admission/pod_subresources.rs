@@ -61,7 +61,12 @@ async fn apply(api: &TestServer, subresource: &str, spec: Value) -> Result<Objec
     let body = object(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": spec}));
     Ok(api
         .0
-        .apply_from(&ctx, &web(subresource), true, ready(Ok(ReceivedBody::object(false, || Ok(body)))))
+        .apply_from(
+            &ctx,
+            &web(subresource),
+            true,
+            Box::pin(ready(Ok(ReceivedBody::object(false, || Ok(body))))),
+        )
         .await?
         .object)
 }

@@ -123,10 +123,10 @@ impl DecisionWriter {
         let row = resource_table::by_storage_name(resource).expect("the scheduler updates built-in kinds");
         let target = Target::object(row, object.namespace(), object.name());
         let api = &self.term.context.api;
-        let mut stored = Box::pin(api.update(&self.context, &target, object.clone())).await?;
+        let mut stored = api.update(&self.context, &target, object.clone()).await?;
         if *includes_status {
             xebec_model::object::STATUS.copy(object, &mut stored);
-            Box::pin(api.update(&self.context, &target.subresource("status"), stored)).await?;
+            api.update(&self.context, &target.subresource("status"), stored).await?;
         }
         Ok(())
     }
@@ -177,7 +177,7 @@ impl DecisionWriter {
     async fn write_status(&self, pod: &Object, status: PendingStatus<'_>) -> Result<(), ApiError> {
         let updated = status.applied_to(pod, &rfc3339(self.term.context.clock.now()));
         let target = pod_target(pod).subresource("status");
-        Box::pin(self.term.context.api.update(&self.context, &target, updated)).await.map(drop)
+        self.term.context.api.update(&self.context, &target, updated).await.map(drop)
     }
 
     pub(super) async fn record_failure(&self, pod: &Object, message: String) {

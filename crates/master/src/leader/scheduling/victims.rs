@@ -45,7 +45,7 @@ impl DecisionWriter {
         };
         Box::pin(self.mark_victim(&pod)).await?;
         let options = DeleteOptions { uid: Some(victim.uid.clone()), ..DeleteOptions::default() };
-        Box::pin(api.delete(&self.context, &pod_target(&pod), &options)).await?;
+        api.delete(&self.context, &pod_target(&pod), &options).await?;
         let preempted = EventRecord::new(&pod, COMPONENT, EventType::Normal, "Preempted", message.to_owned());
         self.term.events.record(&self.context, &preempted).await;
         Ok(())

@@ -31,8 +31,7 @@ fn signing_request(key: &KeyPair, group: &str, usage: &str) -> Object {
 async fn create(api: &ApiServer, request: Object) -> Target {
     let admin = RequestContext::internal("test");
     let target = Target::from_object(&request).expect("a kind");
-    Target::from_object(&Box::pin(api.create(&admin, &target, request)).await.expect("created"))
-        .expect("a kind")
+    Target::from_object(&api.create(&admin, &target, request).await.expect("created")).expect("a kind")
 }
 
 /// Approves a request and waits for the signer.
@@ -40,9 +39,8 @@ async fn approve(api: &ApiServer, target: &Target) -> Object {
     let admin = RequestContext::internal("test");
     let mut revisions = api.store().revisions();
     let approval = Patch::Merge(json!({"status": {"conditions": [{"type": "Approved", "status": "True"}]}}));
-    let approved = Box::pin(api.patch(&admin, &target.clone().subresource("approval"), &approval))
-        .await
-        .expect("approved");
+    let approved =
+        api.patch(&admin, &target.clone().subresource("approval"), &approval).await.expect("approved");
     loop {
         let current = api.get(&admin, target).await.expect("exists");
         if current.resource_version() != approved.resource_version() {
