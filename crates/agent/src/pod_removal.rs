@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use futures::future::BoxFuture;
 use xebec_files::if_found;
 
 use crate::data_dir::lock::DataDirLock;
@@ -23,8 +24,8 @@ const POD_FOLDERS: [&str; 4] = ["logs", "pods", RUN_DIR, "volumes"];
 /// # Errors
 /// [`AgentError::InUse`] if an agent runs; nothing has changed then. After any error, the folder is not
 /// safe to delete, and the call can be repeated.
-pub async fn remove_pods(data_dir: &Path) -> Result<(), AgentError> {
-    remove_pods_below(data_dir, CGROUP_PARENT).await
+pub fn remove_pods(data_dir: &Path) -> BoxFuture<'_, Result<(), AgentError>> {
+    Box::pin(remove_pods_below(data_dir, CGROUP_PARENT))
 }
 
 async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), AgentError> {

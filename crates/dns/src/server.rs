@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -52,9 +53,11 @@ pub enum DnsError {
 /// # Errors
 /// [`DnsError`], if it cannot start. Unreachable masters are not an error: the server serves its last
 /// known state, or waits for them if it has none.
-pub async fn run(config: DnsConfig, stop: CancellationToken) -> Result<(), DnsError> {
-    let client = connect(&config)?;
-    serve(client, config, stop).await
+pub fn run(
+    config: DnsConfig,
+    stop: CancellationToken,
+) -> Pin<Box<dyn Future<Output = Result<(), DnsError>> + Send>> {
+    Box::pin(async move { serve(connect(&config)?, config, stop).await })
 }
 
 /// Serves the cluster that `client` is connected to.

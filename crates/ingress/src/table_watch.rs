@@ -1,6 +1,7 @@
 //! The ingress's main loop: watches Ingresses and the objects that they refer to, and gives the
 //! server a new table after each change.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,7 +48,14 @@ pub enum IngressError {
 /// # Errors
 /// [`IngressError`], if it cannot start. Unreachable masters are not an error: the ingress serves its
 /// last known state, or waits for them if it has none.
-pub async fn run(config: IngressConfig, cancel: CancellationToken) -> Result<(), IngressError> {
+pub fn run(
+    config: IngressConfig,
+    cancel: CancellationToken,
+) -> Pin<Box<dyn Future<Output = Result<(), IngressError>> + Send>> {
+    Box::pin(run_ingress(config, cancel))
+}
+
+async fn run_ingress(config: IngressConfig, cancel: CancellationToken) -> Result<(), IngressError> {
     let client = config.api.connect()?;
     let settings =
         ServerSettings { http: config.http, https: config.https, max_connections: connection_limit() };

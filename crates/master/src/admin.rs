@@ -11,6 +11,7 @@ mod local_master;
 
 use std::path::{Path, PathBuf};
 
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use xebec_apiserver::authentication::certificate_revocation;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
@@ -95,19 +96,25 @@ pub(crate) fn kubeconfig_expires_at(config: &MasterConfig) -> Option<i64> {
 ///
 /// # Errors
 /// [`MasterError`]. The message says what to do.
-pub async fn write_kubeconfig(config: &MasterConfig, to: Option<&Path>) -> Result<PathBuf, MasterError> {
-    let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
-    let (key, csr) = generate_key_and_csr()?;
-    let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
-    let response = response.map_err(|status| call_error(config, &status))?.into_inner();
-    let ca = match response.ca_certificate {
-        none if none.is_empty() => PkiFiles::open(&config.data_dir)?.read_text(CA_FILE)?,
-        bundle => bundle,
-    };
-    let text = AdminKubeconfig::new(&response.client_addresses, &ca, &response.certificate, &key).to_string();
-    let path = to.map_or_else(|| kubeconfig_path(config), Path::to_owned);
-    store_kubeconfig(&path, &text)?;
-    Ok(path)
+pub fn write_kubeconfig<'a>(
+    config: &'a MasterConfig,
+    to: Option<&'a Path>,
+) -> BoxFuture<'a, Result<PathBuf, MasterError>> {
+    Box::pin(async move {
+        let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
+        let (key, csr) = generate_key_and_csr()?;
+        let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
+        let response = response.map_err(|status| call_error(config, &status))?.into_inner();
+        let ca = match response.ca_certificate {
+            none if none.is_empty() => PkiFiles::open(&config.data_dir)?.read_text(CA_FILE)?,
+            bundle => bundle,
+        };
+        let text =
+            AdminKubeconfig::new(&response.client_addresses, &ca, &response.certificate, &key).to_string();
+        let path = to.map_or_else(|| kubeconfig_path(config), Path::to_owned);
+        store_kubeconfig(&path, &text)?;
+        Ok(path)
+    })
 }
 
 /// Writes the kubeconfig, readable by its owner only. Creates its folder, such as `/etc/xebec` on a new host.

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use nix::sys::resource::{Resource, getrlimit};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -46,7 +46,11 @@ pub enum ProxyError {
 /// # Errors
 /// [`ProxyError`], if it cannot start or clean up. Unreachable masters are not an error: the proxy
 /// serves its last known state, or waits for them if it has none.
-pub async fn run(config: ProxyConfig, cancel: CancellationToken) -> Result<(), ProxyError> {
+pub fn run(config: ProxyConfig, cancel: CancellationToken) -> BoxFuture<'static, Result<(), ProxyError>> {
+    Box::pin(run_proxy(config, cancel))
+}
+
+async fn run_proxy(config: ProxyConfig, cancel: CancellationToken) -> Result<(), ProxyError> {
     let client = config.api.connect()?;
     let group = CacheGroup::new(config.api.copy_folder());
     tokio::select! {

@@ -22,6 +22,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::{Semaphore, broadcast};
@@ -92,7 +93,11 @@ struct SharedState {
 
 impl NodeRuntime {
     /// Opens the directories of a node and adopts its sandboxes. Requires root.
-    pub async fn open(config: RuntimeConfig) -> Result<NodeRuntime, RuntimeError> {
+    pub fn open(config: RuntimeConfig) -> BoxFuture<'static, Result<NodeRuntime, RuntimeError>> {
+        Box::pin(Self::open_folders(config))
+    }
+
+    async fn open_folders(config: RuntimeConfig) -> Result<NodeRuntime, RuntimeError> {
         check_cgroup(&config.cgroup_root)?;
         for dir in [config.data_dir.join("pods"), config.run_dir.clone()] {
             private_dir(&dir).map_err(|error| RuntimeError::io_at("creating", &dir, error))?;

@@ -35,7 +35,7 @@ pub(crate) async fn run(args: RotateKeysArgs, stop: CancellationToken) -> Result
     }
     let rotation =
         xebec_master::rotate_keys(&config, args.overlap, args.force, |progress| println!("{progress}"));
-    let outcome = stop.run_until_cancelled(Box::pin(rotation)).await;
+    let outcome = stop.run_until_cancelled(rotation).await;
     let advice = outcome.context("interrupted: the masters go on with a rotation that has begun")??;
     println!("The cluster has a new CA and a new key for tokens.\n{}", advice.join("\n"));
     Ok(())

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 use xebec_rpc::raft::v1::{GetRotationRequest, RetireOldCaRequest, RotateKeysRequest, RotationStatus};
 
@@ -18,33 +19,35 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 ///
 /// # Errors
 /// The rotation is refused, or the master of this configuration does not run on this host.
-pub async fn rotate_keys(
+pub fn rotate_keys(
     config: &MasterConfig,
     overlap: Duration,
     force: bool,
-    report: impl Fn(&str),
-) -> Result<Vec<String>, MasterError> {
-    let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
-    let overlap_seconds = u32::try_from(overlap.as_secs()).unwrap_or(u32::MAX);
-    let begun = client.rotate_keys(RotateKeysRequest { envelope, overlap_seconds, force }).await;
-    begun.map_err(|status| call_error(config, &status))?;
-    let mut reported = String::new();
-    let mut answered_at = Instant::now();
-    loop {
-        match ask_status(config).await {
-            Ok(status) if status.progress.is_empty() => return Ok(status.advice),
-            Ok(status) => {
-                if status.progress != reported {
-                    report(&status.progress);
+    report: fn(&str),
+) -> BoxFuture<'_, Result<Vec<String>, MasterError>> {
+    Box::pin(async move {
+        let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
+        let overlap_seconds = u32::try_from(overlap.as_secs()).unwrap_or(u32::MAX);
+        let begun = client.rotate_keys(RotateKeysRequest { envelope, overlap_seconds, force }).await;
+        begun.map_err(|status| call_error(config, &status))?;
+        let mut reported = String::new();
+        let mut answered_at = Instant::now();
+        loop {
+            match ask_status(config).await {
+                Ok(status) if status.progress.is_empty() => return Ok(status.advice),
+                Ok(status) => {
+                    if status.progress != reported {
+                        report(&status.progress);
+                    }
+                    reported = status.progress;
+                    answered_at = Instant::now();
                 }
-                reported = status.progress;
-                answered_at = Instant::now();
+                Err(error) if answered_at.elapsed() > SILENCE_TIMEOUT => return Err(error),
+                Err(_) => {}
             }
-            Err(error) if answered_at.elapsed() > SILENCE_TIMEOUT => return Err(error),
-            Err(_) => {}
+            sleep(POLL_INTERVAL).await;
         }
-        sleep(POLL_INTERVAL).await;
-    }
+    })
 }
 
 /// Connects anew each time, because the rotation replaces the files with which this process authenticates.
@@ -58,8 +61,10 @@ async fn ask_status(config: &MasterConfig) -> Result<RotationStatus, MasterError
 ///
 /// # Errors
 /// Without `force`, if nodes or pods may trust only the old one.
-pub async fn retire_old_ca(config: &MasterConfig, force: bool) -> Result<(), MasterError> {
-    let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
-    let retired = client.retire_old_ca(RetireOldCaRequest { envelope, force }).await;
-    retired.map(drop).map_err(|status| call_error(config, &status))
+pub fn retire_old_ca(config: &MasterConfig, force: bool) -> BoxFuture<'_, Result<(), MasterError>> {
+    Box::pin(async move {
+        let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
+        let retired = client.retire_old_ca(RetireOldCaRequest { envelope, force }).await;
+        retired.map(drop).map_err(|status| call_error(config, &status))
+    })
 }

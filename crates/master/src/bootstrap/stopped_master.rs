@@ -3,6 +3,7 @@
 
 use std::fs;
 
+use futures::future::BoxFuture;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_backup::{BackupContent, staging};
 use xebec_raft::identity::{self, Identity};
@@ -28,11 +29,11 @@ pub enum DataSource {
 ///
 /// # Errors
 /// If the master runs, or its folder cannot be read.
-pub async fn read_stopped_master(
+pub fn read_stopped_master(
     config: &MasterConfig,
     source: DataSource,
-) -> Result<BackupContent, MasterError> {
-    read_content(config, source).await.map(|(content, _)| content)
+) -> BoxFuture<'_, Result<BackupContent, MasterError>> {
+    Box::pin(async move { read_content(config, source).await.map(|(content, _)| content) })
 }
 
 /// Prepares a stopped master to found a cluster of one with its own data, as after a restore. Returns the number
@@ -40,35 +41,39 @@ pub async fn read_stopped_master(
 ///
 /// # Errors
 /// If another master answers, or the folder cannot be used. Its data is intact then.
-pub async fn recover(config: &MasterConfig, source: DataSource) -> Result<usize, MasterError> {
-    let (content, keys) = read_content(config, source).await?;
-    check_no_other_master(config, &content.state, &keys.server_authority().hash()).await.map_err(
-        |address| {
-            MasterError::Refused(format!(
-                "a master of this cluster answers at {address}: stop all masters first, and \
-             recover the one with the newest data"
-            ))
-        },
-    )?;
-    let dir = &config.data_dir;
-    let objects = content.state.object_count();
-    staging::store_beside_data(dir, content)
-        .map_err(|error| MasterError::Refused(format!("{}: {error}", dir.display())))?;
-    // With the identity, a start would discard the archive. Without it, the archive replaces the databases.
-    let path = dir.join(identity::FILE);
-    fs::remove_file(&path)
-        .and_then(|()| xebec_files::sync_folder(dir))
-        .map_err(|source| MasterError::Io { path, source })?;
-    Ok(objects)
+pub fn recover(config: &MasterConfig, source: DataSource) -> BoxFuture<'_, Result<usize, MasterError>> {
+    Box::pin(async move {
+        let (content, keys) = read_content(config, source).await?;
+        check_no_other_master(config, &content.state, &keys.server_authority().hash()).await.map_err(
+            |address| {
+                MasterError::Refused(format!(
+                    "a master of this cluster answers at {address}: stop all masters first, and \
+                 recover the one with the newest data"
+                ))
+            },
+        )?;
+        let dir = &config.data_dir;
+        let objects = content.state.object_count();
+        staging::store_beside_data(dir, content)
+            .map_err(|error| MasterError::Refused(format!("{}: {error}", dir.display())))?;
+        // With the identity, a start would discard the archive. Without it, the archive replaces the databases.
+        let path = dir.join(identity::FILE);
+        fs::remove_file(&path)
+            .and_then(|()| xebec_files::sync_folder(dir))
+            .map_err(|source| MasterError::Io { path, source })?;
+        Ok(objects)
+    })
 }
 
 /// Converts the folder of a stopped master, so that release 0.2.0 opens it.
 ///
 /// # Errors
 /// If the master runs, or the folder cannot be converted. This release still opens it then.
-pub async fn downgrade(config: &MasterConfig) -> Result<(), MasterError> {
-    let (mut identity, cipher) = open_folder(config).await?;
-    Ok(xebec_raft::downgrade_folder(&config.data_dir, &config.name, &cipher, &mut identity)?)
+pub fn downgrade(config: &MasterConfig) -> BoxFuture<'_, Result<(), MasterError>> {
+    Box::pin(async move {
+        let (mut identity, cipher) = open_folder(config).await?;
+        Ok(xebec_raft::downgrade_folder(&config.data_dir, &config.name, &cipher, &mut identity)?)
+    })
 }
 
 async fn read_content(

@@ -18,6 +18,7 @@ mod unpacker;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::OwnedMutexGuard;
 
@@ -50,7 +51,19 @@ impl ImagePuller {
     }
 
     /// Pulls an image as [`Runtime::pull_image`](crate::Runtime::pull_image) describes.
-    pub async fn pull(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError> {
+    pub fn pull<'a>(
+        &'a self,
+        image: &'a str,
+        credentials: &'a [Credentials],
+    ) -> BoxFuture<'a, Result<ImageInfo, PullError>> {
+        Box::pin(self.find_or_download(image, credentials))
+    }
+
+    async fn find_or_download(
+        &self,
+        image: &str,
+        credentials: &[Credentials],
+    ) -> Result<ImageInfo, PullError> {
         let name = image.parse::<ImageName>();
         let name = name.map_err(|error| PullError::new(PullErrorKind::InvalidName, error.to_string()))?;
         if let Some(pinned) = self.with_store(&name, |store, name| Ok(store.find_pinned(name))).await? {

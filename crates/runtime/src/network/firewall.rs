@@ -11,6 +11,7 @@ mod host_program;
 mod legacy_iptables;
 mod node_table;
 
+use futures::future::BoxFuture;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::{NftTable, VIRTUAL_IP_TABLE, policy_table};
@@ -57,11 +58,14 @@ impl HostFirewall {
 ///
 /// # Errors
 /// The kernel or a firewall's program refused.
-pub async fn remove_firewall_rules() -> Result<(), RuntimeError> {
-    let all = [node_table::table, policy_table].into_iter().flat_map(|table| IpFamily::BOTH.map(table));
-    let tables =
-        run_netlink(|| all.chain([VIRTUAL_IP_TABLE]).map(NftTable::delete).fold(Ok(()), Result::and)).await;
-    tables.and(sync_foreign_rules(&[], &mut Vec::new()).await)
+pub fn remove_firewall_rules() -> BoxFuture<'static, Result<(), RuntimeError>> {
+    Box::pin(async move {
+        let all = [node_table::table, policy_table].into_iter().flat_map(|table| IpFamily::BOTH.map(table));
+        let tables =
+            run_netlink(|| all.chain([VIRTUAL_IP_TABLE]).map(NftTable::delete).fold(Ok(()), Result::and))
+                .await;
+        tables.and(sync_foreign_rules(&[], &mut Vec::new()).await)
+    })
 }
 
 /// Adds the accepts to every firewall of these families, and removes them from the others.

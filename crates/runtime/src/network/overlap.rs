@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use futures::future::BoxFuture;
 use ipnet::IpNet;
 use netlink_packet_route::route::{RouteProtocol, RouteType};
 use xebec_api::ip::{DualStackCidr, overlaps};
@@ -29,7 +30,14 @@ struct HostNetwork {
 ///
 /// # Errors
 /// [`RuntimeError::NetworkOverlap`] names each overlapping setting and a free network for it.
-pub async fn check_cluster_networks(pod_cidr: &str, service_cidr: &str) -> Result<(), RuntimeError> {
+pub fn check_cluster_networks<'a>(
+    pod_cidr: &'a str,
+    service_cidr: &'a str,
+) -> BoxFuture<'a, Result<(), RuntimeError>> {
+    Box::pin(check_networks(pod_cidr, service_cidr))
+}
+
+async fn check_networks(pod_cidr: &str, service_cidr: &str) -> Result<(), RuntimeError> {
     let host = host_networks(&HostState::read().await?);
     let found = describe_overlaps(&ranges(pod_cidr.parse().ok()), &ranges(service_cidr.parse().ok()), &host);
     if found.is_empty() { Ok(()) } else { Err(RuntimeError::NetworkOverlap(found.join("; "))) }

@@ -1,6 +1,7 @@
 //! Removes all that a node and its proxy added to the host's network. It finds everything by names
 //! and protocol numbers, so it needs no configuration.
 
+use futures::future::BoxFuture;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::nftables::proxy_table;
 use xebec_netlink::policy_routing;
@@ -16,7 +17,11 @@ use crate::RuntimeError;
 ///
 /// # Errors
 /// The first failure. The other steps still run.
-pub async fn remove_host_network() -> Result<(), RuntimeError> {
+pub fn remove_host_network() -> BoxFuture<'static, Result<(), RuntimeError>> {
+    Box::pin(remove_network())
+}
+
+async fn remove_network() -> Result<(), RuntimeError> {
     // A kernel without IPv6 refuses every request about it.
     let families =
         IpFamily::BOTH.into_iter().filter(|family| *family == IpFamily::V4 || forwarding::kernel_has_ipv6());

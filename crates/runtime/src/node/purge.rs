@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use futures::future::BoxFuture;
+
 use super::image_leases::lease_owner;
 use super::run_blocking;
 use super::sandboxes::{folder_names, sandbox_uids};
@@ -19,11 +21,15 @@ use crate::network::PodNetwork;
 /// Kills all pods that have a directory, and removes their shims, cgroups, links, image leases and
 /// directories. Continues with the other pods after an error. No runtime may be open on these directories.
 /// `cgroup_parent` is the parent of [`crate::RuntimeConfig::cgroup_root`].
-pub async fn purge_sandboxes(
-    data_dir: &Path,
-    run_dir: &Path,
-    cgroup_parent: &str,
-) -> Result<(), RuntimeError> {
+pub fn purge_sandboxes<'a>(
+    data_dir: &'a Path,
+    run_dir: &'a Path,
+    cgroup_parent: &'a str,
+) -> BoxFuture<'a, Result<(), RuntimeError>> {
+    Box::pin(purge(data_dir, run_dir, cgroup_parent))
+}
+
+async fn purge(data_dir: &Path, run_dir: &Path, cgroup_parent: &str) -> Result<(), RuntimeError> {
     let hierarchies = CgroupHierarchies::detect();
     let nodes = child_cgroups(&hierarchies, cgroup_parent);
     let network = PodNetwork::open(data_dir);
