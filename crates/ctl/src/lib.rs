@@ -16,6 +16,7 @@ mod manifest;
 mod output;
 mod selection;
 mod session;
+mod signals;
 #[cfg(test)]
 mod tests;
 mod ui;

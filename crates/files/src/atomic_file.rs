@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+#[cfg(unix)]
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -74,8 +75,13 @@ impl AtomicFile {
     ///
     /// # Errors
     /// If the folder of `temporary` is missing or cannot be written.
+    #[cfg_attr(windows, expect(unused_variables, reason = "Windows has no modes"))]
     pub fn create_at(path: &Path, temporary: PathBuf, mode: u32) -> io::Result<Self> {
-        let create = || File::options().write(true).create_new(true).mode(mode).open(&temporary);
+        let mut options = File::options();
+        options.write(true).create_new(true);
+        #[cfg(unix)]
+        options.mode(mode);
+        let create = || options.open(&temporary);
         let file = match create() {
             // A leftover may be a link, have another mode, or be open in a reader.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {

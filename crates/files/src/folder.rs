@@ -1,10 +1,12 @@
 //! Changes to folders. A name is on disk only once the folder that contains it is synced.
 
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
 
+#[cfg(unix)]
 const PRIVATE_MODE: u32 = 0o700;
 
 /// Returns when the names in a folder are on disk.
@@ -12,6 +14,10 @@ const PRIVATE_MODE: u32 = 0o700;
 /// # Errors
 /// If the folder is missing or the disk fails.
 pub fn sync_folder(path: &Path) -> io::Result<()> {
+    // Windows does not open a folder as a file.
+    if cfg!(windows) {
+        return Ok(());
+    }
     match File::open(path)?.sync_all() {
         // Some network file systems cannot sync a folder.
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => Ok(()),
@@ -36,7 +42,10 @@ pub fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
 pub fn create_folder(path: &Path) -> io::Result<()> {
     let is_missing = |folder: &&Path| !folder.as_os_str().is_empty() && !folder.exists();
     let missing: Vec<&Path> = path.ancestors().take_while(is_missing).collect();
-    DirBuilder::new().recursive(true).mode(PRIVATE_MODE).create(path)?;
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    builder.mode(PRIVATE_MODE);
+    builder.recursive(true).create(path)?;
     missing.into_iter().try_for_each(|folder| sync_folder(parent_folder(folder)))
 }
 
@@ -46,7 +55,9 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 /// If a folder cannot be created or changed.
 pub fn create_private_folder(path: &Path) -> io::Result<()> {
     create_folder(path)?;
-    fs::set_permissions(path, Permissions::from_mode(PRIVATE_MODE))
+    #[cfg(unix)]
+    fs::set_permissions(path, fs::Permissions::from_mode(PRIVATE_MODE))?;
+    Ok(())
 }
 
 /// The outcome of an operation on a path, or `None` if the path does not exist.
@@ -76,7 +87,7 @@ mod tests {
         create_folder(&folder).expect("created");
         assert_eq!(mode(), PRIVATE_MODE);
 
-        fs::set_permissions(&folder, Permissions::from_mode(0o755)).expect("changed");
+        fs::set_permissions(&folder, fs::Permissions::from_mode(0o755)).expect("changed");
         create_folder(&folder).expect("exists");
         assert_eq!(mode(), 0o755);
         create_private_folder(&folder).expect("changed");

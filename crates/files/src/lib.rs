@@ -4,6 +4,8 @@
 //! renamed, and then its folder is synced. After a crash it has its old or its new content, and once a call
 //! has returned, the new one.
 //!
+//! Windows has no modes: there, a file or folder inherits the access rights of its folder.
+//!
 //! [`text_file`], [`config_text`] and [`pem`] decode bytes that the caller has read, so pure crates use them too.
 
 mod atomic_file;

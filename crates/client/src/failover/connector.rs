@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+#[cfg(target_os = "linux")]
 use nix::sys::socket::{setsockopt, sockopt};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -23,7 +24,8 @@ use crate::server::Server;
 /// packet does no harm.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long the master's kernel may take to acknowledge data. It does so even if the master is overloaded,
-/// until the master's receive buffer is full.
+/// until the master's receive buffer is full. On other systems, only the [`SilenceLimit`] notices a lost host.
+#[cfg(target_os = "linux")]
 const ACKNOWLEDGE_TIMEOUT_MS: u32 = 2000;
 /// Longer than any [`SilenceLimit`], which decides instead.
 const PING_TIMEOUT: Duration = Duration::from_secs(60);
@@ -69,6 +71,7 @@ async fn connect_stream(
     let Some(limit) = limit else {
         return Ok(TokioIo::new(timeout(PING_TIMEOUT, secure(&server, tls, tcp)).await??));
     };
+    #[cfg(target_os = "linux")]
     setsockopt(&tcp, sockopt::TcpUserTimeout, &ACKNOWLEDGE_TIMEOUT_MS)?;
     let stream = limit.wait_for(secure(&server, tls, tcp)).await?;
     Ok(TokioIo::new(Box::new(SilenceGuard::new(stream, limit))))

@@ -18,7 +18,9 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_response};
 
 use self::archive::{pack, unpack};
-use self::location::{ContainerPath, CopyLocation, copied_name, normalize_path, split_target};
+use self::location::{
+    ContainerPath, CopyLocation, container_text, copied_name, normalize_path, split_target,
+};
 use super::exec;
 use crate::output::Output;
 use crate::selection::pod_lookup;
@@ -103,9 +105,9 @@ impl RemoteContainer {
         }
         let (directory, name) =
             split_target(&destination).ok_or_else(|| anyhow!("{to:?} has no file name"))?;
-        let directory = directory.to_str().ok_or_else(|| anyhow!("{to:?} is not valid UTF-8"))?;
+        let directory = container_text(&directory);
         let flags: &[&str] = if no_preserve { &["--no-same-permissions", "--no-same-owner"] } else { &[] };
-        let command = [&["tar"], flags, &["-xmf", "-", "-C", directory]].concat();
+        let command = [&["tar"], flags, &["-xmf", "-", "-C", &directory]].concat();
         let (sender, responses) = self.start(&command, true).await?;
         let mut collecting = pin!(collect_output(responses, None));
         tokio::select! {
@@ -119,7 +121,7 @@ impl RemoteContainer {
     /// Downloads a path. Returns a warning for each skipped entry.
     async fn download(&self, from: &str, to: PathBuf) -> Result<Vec<String>> {
         let path = normalize_path(from);
-        let text = path.to_str().filter(|text| !text.is_empty()).unwrap_or(".").to_owned();
+        let text = container_text(&path);
         let (sender, responses) = self.start(&["tar", "cf", "-", &text], false).await?;
         let (bytes, received) = mpsc::channel(MAX_QUEUED_CHUNKS);
         let mut unpacking = tokio::task::spawn_blocking(move || {

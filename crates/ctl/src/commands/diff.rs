@@ -1,12 +1,14 @@
 //! `diff`: shows what `apply` would change, in the format of `diff -u`. As in kubectl, the exit code is 1 for
 //! a difference and greater than 1 for an error.
 
-use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Result, anyhow};
 use clap::Args;
 use serde_json::Value;
+use similar::TextDiff;
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_kinds::resource::Resource;
 use xebec_model::field::{Field, FieldType, Map};
@@ -14,10 +16,13 @@ use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::secret;
 
 use crate::commands::apply::encode_string_data;
-use crate::manifest::{self, ManifestArgs, merge, private_dir};
+use crate::manifest::{self, ManifestArgs, merge};
 use crate::output::Output;
 use crate::output::printable::printable_yaml;
 use crate::session::{Session, without_managed_fields};
+
+/// How long to search for the smallest diff of an object. After that, the diff is correct but longer.
+const DIFF_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Arguments of `diff`.
 #[derive(Args)]
@@ -26,14 +31,9 @@ pub(crate) struct DiffArgs {
     pub(crate) files: ManifestArgs,
 }
 
-/// Writes the live and the merged objects to temporary files and compares them.
+/// Compares each live object with the one that `apply` would leave.
 pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) -> Result<ExitCode> {
-    let directory = private_dir::create("xctl-diff-")?;
-    let live = directory.path().join("LIVE");
-    let merged = directory.path().join("MERGED");
-    for side in [&live, &merged] {
-        std::fs::create_dir(side).context("cannot create a temporary directory")?;
-    }
+    let mut diffs = BTreeMap::new();
     for document in manifest::read_documents(session, &args.files).await? {
         let (resource, object) = document.map_err(|error| anyhow!(error))?;
         let object = encode_string_data(resource, &object);
@@ -43,33 +43,37 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
         let exists = live_object.is_some();
         let mut live_object = live_object.unwrap_or_default();
         mask_secret_values(&mut live_object, &mut merged_object);
-        if exists {
-            write_object(&live, resource, &live_object)?;
+        let live = if exists { compared_text(&live_object) } else { String::new() };
+        let merged = compared_text(&merged_object);
+        if live != merged {
+            let name = file_name(resource, &merged_object);
+            let diff = unified_diff(&name, &live, &merged);
+            diffs.insert(name, diff);
         }
-        write_object(&merged, resource, &merged_object)?;
     }
-    let mut command = Command::new("diff");
-    command.args(["-u", "-N", "LIVE", "MERGED"]).current_dir(directory.path());
-    let output = command.output().context("cannot run diff: check that it is installed")?;
-    out.data(&String::from_utf8_lossy(&output.stdout))?;
-    out.write_error_bytes(&output.stderr)?;
-    Ok(output
-        .status
-        .code()
-        .and_then(|code| u8::try_from(code).ok())
-        .map_or(ExitCode::FAILURE, ExitCode::from))
+    diffs.values().try_for_each(|diff| out.data(diff))?;
+    Ok(if diffs.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Result<()> {
+fn unified_diff(name: &str, live: &str, merged: &str) -> String {
+    let from = format!("LIVE/{name}");
+    let to = format!("MERGED/{name}");
+    let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(live, merged);
+    format!("diff -u -N {from} {to}\n{}", diff.unified_diff().header(&from, &to))
+}
+
+fn compared_text(object: &Object) -> String {
     let mut object = without_managed_fields(object.clone());
     ANNOTATIONS.remove_key(&mut object, LAST_APPLIED);
     if ANNOTATIONS.find(&object).is_some_and(|annotations| annotations.is_empty()) {
         ANNOTATIONS.remove(&mut object);
     }
+    printable_yaml(&object.into_value())
+}
+
+fn file_name(resource: &Resource, object: &Object) -> String {
     let group = if resource.group().is_empty() { String::new() } else { format!("{}.", resource.group()) };
-    let name = format!("{group}{}.{}.{}", resource.singular(), object.namespace(), object.name());
-    let text = printable_yaml(&object.into_value());
-    std::fs::write(directory.join(name), text).context("cannot write a temporary file")
+    format!("{group}{}.{}.{}", resource.singular(), object.namespace(), object.name())
 }
 
 /// Replaces the values of Secrets by marks that only show which values differ.

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use xebec_api::object::Object;
 use xebec_client::ApiError;
@@ -15,6 +15,8 @@ use crate::manifest::{self, private_dir};
 use crate::output::printable::printable_yaml;
 use crate::output::{Output, warning};
 use crate::session::{Session, reference, without_managed_fields};
+
+const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
 
 /// The comment at the top of the edited file.
 const EDIT_INSTRUCTIONS: &str = "\
@@ -53,7 +55,8 @@ pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) ->
 async fn edit_object(session: &Session, resource: &'static Resource, object: &Object) -> Result<EditOutcome> {
     let original = printable_yaml(&without_managed_fields(object.clone()).into_value());
     let directory = private_dir::create("xctl-edit-")?;
-    let file = format!("{}.yaml", object.name());
+    // An object's name may have characters that Windows forbids in a file's, or that `cmd` interprets.
+    let file = format!("{}.yaml", if cfg!(windows) { "object" } else { object.name() });
     let path = directory.path().join(&file);
     let mut text = original.clone();
     let mut refusal: Option<String> = None;
@@ -106,9 +109,7 @@ fn without_comments(text: &str) -> String {
 
 fn open_editor(path: &Path) -> Result<()> {
     let editor = editor();
-    let mut words = editor.split_whitespace();
-    let program = words.next().ok_or_else(|| anyhow!("no editor is configured: set $EDITOR"))?;
-    let status = Command::new(program).args(words).arg(path).status();
+    let status = editor_command(&editor, path).status();
     let status =
         status.with_context(|| format!("cannot run the editor {editor:?}: set $EDITOR to another one"))?;
     if !status.success() {
@@ -117,8 +118,28 @@ fn open_editor(path: &Path) -> Result<()> {
     Ok(())
 }
 
+#[cfg(unix)]
+fn editor_command(editor: &str, path: &Path) -> Command {
+    let mut words = editor.split_whitespace();
+    let mut command = Command::new(words.next().unwrap_or(DEFAULT_EDITOR));
+    command.args(words).arg(path);
+    command
+}
+
+/// Runs the editor through `cmd`, which understands a quoted path with spaces, and finds scripts such as `code.cmd`.
+#[cfg(windows)]
+fn editor_command(editor: &str, path: &Path) -> Command {
+    use std::os::windows::process::CommandExt as _;
+
+    let mut command = Command::new("cmd");
+    // Without this variable, `cmd` prefers a program in the working folder to one in `PATH`.
+    command.env("NoDefaultCurrentDirectoryInExePath", "1");
+    command.raw_arg(format!(r#"/d /s /c "{editor} "{}"""#, path.display()));
+    command
+}
+
 #[allow(clippy::disallowed_methods, reason = "the environment selects the editor")]
 fn editor() -> String {
     let set = ["KUBE_EDITOR", "VISUAL", "EDITOR"].into_iter().find_map(|name| std::env::var(name).ok());
-    set.filter(|editor| !editor.trim().is_empty()).unwrap_or_else(|| "vi".to_owned())
+    set.filter(|editor| !editor.trim().is_empty()).unwrap_or_else(|| DEFAULT_EDITOR.to_owned())
 }

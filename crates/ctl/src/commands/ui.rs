@@ -15,6 +15,15 @@ use crate::output::Output;
 use crate::session::Session;
 use crate::ui::server;
 
+/// The system's program that opens a file in its default application.
+const FILE_OPENER: &str = if cfg!(windows) {
+    "explorer"
+} else if cfg!(target_os = "macos") {
+    "open"
+} else {
+    "xdg-open"
+};
+
 /// The arguments of `ui`.
 #[derive(Args)]
 pub(crate) struct UiArgs {
@@ -39,8 +48,8 @@ pub(crate) async fn run(session: &Session, args: &UiArgs, out: &mut Output) -> R
     let first = links.borrow().clone();
     out.note("This link works once. Ctrl-C ends the page.")?;
     out.line(&first)?;
-    let has_screen =
-        ["DISPLAY", "WAYLAND_DISPLAY", "BROWSER"].iter().any(|name| std::env::var_os(name).is_some());
+    let has_screen = cfg!(any(windows, target_os = "macos"))
+        || ["DISPLAY", "WAYLAND_DISPLAY", "BROWSER"].iter().any(|name| std::env::var_os(name).is_some());
     let opened = (has_screen && !args.no_browser).then(|| open_browser(&first));
     if let Some(Err(error)) = &opened {
         out.note(format!("Open it yourself: {error:#}"))?;
@@ -67,8 +76,11 @@ fn open_browser(link: &str) -> Result<TempDir> {
         &page,
         maud::html! { meta http-equiv="refresh" content={"0;url=" (link)}; }.into_string(),
     )?;
-    let mut opener = Command::new(std::env::var_os("BROWSER").unwrap_or_else(|| "xdg-open".into()));
-    opener.arg(page).process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut opener = Command::new(std::env::var_os("BROWSER").unwrap_or_else(|| FILE_OPENER.into()));
+    // Ctrl-C must not end the browser too.
+    #[cfg(unix)]
+    opener.process_group(0);
+    opener.arg(page).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     opener.spawn().context("cannot start a browser")?;
     Ok(folder)
 }

@@ -1,6 +1,6 @@
 //! Temporary directories for copies of objects. Only the user may enter them: an object may be a Secret.
 
-use std::fs::Permissions;
+#[cfg(unix)]
 use std::os::unix::fs::PermissionsExt as _;
 
 use anyhow::{Context as _, Result};
@@ -8,8 +8,11 @@ use tempfile::{Builder, TempDir};
 
 /// Creates a directory whose name starts with `prefix`. Dropping the value deletes it.
 pub(crate) fn create(prefix: &str) -> Result<TempDir> {
-    let created = Builder::new().prefix(prefix).permissions(Permissions::from_mode(0o700)).tempdir();
-    created.context("cannot create a temporary directory")
+    let mut builder = Builder::new();
+    // On Windows, each user has a private folder for temporary files.
+    #[cfg(unix)]
+    builder.permissions(std::fs::Permissions::from_mode(0o700));
+    builder.prefix(prefix).tempdir().context("cannot create a temporary directory")
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use anyhow::{Result, bail};
 use bytes::Bytes;
 use clap::Args;
 use tokio::io::AsyncReadExt as _;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
@@ -14,6 +13,7 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecResponse, TerminalSize, exec_response};
 
 use crate::output::{Output, terminal};
+use crate::signals;
 
 /// Maximum number of queued outgoing messages.
 const MAX_QUEUED_CHUNKS: usize = 16;
@@ -96,8 +96,8 @@ pub(crate) async fn relay_until_exit<T: Send + 'static>(
     } else {
         drop(sender);
     }
-    let mut terminated = signal(SignalKind::terminate())?;
-    let mut hung_up = signal(SignalKind::hangup())?;
+    let mut terminated = signals::terminate()?;
+    let mut hung_up = signals::hangup()?;
     let mut code = None;
     loop {
         let message = tokio::select! {
@@ -132,13 +132,13 @@ async fn forward_stdin<T>(sender: mpsc::Sender<T>, request: fn(ProcessInput) -> 
 
 /// Sends the terminal's size now and after each change.
 async fn forward_terminal_size<T>(sender: mpsc::Sender<T>, request: fn(ProcessInput) -> T) {
-    let Ok(mut changed) = signal(SignalKind::window_change()) else { return };
+    let Ok(mut changes) = terminal::SizeChanges::listen() else { return };
     loop {
         if let Some(size) = terminal::size()
             && sender.send(request(ProcessInput::Resize(size))).await.is_err()
         {
             return;
         }
-        changed.recv().await;
+        changes.next().await;
     }
 }

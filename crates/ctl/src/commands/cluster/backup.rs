@@ -17,7 +17,6 @@ use clap::{Args, Subcommand};
 use futures::{Stream, TryFutureExt as _, TryStreamExt as _, stream};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
-use tokio::signal::unix::{SignalKind, signal};
 use tonic::Streaming;
 use xebec_backup::{BackupContent, BackupWriter, WrittenBackup};
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder};
@@ -31,6 +30,7 @@ use super::passphrase::PassphraseArgs;
 use super::skip_outdated_master;
 use crate::output::{self, Output};
 use crate::session::Session;
+use crate::signals;
 
 /// How long a master may take to send the next part.
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
@@ -141,8 +141,8 @@ async fn save_to_target(
 
 /// Drops the work on a signal, so that it removes its temporary file.
 async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signals::interrupt()?;
+    let mut terminate = signals::terminate()?;
     tokio::select! {
         outcome = work => outcome,
         _ = interrupt.recv() => bail!("interrupted"),

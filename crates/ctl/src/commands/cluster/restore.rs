@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use jiff::Timestamp;
 use xebec_backup::staging;
@@ -24,6 +24,10 @@ pub(crate) struct RestoreArgs {
 }
 
 pub(crate) async fn run(args: &RestoreArgs, out: &mut Output) -> Result<()> {
+    ensure!(
+        cfg!(target_os = "linux"),
+        "a restore writes a master's data folder: run it on the master's host"
+    );
     let folder_name = || format!("--data-dir {}", args.data_dir.display());
     staging::check_unused(&args.data_dir).with_context(folder_name)?;
     let VerifiedBackup { taken_at, content, .. } = verify::read(&args.file, &args.passphrase, out).await?;

@@ -5,11 +5,11 @@ use std::fs;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use tar::{Archive, Builder, Entry, EntryType, Header};
 use xebec_files::if_found;
 
-use super::location::relative_path;
+use super::location::{is_valid_on_windows, relative_path};
 
 /// Buffer size for reading and writing archives.
 const CHUNK_BYTES: usize = 32 << 10;
@@ -97,6 +97,9 @@ pub(super) fn unpack(from: impl Read, packed: &Path, to: &Path) -> Result<Skippe
     let mut is_first = true;
     for entry in archive.entries()? {
         let mut entry = entry.context("the archive from the container is truncated")?;
+        if cfg!(windows) {
+            check_names_for_windows(&entry)?;
+        }
         let path = entry.path()?.into_owned();
         let below = relative_path(&path)
             .and_then(|relative_path| Some(relative_path.strip_prefix(&root).ok()?.to_owned()));
@@ -115,6 +118,22 @@ pub(super) fn unpack(from: impl Read, packed: &Path, to: &Path) -> Result<Skippe
             .with_context(|| format!("cannot write {}", destination.display()))?;
     }
     if is_first { Err(anyhow!("the container sent an empty archive")) } else { Ok(skipped) }
+}
+
+/// Checks the names of an entry that become local paths: its own, and the target of a hard link.
+fn check_names_for_windows(entry: &Entry<'_, impl Read>) -> Result<()> {
+    let mut names = vec![entry.path_bytes()];
+    if entry.header().entry_type().is_hard_link() {
+        names.extend(entry.link_name_bytes());
+    }
+    for name in names {
+        let name = String::from_utf8_lossy(&name);
+        ensure!(
+            is_valid_on_windows(&name),
+            "Windows cannot store the name {name:?}: rename or pack it in the container"
+        );
+    }
+    Ok(())
 }
 
 fn unpack_entry(

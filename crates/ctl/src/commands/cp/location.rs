@@ -1,7 +1,7 @@
 //! Parses the source and the target of a copy: a local path or `[NAMESPACE/]POD:PATH`.
 
 use std::ffi::OsString;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 
@@ -24,18 +24,19 @@ pub(super) struct ContainerPath {
 }
 
 impl CopyLocation {
-    /// Parses a location. A word that starts with `/` or `.` is a local path, even if it contains a colon.
+    /// Parses a location. A word that starts with `/` or `.` is a local path, even if it contains a colon. On
+    /// Windows, so is one that starts with a drive, such as `C:\`.
     ///
     /// # Errors
     /// The pod or the path is missing.
     pub(super) fn parse(word: &str) -> Result<Self> {
-        let is_path = word.starts_with(['/', '.']);
-        let Some((pod, path)) = word.split_once(':').filter(|_| !is_path) else {
-            if word.is_empty() {
-                bail!("a path is empty: specify a source and a destination");
-            }
+        if word.is_empty() {
+            bail!("a path is empty: specify a source and a destination");
+        }
+        if word.starts_with(['/', '.']) || Path::new(word).is_absolute() {
             return Ok(Self::Local(word.into()));
-        };
+        }
+        let Some((pod, path)) = word.split_once(':') else { return Ok(Self::Local(word.into())) };
         let (namespace, pod) = match pod.split_once('/') {
             Some((namespace, pod)) => (Some(namespace.to_owned()), pod),
             None => (None, pod),
@@ -79,6 +80,29 @@ pub(super) fn normalize_path(path: &str) -> PathBuf {
     clean
 }
 
+/// A remote path as the container writes it: with `/` on every system.
+pub(super) fn container_text(path: &Path) -> String {
+    if path.as_os_str().is_empty() {
+        return ".".to_owned();
+    }
+    path.to_string_lossy().replace(MAIN_SEPARATOR, "/")
+}
+
+/// Whether Windows takes each part of a remote path as an ordinary name. It reads others as a drive, a stream or a
+/// device, or drops their last characters, and so would write outside the target.
+pub(super) fn is_valid_on_windows(path: &str) -> bool {
+    path.split('/').filter(|name| !matches!(*name, "." | "..")).all(|name| {
+        let has_reserved_character = name.contains(|it: char| it < ' ' || r#"<>:"\|?*"#.contains(it));
+        !has_reserved_character && !name.ends_with(['.', ' ']) && !is_windows_device(name)
+    })
+}
+
+fn is_windows_device(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or_default().trim_end().to_ascii_uppercase();
+    matches!(stem.as_str(), "CON" | "CONIN$" | "CONOUT$" | "PRN" | "AUX" | "NUL")
+        || matches!(stem.strip_suffix(char::is_numeric), Some("COM" | "LPT"))
+}
+
 /// The name that a local path gets in a remote directory. `.` and `..` are resolved to a real name.
 ///
 /// # Errors
@@ -113,6 +137,16 @@ mod tests {
         }
         for invalid in ["", ":", ":/a", "web:", "a/b/c:/d", "shop/:a"] {
             CopyLocation::parse(invalid).expect_err(invalid);
+        }
+    }
+
+    #[test]
+    fn windows_takes_only_ordinary_names() {
+        for path in ["tmp/a.txt", "./d/", "../d/.config", "console/com10"] {
+            assert!(is_valid_on_windows(path), "{path}");
+        }
+        for path in ["d/C:a", "d/a:stream", r"d/..\a", "d/.. /a", "d/a.", "d/nul", "d/Com1.txt", "a?"] {
+            assert!(!is_valid_on_windows(path), "{path}");
         }
     }
 

@@ -205,9 +205,19 @@ pub(crate) async fn add_changes(
 pub(super) async fn resolve_names(key: &LogKey, facts: &mut ClusterFacts) {
     let lookups = xebec_why::outside_names(facts, key).into_iter().map(|name| async {
         let error = timeout(LOOKUP_TIMEOUT, lookup_host((name.clone(), 0))).await.ok()?.err()?;
-        (!error.to_string().contains("Temporary failure")).then_some(name)
+        (!is_temporary(&error)).then_some(name)
     });
     facts.unresolved_names.extend(join_all(lookups).await.into_iter().flatten());
+}
+
+/// Whether a lookup failed because no resolver answered. On Unix, the standard library keeps only the text of the error.
+fn is_temporary(error: &std::io::Error) -> bool {
+    const WSATRY_AGAIN: i32 = 11002;
+    if cfg!(windows) {
+        error.raw_os_error() == Some(WSATRY_AGAIN)
+    } else {
+        error.to_string().to_lowercase().contains("temporary failure")
+    }
 }
 
 /// Reads the last lines of a container's log.

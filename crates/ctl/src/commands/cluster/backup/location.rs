@@ -37,7 +37,7 @@ impl BackupLocation {
 
     pub(super) fn is_folder(&self) -> bool {
         match self {
-            Self::Local(path) => path.is_dir() || path.as_os_str().as_encoded_bytes().ends_with(b"/"),
+            Self::Local(path) => path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator),
             Self::Remote { key, .. } => key.is_empty() || key.ends_with('/'),
         }
     }
