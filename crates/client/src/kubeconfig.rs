@@ -42,7 +42,7 @@ pub struct Kubeconfig {
 #[derive(Debug, thiserror::Error)]
 #[error("kubeconfig {path}: {message}")]
 pub struct KubeconfigError {
-    /// The file.
+    /// The file, or the [`path_list`] of merged files.
     pub path: PathBuf,
     /// The problem and its field.
     pub message: String,
@@ -60,25 +60,20 @@ impl Kubeconfig {
     /// # Errors
     /// The file is unusable. The error names the path and the field.
     pub fn read(path: &Path) -> Result<Self, KubeconfigError> {
-        Self::read_context(path, None)
+        Self::read_merged(&[path.to_owned()], None)
     }
 
-    /// Like [`Kubeconfig::read`], but reads the named context if there is one.
+    /// Merges files as kubectl does, and reads the named context or else the current one. The first file that sets
+    /// `current-context`, or that has an entry of some name, decides it. Paths are relative to their own file.
     ///
     /// # Errors
-    /// The file is unusable or has no such context. The error names the path and the field.
-    pub fn read_context(path: &Path, context: Option<&str>) -> Result<Self, KubeconfigError> {
-        let unreadable = |error| KubeconfigError::new(path, format!("{error}: specify another file"));
-        let bytes = fs::read(path).map_err(unreadable)?;
-        let text = text_file::decode(bytes).map_err(|error| KubeconfigError::new(path, error.to_string()))?;
-        let folder = path.parent().unwrap_or(Path::new("."));
-        Self::parse(&text, folder, context).map_err(|message| KubeconfigError::new(path, message))
-    }
-
-    /// Parses the content of a file in this folder. The error names the field.
-    fn parse(text: &str, folder: &Path, context: Option<&str>) -> Result<Self, String> {
-        let file: KubeconfigFile = yaml::deserialize(text).map_err(|error| error.to_string())?;
-        file.resolve(folder, context)
+    /// A file is unusable, or none has the context. The error names the path and the field.
+    pub fn read_merged(paths: &[PathBuf], context: Option<&str>) -> Result<Self, KubeconfigError> {
+        let mut merged = KubeconfigFile::default();
+        for path in paths {
+            merged.add_missing(read_file(path).map_err(|message| KubeconfigError::new(path, message))?);
+        }
+        merged.resolve(context).map_err(|message| KubeconfigError::new(&path_list(paths), message))
     }
 
     /// Formats the file, with all data embedded.
@@ -97,12 +92,29 @@ impl Kubeconfig {
     }
 }
 
+/// Several paths as `KUBECONFIG` lists them, for messages.
+#[must_use]
+pub fn path_list(paths: &[PathBuf]) -> PathBuf {
+    let paths: Vec<_> = paths.iter().map(|path| path.to_string_lossy()).collect();
+    paths.join(if cfg!(windows) { ";" } else { ":" }).into()
+}
+
+fn read_file(path: &Path) -> Result<KubeconfigFile, String> {
+    let bytes = fs::read(path).map_err(|error| format!("{error}: specify another file"))?;
+    let text = text_file::decode(bytes).map_err(|error| error.to_string())?;
+    KubeconfigFile::parse(&text, path.parent().unwrap_or(Path::new(".")))
+}
+
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
 
     use super::*;
     use crate::credentials::{Identity, Trust};
+
+    fn parse(text: &str, folder: &Path, context: Option<&str>) -> Result<Kubeconfig, String> {
+        KubeconfigFile::parse(text, folder)?.resolve(context)
+    }
 
     fn sample() -> Kubeconfig {
         Kubeconfig {
@@ -164,7 +176,7 @@ mod tests {
             clusters: [{name: k, cluster: {server: 'https://m', certificate-authority: ca.crt}}]
             contexts: [{name: c, context: {cluster: k, user: u, namespace: team}}]
             users: [{name: u, user: {tokenFile: token}}]";
-        let read = Kubeconfig::parse(yaml, folder.path(), None).expect("read");
+        let read = parse(yaml, folder.path(), None).expect("read");
         assert!(matches!(&read.credentials.trust, Trust::Ca(pem) if pem == b"the CA"));
         assert!(
             matches!(&read.credentials.identity, Identity::TokenFile(p) if *p == folder.path().join("token"))
@@ -176,13 +188,59 @@ mod tests {
     }
 
     #[test]
+    fn first_file_decides_each_entry_and_paths_follow_their_file() {
+        let root = tempfile::tempdir().expect("a folder");
+        let write = |folder: &str, text: &str| {
+            let path = root.path().join(folder).join("config");
+            fs::create_dir(root.path().join(folder)).expect("created");
+            fs::write(path.with_file_name("ca.crt"), folder).expect("written");
+            fs::write(&path, text).expect("written");
+            path
+        };
+        let first = "
+            clusters: null
+            contexts: [{name: c, context: {cluster: k, user: u}}]
+            users: [{name: u, user: {tokenFile: token}}]";
+        let second = "
+            current-context: c
+            clusters: [{name: k, cluster: {server: 'https://m', certificate-authority: ca.crt}}]
+            contexts: [{name: c, context: {cluster: k, namespace: hidden}}]
+            users: [{name: u, user: {token: hidden}}]";
+        let mut paths = vec![
+            write("empty", ""),
+            write("first", first),
+            write("second", second),
+            write("third", "current-context: x"),
+        ];
+        let read = Kubeconfig::read_merged(&paths, None).expect("read");
+        assert_eq!(read.namespace, "default");
+        assert!(matches!(&read.credentials.trust, Trust::Ca(pem) if pem == b"second"));
+        let token = root.path().join("first/token");
+        assert!(matches!(&read.credentials.identity, Identity::TokenFile(path) if *path == token));
+
+        paths.push(write("broken", "["));
+        assert_eq!(Kubeconfig::read_merged(&paths, None).err().map(|error| error.path), paths.pop());
+    }
+
+    #[test]
+    fn credential_plugin_is_refused_only_in_the_chosen_context() {
+        let yaml = "
+            clusters: [{name: k, cluster: {server: 'http://127.0.0.1:1'}}]
+            contexts: [{name: own, context: {cluster: k}}, {name: cloud, context: {cluster: k, user: u}}]
+            users: [{name: u, user: {exec: {command: login}}}]";
+        let error = |context| parse(yaml, Path::new("."), Some(context)).err().unwrap_or_default();
+        assert_eq!(error("own"), "");
+        assert!(error("cloud").starts_with("users[u]: credential plugins are not supported"));
+    }
+
+    #[test]
     fn another_context_can_be_selected() {
         let yaml = "
             current-context: here
             clusters: [{name: a, cluster: {server: 'http://127.0.0.1:1'}}, {name: b, cluster: {server: 'http://127.0.0.1:2'}}]
             contexts: [{name: here, context: {cluster: a}}, {name: there, context: {cluster: b, namespace: team}}]";
         let read = |context: Option<&str>| {
-            let read = Kubeconfig::parse(yaml, Path::new("."), context);
+            let read = parse(yaml, Path::new("."), context);
             read.map(|read| format!("{} {}", read.servers[0], read.namespace))
         };
         assert_eq!(read(None), Ok("http://127.0.0.1:1 default".to_owned()));
@@ -205,7 +263,7 @@ mod tests {
             ),
         ];
         for (yaml, message) in cases {
-            let outcome = Kubeconfig::parse(yaml, Path::new("."), None).map(|_| ());
+            let outcome = parse(yaml, Path::new("."), None).map(|_| ());
             assert_eq!(outcome, Err(message.to_owned()), "{yaml}");
         }
     }

@@ -7,6 +7,7 @@ pub(crate) mod dry_run;
 pub(crate) mod dry_run_output;
 pub(crate) mod durations;
 pub(crate) mod help;
+pub(crate) mod kubeconfig_paths;
 pub(crate) mod moments;
 pub(crate) mod pairs;
 

@@ -53,6 +53,7 @@ use std::process::ExitCode;
 use anyhow::{Result, bail};
 use xebec_model::object::metadata;
 
+use crate::cli::kubeconfig_paths::KubeconfigPaths;
 use crate::cli::{Cli, Command};
 use crate::output::Output;
 use crate::session::{Session, connection};
@@ -62,7 +63,7 @@ pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
     match &cli.command {
         Command::Config(command) => config::run(&cli.global, command, out)?,
         Command::Explain(args)
-            if !args.needs_cluster() || connection::kubeconfig_path(&cli.global).is_err() =>
+            if !args.needs_cluster() || KubeconfigPaths::select(&cli.global).to_read().is_err() =>
         {
             explain::run_offline(args, out)?;
         }

@@ -5,8 +5,10 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use xebec_files::text_file;
+use xebec_schema::text_format::yaml;
 
 use super::Kubeconfig;
 use crate::credentials::{Credentials, Identity, Trust};
@@ -96,11 +98,38 @@ struct User {
     token: Option<String>,
     #[serde(rename = "tokenFile", skip_serializing_if = "Option::is_none")]
     token_file: Option<String>,
+    #[serde(skip_serializing)]
+    exec: Option<IgnoredAny>,
+    #[serde(skip_serializing)]
+    auth_provider: Option<IgnoredAny>,
 }
 
 impl KubeconfigFile {
+    /// Parses a file in `folder`. Its relative paths get that folder, so that they stay right in a merge.
+    pub(super) fn parse(text: &str, folder: &Path) -> Result<Self, String> {
+        let mut file: Self = yaml::deserialize(text).map_err(|error| error.to_string())?;
+        let of_clusters = file.clusters.iter_mut().map(|named| &mut named.cluster.certificate_authority);
+        let of_users = file.users.iter_mut().flat_map(|NamedUser { user, .. }| {
+            [&mut user.client_certificate, &mut user.client_key, &mut user.token_file]
+        });
+        for path in of_clusters.chain(of_users).flatten().filter(|path| !path.is_empty()) {
+            *path = folder.join(&path).to_string_lossy().into_owned();
+        }
+        Ok(file)
+    }
+
+    /// Adds what a later file has and this one lacks. An entry is taken whole or not at all.
+    pub(super) fn add_missing(&mut self, later: Self) {
+        if self.current_context.is_empty() {
+            self.current_context = later.current_context;
+        }
+        add_new_names(&mut self.clusters, later.clusters, |entry| &entry.name);
+        add_new_names(&mut self.contexts, later.contexts, |entry| &entry.name);
+        add_new_names(&mut self.users, later.users, |entry| &entry.name);
+    }
+
     /// Resolves the named context, or else the current one.
-    pub(super) fn resolve(self, folder: &Path, context: Option<&str>) -> Result<Kubeconfig, String> {
+    pub(super) fn resolve(self, context: Option<&str>) -> Result<Kubeconfig, String> {
         let context_name = match (context.unwrap_or(&self.current_context), self.contexts.as_slice()) {
             ("", [only]) => only.name.clone(),
             ("", _) => return Err("current-context: required unless the file has exactly one context".into()),
@@ -114,8 +143,8 @@ impl KubeconfigFile {
         let user = self.users.into_iter().find(|named| named.name == context.user);
         let user = user.map(|named| named.user).unwrap_or_default();
         let servers = cluster.servers(&name)?;
-        let trust = cluster.trust(&name, &servers, folder)?;
-        let credentials = Credentials { trust, identity: user.identity(&context.user, folder)? };
+        let trust = cluster.trust(&name, &servers)?;
+        let credentials = Credentials { trust, identity: user.identity(&context.user)? };
         let namespace = if context.namespace.is_empty() { "default".to_owned() } else { context.namespace };
         Ok(Kubeconfig { servers, credentials, namespace, name })
     }
@@ -155,10 +184,10 @@ impl Cluster {
         Ok(servers)
     }
 
-    fn trust(&self, name: &str, servers: &[Server], folder: &Path) -> Result<Trust, String> {
+    fn trust(&self, name: &str, servers: &[Server]) -> Result<Trust, String> {
         let field = format!("clusters[{name}].certificate-authority");
         let data = &self.certificate_authority_data;
-        match pem(&field, data.as_deref(), self.certificate_authority.as_deref(), folder)? {
+        match pem(&field, data.as_deref(), self.certificate_authority.as_deref())? {
             Some(pem) => Ok(Trust::Ca(pem)),
             None if servers.iter().all(Server::is_plain) => Ok(Trust::None),
             None => Err(format!("{field}-data: missing")),
@@ -189,12 +218,12 @@ impl Cluster {
 }
 
 impl User {
-    fn identity(&self, name: &str, folder: &Path) -> Result<Identity, String> {
+    fn identity(&self, name: &str) -> Result<Identity, String> {
         let field = format!("users[{name}].client-certificate");
         let data = &self.client_certificate_data;
-        let certificate = pem(&field, data.as_deref(), self.client_certificate.as_deref(), folder)?;
+        let certificate = pem(&field, data.as_deref(), self.client_certificate.as_deref())?;
         let field = format!("users[{name}].client-key");
-        let key = pem(&field, self.client_key_data.as_deref(), self.client_key.as_deref(), folder)?;
+        let key = pem(&field, self.client_key_data.as_deref(), self.client_key.as_deref())?;
         match (certificate, key) {
             (Some(certificate), Some(key)) => return Ok(Identity::Certificate { certificate, key }),
             (Some(_), None) => return Err(format!("{field}-data: missing")),
@@ -203,7 +232,12 @@ impl User {
         }
         Ok(match (&self.token, &self.token_file) {
             (Some(token), _) => Identity::Token(token.clone()),
-            (None, Some(path)) => Identity::TokenFile(folder.join(path)),
+            (None, Some(path)) => Identity::TokenFile(path.into()),
+            (None, None) if self.exec.is_some() || self.auth_provider.is_some() => {
+                return Err(format!(
+                    "users[{name}]: credential plugins are not supported: use a certificate or a token"
+                ));
+            }
             (None, None) => Identity::Anonymous,
         })
     }
@@ -224,21 +258,23 @@ impl User {
     }
 }
 
+fn add_new_names<T>(entries: &mut Vec<T>, later: Vec<T>, name: fn(&T) -> &str) {
+    for entry in later {
+        if entries.iter().all(|known| name(known) != name(&entry)) {
+            entries.push(entry);
+        }
+    }
+}
+
 /// Reads PEM that is embedded as base64 or in a separate file.
-fn pem(
-    field: &str,
-    data: Option<&str>,
-    path: Option<&str>,
-    folder: &Path,
-) -> Result<Option<Vec<u8>>, String> {
+fn pem(field: &str, data: Option<&str>, path: Option<&str>) -> Result<Option<Vec<u8>>, String> {
     if let Some(data) = data.filter(|data| !data.is_empty()) {
         return STANDARD.decode(data).map(Some).map_err(|error| format!("{field}-data: {error}"));
     }
     let Some(path) = path.filter(|path| !path.is_empty()) else {
         return Ok(None);
     };
-    let path = folder.join(path);
-    let file_error = |error: &dyn std::error::Error| format!("{field}: {}: {error}", path.display());
-    let bytes = fs::read(&path).map_err(|error| file_error(&error))?;
+    let file_error = |error: &dyn std::error::Error| format!("{field}: {path}: {error}");
+    let bytes = fs::read(path).map_err(|error| file_error(&error))?;
     text_file::to_utf8(bytes).map(Some).map_err(|error| file_error(&error))
 }

@@ -2,21 +2,19 @@
 
 #![allow(clippy::disallowed_methods, reason = "a kubeconfig is not in the schema")]
 
+mod files;
 mod set;
 mod view;
 
-use std::path::Path;
-
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use xebec_files::text_file;
-use xebec_schema::text_format::yaml;
 
+use self::files::KubeconfigFiles;
 use crate::cli::GlobalArgs;
+use crate::cli::kubeconfig_paths::KubeconfigPaths;
 use crate::commands::delete::NameFormat;
 use crate::output::Output;
-use crate::session::connection::kubeconfig_path;
 
 type Mapping = serde_json::Map<String, Value>;
 
@@ -91,11 +89,22 @@ pub(crate) struct SetContextArgs {
 
 /// Runs a `config` subcommand. It does not contact the cluster.
 pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output) -> Result<()> {
-    let path = kubeconfig_path(global)?;
-    let text = std::fs::read(&path).and_then(text_file::decode);
-    let text = text.with_context(|| format!("cannot read {}", path.display()))?;
-    let mut config: Mapping =
-        yaml::deserialize(&text).with_context(|| format!("kubeconfig {}", path.display()))?;
+    run_on(&KubeconfigPaths::select(global), global, command, out)
+}
+
+fn run_on(
+    paths: &KubeconfigPaths,
+    global: &GlobalArgs,
+    command: &ConfigCommand,
+    out: &mut Output,
+) -> Result<()> {
+    let mut files = match command {
+        ConfigCommand::SetContext(_) | ConfigCommand::SetCluster(_) | ConfigCommand::SetCredentials(_) => {
+            KubeconfigFiles::read_or_create(paths)?
+        }
+        _ => KubeconfigFiles::read(paths)?,
+    };
+    let mut config = files.merged();
     match command {
         ConfigCommand::GetContexts(args) => get_contexts(&config, args, out)?,
         ConfigCommand::GetClusters => print_names(&config, "clusters", out)?,
@@ -106,8 +115,8 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
         },
         ConfigCommand::UseContext(args) => {
             context_mut(&mut config, &args.name)?;
-            config.insert("current-context".into(), args.name.as_str().into());
-            write(&path, &config)?;
+            files.set_current_context(&args.name);
+            files.save()?;
             out.line(format!("Switched to context {:?}.", args.name))?;
         }
         ConfigCommand::SetContext(args) => {
@@ -115,33 +124,36 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
             let changes =
                 [("cluster", &args.cluster), ("user", &args.user), ("namespace", &global.namespace)];
             let is_new = !args.current && context_mut(&mut config, &name).is_err();
+            let file = files.file_for("contexts", &name);
             if is_new {
-                entries(&mut config, "contexts")?.push(new_entry(&name, "context"));
+                entries(&mut file.content, "contexts")?.push(new_entry(&name, "context"));
             }
-            let entry = context_mut(&mut config, &name)?;
+            let entry = context_mut(&mut file.content, &name)?;
             for (key, value) in changes {
                 if let Some(value) = value {
                     entry.insert(key.into(), value.as_str().into());
                 }
             }
-            write(&path, &config)?;
+            files.save()?;
             let action = if is_new { "created" } else { "modified" };
             out.line(format!("Context {name:?} {action}."))?;
         }
         ConfigCommand::SetCluster(args) => {
-            set::cluster(&mut config, args)?;
-            write(&path, &config)?;
+            set::cluster(&mut files.file_for("clusters", &args.name).content, args)?;
+            files.save()?;
             out.line(format!("Cluster {:?} set.", args.name))?;
         }
         ConfigCommand::SetCredentials(args) => {
-            set::credentials(&mut config, args)?;
-            write(&path, &config)?;
+            set::credentials(&mut files.file_for("users", &args.name).content, args)?;
+            files.save()?;
             out.line(format!("User {:?} set.", args.name))?;
         }
         ConfigCommand::DeleteContext(args) => {
             context_mut(&mut config, &args.name)?;
-            entries(&mut config, "contexts")?.retain(|entry| !has_name(entry, &args.name));
-            write(&path, &config)?;
+            let file = files.file_for("contexts", &args.name);
+            let path = file.path.clone();
+            entries(&mut file.content, "contexts")?.retain(|entry| !has_name(entry, &args.name));
+            files.save()?;
             if current_context(&config) == args.name {
                 let hint = "select another with `xctl config use-context`";
                 out.note(format!("warning: this removed the current context: {hint}"))?;
@@ -149,8 +161,8 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
             out.line(format!("deleted context {} from {}", args.name, path.display()))?;
         }
         ConfigCommand::RenameContext(args) => {
-            rename(&mut config, args)?;
-            write(&path, &config)?;
+            rename(&mut files, args)?;
+            files.save()?;
             out.line(format!("Context {:?} renamed to {:?}.", args.name, args.to))?;
         }
         ConfigCommand::View(args) => view::run(global, args, config, out)?,
@@ -160,7 +172,7 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
 
 /// The names of the contexts, for shell completion.
 pub(crate) fn context_names(global: &GlobalArgs) -> Result<Vec<String>> {
-    let config: Mapping = yaml::deserialize(&text_file::decode(std::fs::read(kubeconfig_path(global)?)?)?)?;
+    let config = KubeconfigFiles::read(&KubeconfigPaths::select(global))?.merged();
     Ok(context_rows(&config).into_iter().map(|mut row| row.swap_remove(1)).collect())
 }
 
@@ -206,18 +218,19 @@ fn has_name(entry: &Value, name: &str) -> bool {
     entry["name"] == name
 }
 
-fn rename(config: &mut Mapping, args: &RenameArgs) -> Result<()> {
+fn rename(files: &mut KubeconfigFiles, args: &RenameArgs) -> Result<()> {
+    let config = &mut files.merged();
     context_mut(config, &args.name)?;
     if context_mut(config, &args.to).is_ok() {
         bail!("context {:?} already exists", args.to);
     }
-    for entry in entries(config, "contexts")? {
+    for entry in entries(&mut files.file_for("contexts", &args.name).content, "contexts")? {
         if has_name(entry, &args.name) {
             entry["name"] = args.to.as_str().into();
         }
     }
     if current_context(config) == args.name {
-        config.insert("current-context".into(), args.to.as_str().into());
+        files.set_current_context(&args.to);
     }
     Ok(())
 }
@@ -247,13 +260,6 @@ fn context_mut<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mappin
     let mut found = all.filter(|entry| has_name(entry, name));
     let settings = found.next().and_then(|entry| entry.get_mut("context")?.as_object_mut());
     settings.ok_or_else(|| anyhow!("no context exists with the name: {name:?}"))
-}
-
-/// Writes the file atomically, readable by its owner only.
-fn write(path: &Path, config: &Mapping) -> Result<()> {
-    let text = yaml::to_string(&config.clone().into());
-    xebec_files::write_user_file(path, text.as_bytes())
-        .with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]

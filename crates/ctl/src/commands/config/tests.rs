@@ -1,5 +1,7 @@
 //! The `config` subcommands on a temporary kubeconfig.
 
+use std::path::Path;
+
 use clap::Parser as _;
 use expect_test::expect;
 
@@ -25,12 +27,18 @@ users:
 
 fn run_config(directory: &Path, words: &str) -> String {
     let path = directory.join("config");
-    let words = format!("xctl --kubeconfig {} config {words}", path.display());
+    run_with_list("", &format!("--kubeconfig {} {words}", path.display()))
+}
+
+/// Runs a subcommand with `list` as the value of `KUBECONFIG`.
+fn run_with_list(list: &str, words: &str) -> String {
+    let words = format!("xctl config {words}");
     let cli = crate::cli::Cli::try_parse_from(words.split_whitespace()).expect("valid command line");
     let crate::cli::Command::Config(command) = cli.command else { panic!("config") };
     let sink = CapturedOutput::default();
     let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
-    match run(&cli.global, &command, &mut out) {
+    let paths = KubeconfigPaths::new(cli.global.kubeconfig.as_deref(), list.as_ref());
+    match run_on(&paths, &cli.global, &command, &mut out) {
         Ok(_) => sink.text(),
         Err(error) => format!("error: {error}\n"),
     }
@@ -193,4 +201,51 @@ fn creates_and_updates_clusters_and_users() {
         &run_config("view --minify --raw --context dev")
             .replace(&directory.path().display().to_string(), "FOLDER"),
     );
+}
+
+#[test]
+fn several_files_are_shown_as_one_and_changed_where_kubectl_changes_them() {
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let path = |name: &str| directory.path().join(name).display().to_string();
+    std::fs::write(path("empty"), "").expect("file is written");
+    std::fs::write(path("own"), "{users: null, contexts: [{name: there, context: {cluster: own}}]}")
+        .expect("file is written");
+    std::fs::write(path("team"), CONFIG).expect("file is written");
+    let names = ["missing", "empty", "own", "team"];
+    let list = names.map(path).join(":");
+    let run = |words: &str| run_with_list(&list, words);
+    let there = || run("view --minify --context there -o jsonpath={.contexts[0].context}");
+    assert_eq!(run("current-context"), "here\n");
+    assert_eq!(run("get-contexts -o name"), "here\nthere\n");
+    assert_eq!(there(), r#"{"cluster":"own"}"#);
+
+    let read = |name: &str| std::fs::read(path(name)).ok();
+    for (words, expected) in [
+        ("use-context here", ""),
+        ("set-context --current -n blue", "team"),
+        ("set-context there -n blue", "own"),
+        ("set-context new", "empty"),
+        ("set-cluster here --server https://m", "team"),
+        ("set-cluster new", "empty"),
+        ("set-credentials me --token other", "team"),
+        ("rename-context here home", "empty team"),
+        ("use-context there", "empty"),
+        ("delete-context there", "own"),
+    ] {
+        let before = names.map(read);
+        let output = run(words);
+        let written = names.into_iter().zip(before).filter(|(name, before)| read(name) != *before);
+        let written: Vec<&str> = written.map(|(name, _)| name).collect();
+        assert_eq!(written.join(" "), expected, "{words}: {output}");
+    }
+    assert_eq!(there(), r#"{"cluster":"there","namespace":"shop","user":"me"}"#);
+}
+
+#[test]
+fn the_last_file_is_created_if_none_exists() {
+    let directory = tempfile::tempdir().expect("directory is accessible");
+    let list = format!("{0}/first:{0}/new/config", directory.path().display());
+    assert_eq!(run_with_list(&list, "set-cluster dev"), "Cluster \"dev\" set.\n");
+    assert_eq!(run_config(&directory.path().join("new"), "get-clusters"), "NAME\ndev\n");
+    assert!(!directory.path().join("first").exists());
 }
