@@ -5,16 +5,16 @@ pub(crate) mod bool_flags;
 pub(crate) mod completion;
 pub(crate) mod dry_run;
 pub(crate) mod dry_run_output;
-pub(crate) mod durations;
 pub(crate) mod help;
 pub(crate) mod kubeconfig_paths;
-pub(crate) mod moments;
 pub(crate) mod pairs;
+pub(crate) mod usage_errors;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
+pub(crate) use xebec_session::durations;
 
 use crate::commands::*;
 use crate::session::container_process::ProcessArgs;
@@ -56,7 +56,7 @@ pub(crate) enum Command {
     Why(why::WhyArgs),
     /// Show who changed what, and when
     History(history::HistoryArgs),
-    /// Take changes back, also deletions
+    /// Take back changes, including deletions
     Undo(undo::UndoArgs),
     /// Show the cluster in the browser
     Ui(ui::UiArgs),

@@ -27,9 +27,9 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
+pub use xebec_session::durations::parse as parse_duration;
 
-pub use cli::durations::parse as parse_duration;
-use cli::{Cli, Command, bool_flags, help};
+use cli::{Cli, Command, bool_flags, help, usage_errors};
 pub use commands::cluster::backup::{BackupArgs, save_backup};
 use output::{Output, error_hints};
 
@@ -84,7 +84,7 @@ fn print_parse_error(error: &clap::Error, out: &mut Output) -> ExitCode {
         let _ = out.styled_line(error.render().ansi().to_string().trim_end());
         return ExitCode::SUCCESS;
     }
-    out.error(&error_hints::format_usage_error(&error.to_string()));
+    out.error(&usage_errors::format_usage_error(&error.to_string()));
     ExitCode::from(EXIT_FAILURE)
 }
 

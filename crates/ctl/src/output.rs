@@ -2,9 +2,7 @@
 //!
 //! Text is escaped unless the caller chooses a method that says otherwise.
 
-pub(crate) mod error_hints;
 pub(crate) mod go_template;
-pub(crate) mod printable;
 pub(crate) mod terminal;
 pub(crate) mod text_table;
 pub(crate) mod wrap;
@@ -15,6 +13,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use owo_colors::{OwoColorize as _, Style};
+pub(crate) use xebec_session::{error_hints, printable};
 
 use self::printable::printable;
 
@@ -29,6 +28,8 @@ pub(crate) struct Output {
     unfiltered: Option<(io::Stdout, io::Stderr)>,
     /// The terminal for live progress, if stderr is one.
     screen: Option<DrawTargetFactory>,
+    /// Whether a command may ask the user a question.
+    pub(crate) is_interactive: bool,
 }
 
 impl Output {
@@ -41,13 +42,14 @@ impl Output {
             screen: io::stderr()
                 .is_terminal()
                 .then(|| Box::new(ProgressDrawTarget::stderr) as DrawTargetFactory),
+            is_interactive: terminal::stdin_is_terminal(),
         }
     }
 
     /// Captures the output of a test.
     #[cfg(test)]
     pub(crate) fn captured(stdout: Box<dyn Write>, stderr: Box<dyn Write>) -> Self {
-        Self { stdout, stderr, unfiltered: None, screen: None }
+        Self { stdout, stderr, unfiltered: None, screen: None, is_interactive: false }
     }
 
     /// Sets the draw target of a test.

@@ -2,4 +2,5 @@
 
 pub(crate) mod object_selector;
 pub(crate) mod pod_lookup;
-pub(crate) mod resource_arg;
+
+pub(crate) use xebec_session::resource_arg;

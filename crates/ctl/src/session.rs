@@ -1,94 +1,9 @@
-//! The connection and the namespace that every command uses.
+//! Opens the [`Session`] of a command, and has the requests that only commands send.
 
 mod certificate_expiry;
 pub(crate) mod connection;
 pub(crate) mod container_process;
-mod custom_kinds;
-mod history;
 mod server_warnings;
 pub(crate) mod update;
 
-use std::sync::Arc;
-
-use tokio::sync::broadcast::Receiver;
-use xebec_api::object::Object;
-use xebec_client::{ApiError, Cache, CacheSelection, Change, Client, ListParams, ResourceName};
-use xebec_kinds::resource::Resource;
-use xebec_model::object;
-
-use self::custom_kinds::CustomKinds;
-
-/// A connection to a cluster, for one run of the program.
-#[derive(Clone)]
-pub(crate) struct Session {
-    pub(crate) client: Client,
-    /// The namespace from `-n`, or else from the kubeconfig.
-    pub(crate) namespace: String,
-    /// The namespace comes from `-n`. Manifests must not name another one.
-    pub(crate) namespace_is_forced: bool,
-    /// The current time in Unix seconds, for ages.
-    pub(crate) now: fn() -> i64,
-    pub(crate) custom_kinds: Arc<CustomKinds>,
-}
-
-impl Session {
-    /// Returns this session with the namespace of the object.
-    pub(crate) fn in_namespace_of(&self, object: &Object) -> Self {
-        self.in_namespace(object.namespace())
-    }
-
-    /// Returns this session with another namespace.
-    pub(crate) fn in_namespace(&self, namespace: &str) -> Self {
-        Self { namespace: namespace.to_owned(), ..self.clone() }
-    }
-
-    /// The namespace for objects of this kind, or `""` for cluster-scoped kinds.
-    pub(crate) fn namespace_for(&self, resource: &Resource) -> &str {
-        if resource.namespaced { &self.namespace } else { "" }
-    }
-
-    /// Lists the objects of a kind without a selector. The namespace `""` means all.
-    pub(crate) async fn list(
-        &self,
-        resource: impl Into<ResourceName>,
-        namespace: &str,
-    ) -> Result<Vec<Object>, ApiError> {
-        Ok(self.client.list(resource, namespace, &ListParams::default()).await?.items)
-    }
-
-    /// Starts a cache of the one object with this name.
-    pub(crate) fn watch_object(
-        &self,
-        resource: &Resource,
-        namespace: &str,
-        name: &str,
-    ) -> (Arc<Cache>, Receiver<Change>) {
-        let selection = CacheSelection {
-            namespace: namespace.to_owned(),
-            field_selector: format!("metadata.name={name}"),
-            ..CacheSelection::all(resource)
-        };
-        Cache::start(self.client.clone(), selection)
-    }
-}
-
-/// Formats an object's name as kubectl does: `deployment.apps/web`.
-pub(crate) fn reference(resource: &Resource, name: &str) -> String {
-    let dot = if resource.group().is_empty() { "" } else { "." };
-    format!("{}{dot}{}/{name}", resource.singular(), resource.group())
-}
-
-/// Adds `kind` and `apiVersion`, which the items of a list may lack.
-pub(crate) fn with_kind(resource: &Resource, mut object: Object) -> Object {
-    if object.kind().is_empty() {
-        object::KIND.set(&mut object, resource.kind());
-        object::API_VERSION.set(&mut object, resource.api_version());
-    }
-    object
-}
-
-/// Removes `metadata.managedFields`, which only programs read.
-pub(crate) fn without_managed_fields(mut object: Object) -> Object {
-    object::metadata::MANAGED_FIELDS.remove(&mut object);
-    object
-}
+pub(crate) use xebec_session::{Session, reference, with_kind, without_managed_fields};

@@ -84,6 +84,7 @@ fn test_session(client: Client, namespace: Option<String>) -> Session {
         namespace_is_forced: namespace.is_some(),
         namespace: namespace.unwrap_or_else(|| "default".to_owned()),
         custom_kinds: Default::default(),
+        time_zone: || jiff::tz::TimeZone::UTC,
         // Five seconds after the time in the fixture of the fake API server.
         now: || xebec_api::time::parse("2026-11-24T10:00:05Z").map_or(0, |time| time.as_second()),
     }

@@ -92,7 +92,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("proxy", &["announcer", "client", "datagram", "metrics", "netlink", "service-routes"]),
     ("ingress", &["client", "ingress-routes", "metrics", "rpc", "service-routes", "tls"]),
     ("dns", &["client", "datagram", "metrics", "service-routes"]),
-    ("ctl", &["backup", "client", "history", "kinds", "package", "rpc", "schema", "why"]),
+    ("session", &["client", "history", "kinds", "rpc", "schema", "why"]),
+    ("ctl", &["backup", "client", "history", "kinds", "package", "rpc", "schema", "session", "why"]),
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.

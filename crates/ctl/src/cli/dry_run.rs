@@ -4,7 +4,6 @@
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use xebec_api::object::Object;
-use xebec_client::ClientSettings;
 use xebec_kinds::resource::Resource;
 use xebec_model::object::metadata;
 
@@ -69,11 +68,6 @@ impl DryRunArgs {
 
     /// Returns the session for write requests. With `--dry-run=server`, its writes are not stored.
     pub(crate) fn writing_session(self, session: &Session) -> Session {
-        let mut session = session.clone();
-        if self.dry_run == DryRunMode::Server {
-            let settings = ClientSettings { dry_run: true, ..session.client.settings().clone() };
-            session.client = session.client.with_settings(settings);
-        }
-        session
+        if self.dry_run == DryRunMode::Server { session.with_dry_run() } else { session.clone() }
     }
 }

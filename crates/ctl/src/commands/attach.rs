@@ -6,11 +6,12 @@ use xebec_model::{Container, container, pod};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{AttachRequest, attach_request};
+use xebec_session::containers::{ProcessInput, request_stream};
 
 use crate::output::Output;
 use crate::selection::pod_lookup;
 use crate::session::Session;
-use crate::session::container_process::{self, ProcessArgs, ProcessInput, StreamOptions};
+use crate::session::container_process::{self, ProcessArgs, StreamOptions};
 
 /// Attaches until the container exits. Standard input needs `stdin: true` in the container's spec, a terminal
 /// needs `tty: true`.
@@ -46,7 +47,7 @@ pub(crate) async fn attach(
         pod_uid: pod.uid().to_owned(),
     };
     let first = AttachRequest { message: Some(attach_request::Message::Start(start)) };
-    let (sender, requests) = container_process::request_stream(first);
+    let (sender, requests) = request_stream(first);
     let mut pods = PodsClient::new(session.client.channel().await?);
     let responses = pods.attach(requests).await.map_err(|status| from_status(&status))?.into_inner();
     if streams.stdin && streams.tty {

@@ -5,14 +5,13 @@ use std::process::ExitCode;
 use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use xebec_api::object::Object;
-use xebec_kinds::resource_table::find_review;
 use xebec_model::field::{Items, Text};
 use xebec_model::{
-    SubjectRulesReviewStatus, non_resource_rule, object, resource_rule, self_subject_review,
+    SubjectRulesReviewStatus, non_resource_rule, resource_rule, self_subject_review,
     self_subject_rules_review, subject_access_review, subject_access_review_spec,
     subject_rules_review_status as rules_status, user_info,
 };
+use xebec_session::reviews::create_review;
 
 use crate::output::Output;
 use crate::session::Session;
@@ -62,24 +61,6 @@ pub(crate) async fn run(session: &Session, command: &AuthCommand, out: &mut Outp
         AuthCommand::CanI(args) => can_i(session, args, out).await,
         AuthCommand::Whoami => who_am_i(session, out).await,
     }
-}
-
-/// Creates a review object. The server answers it and does not store it.
-pub(crate) async fn create_review(
-    session: &Session,
-    group: &str,
-    plural: &str,
-    spec: Value,
-) -> Result<Object> {
-    let row = find_review(group, plural).ok_or_else(|| anyhow!("the resource table lacks {plural}"))?;
-    let mut request = Object::default();
-    object::API_VERSION.set(&mut request, row.api_version());
-    object::KIND.set(&mut request, row.kind());
-    object::METADATA.set(&mut request, json!({}));
-    if !spec.is_null() {
-        object::SPEC.set(&mut request, spec);
-    }
-    Ok(session.client.create(row, &request).await?)
 }
 
 async fn can_i(session: &Session, args: &CanIArgs, out: &mut Output) -> Result<ExitCode> {

@@ -2,7 +2,6 @@
 //! permanently, so that it can join again.
 
 pub(crate) mod backup;
-pub(crate) mod diagnosis;
 mod passphrase;
 pub(super) mod restore;
 mod upgrade;
@@ -16,7 +15,8 @@ use tonic::{Code, Status};
 use xebec_client::{ApiError, Reason};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, FinishUpgradeRequest, RemoveMasterRequest};
+use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest, RemoveMasterRequest};
+use xebec_session::diagnosis::{self, Diagnosis, fetch_status};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
@@ -87,14 +87,6 @@ async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Resul
     ))?)
 }
 
-/// Asks any master for the members of the cluster.
-pub(crate) async fn fetch_status(session: &Session) -> Result<ClusterStatusResponse> {
-    let status = session.client.call_service(true, |channel| async move {
-        Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
-    });
-    Ok(status.await?)
-}
-
 /// Output for programs ends with 0: they ask for the leader also while a master is down.
 async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<ExitCode> {
     let status = fetch_status(session).await?;
@@ -105,7 +97,7 @@ async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Resul
         Some(StructuredFormat::Name) => out.line(&status.leader)?,
         Some(StructuredFormat::Wide) | None => {
             print_status(&status, out)?;
-            let (condition, explanation) = diagnosis::diagnose(&status);
+            let Diagnosis { condition, explanation } = diagnosis::diagnose(&status);
             if !explanation.healthy {
                 out.note(format!("\n{}", printable(&explanation.paragraph())))?;
             }
@@ -128,7 +120,7 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
     json!({
         "clusterId": status.cluster_id, "leader": status.leader, "term": status.term,
         "answeredBy": status.answered_by, "revision": status.revision, "version": status.version,
-        "masters": masters.collect::<Vec<_>>(), "exitCode": diagnosis::diagnose(status).0.exit_code(),
+        "masters": masters.collect::<Vec<_>>(), "exitCode": diagnosis::diagnose(status).condition.exit_code(),
     })
 }
 

@@ -16,6 +16,7 @@ use tonic::Streaming;
 use xebec_api::object::Object;
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_response};
+use xebec_session::containers::{ProcessInput, to_request};
 
 use self::archive::{pack, unpack};
 use self::location::{
@@ -25,7 +26,7 @@ use super::exec;
 use crate::output::Output;
 use crate::selection::pod_lookup;
 use crate::session::Session;
-use crate::session::container_process::{ProcessInput, StreamOptions};
+use crate::session::container_process::StreamOptions;
 
 /// Maximum number of chunks that wait for the network or the disk.
 const MAX_QUEUED_CHUNKS: usize = 16;
@@ -176,13 +177,13 @@ async fn send_archive(from: PathBuf, name: PathBuf, sender: mpsc::Sender<ExecReq
     // Ends with the archive, or when the receiver is dropped.
     let packing = tokio::task::spawn_blocking(move || pack(&from, &name, ChunkWriter(chunks)));
     while let Some(bytes) = packed.recv().await {
-        if sender.send(exec::to_request(ProcessInput::Stdin(bytes))).await.is_err() {
+        if sender.send(to_request(ProcessInput::Stdin(bytes))).await.is_err() {
             // `tar` no longer reads: its exit code and error output give the reason.
             return Ok(());
         }
     }
     packing.await??;
-    let _ = sender.send(exec::to_request(ProcessInput::Closed)).await;
+    let _ = sender.send(to_request(ProcessInput::Closed)).await;
     Ok(())
 }
 

@@ -7,14 +7,13 @@ use clap::Args;
 use tokio::sync::mpsc;
 use tonic::Streaming;
 use xebec_api::object::Object;
-use xebec_rpc::error::from_status;
-use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_request};
+use xebec_session::containers::{self, to_request};
 
 use crate::output::{Output, terminal};
 use crate::selection::pod_lookup;
 use crate::session::Session;
-use crate::session::container_process::{self, ProcessArgs, ProcessInput, StreamOptions};
+use crate::session::container_process::{self, ProcessArgs, StreamOptions};
 
 /// Arguments of `exec`.
 #[derive(Args)]
@@ -54,22 +53,8 @@ pub(crate) async fn start_command(
         command,
         stdin: streams.stdin,
         tty: streams.tty,
-        size: terminal::size().filter(|_| streams.tty),
+        size: if streams.tty { terminal::size() } else { None },
         pod_uid: pod.uid().to_owned(),
     };
-    let first = ExecRequest { message: Some(exec_request::Message::Start(start)) };
-    let (sender, requests) = container_process::request_stream(first);
-    let mut pods = PodsClient::new(session.client.channel().await?);
-    let responses = pods.exec(requests).await.map_err(|status| from_status(&status))?.into_inner();
-    Ok((sender, responses))
-}
-
-/// The message that passes input to the command.
-pub(crate) fn to_request(input: ProcessInput) -> ExecRequest {
-    let message = match input {
-        ProcessInput::Stdin(bytes) => exec_request::Message::Stdin(bytes),
-        ProcessInput::Closed => exec_request::Message::StdinClosed(true),
-        ProcessInput::Resize(size) => exec_request::Message::Resize(size),
-    };
-    ExecRequest { message: Some(message) }
+    containers::exec(session, start).await
 }

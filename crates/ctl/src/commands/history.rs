@@ -4,8 +4,9 @@ use anyhow::{Result, bail};
 use clap::Args;
 use owo_colors::OwoColorize as _;
 use serde_json::json;
-use xebec_history::answers::{ChangeList, ObjectChange, ObjectDiff, ObjectName};
+use xebec_history::answers::{ChangeList, ObjectChange, ObjectDiff};
 use xebec_rpc::v1::HistoryRequest;
+use xebec_session::undo::object_reference;
 
 use crate::commands::get::print_value;
 use crate::commands::why::DataFormat;
@@ -19,10 +20,10 @@ use crate::session::Session;
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
     subject: HistorySubject,
-    /// Only changes after this, such as 2h, 14:02 or a revision
+    /// Show only changes after this time, such as 2h, 14:02 or a revision
     #[arg(long, value_name = "TIME|REVISION")]
     since: Option<String>,
-    /// Include all namespaces, and the objects of the whole cluster
+    /// Include all namespaces, and objects that have no namespace
     #[arg(short = 'A', long)]
     all_namespaces: bool,
     /// Show at most this many of the newest changes
@@ -33,7 +34,7 @@ pub(crate) struct HistoryArgs {
     output: Option<DataFormat>,
 }
 
-// What `history` and `undo` are about.
+// The arguments that select the objects of `history` and `undo`. Clap would show a doc comment as their help.
 #[derive(Args)]
 pub(crate) struct HistorySubject {
     /// TYPE/NAME, TYPE NAME or TYPE (default: the whole namespace)
@@ -79,6 +80,7 @@ pub(crate) async fn run(session: &Session, args: &HistoryArgs, out: &mut Output)
     Ok(out.note("`xctl undo TYPE/NAME` takes the last change of an object back, and `xctl undo --to TIME` all since then.")?)
 }
 
+/// Reads pages of changes until there are `--limit` of them, or no more.
 async fn fetch(session: &Session, args: &HistoryArgs) -> Result<ChangeList> {
     let mut request = args.subject.request(session, args.since.as_deref()).await?;
     let mut items = Vec::new();
@@ -95,6 +97,7 @@ async fn fetch(session: &Session, args: &HistoryArgs) -> Result<ChangeList> {
 
 fn print_changes(session: &Session, changes: &[ObjectChange], out: &mut Output) -> Result<()> {
     let now = session.local_time();
+    // The first column, the namespace, is shown only for all namespaces.
     let skipped = usize::from(!session.namespace.is_empty());
     let row = |change: &ObjectChange| {
         let sender = if change.impersonator.is_empty() {
@@ -122,11 +125,6 @@ fn print_changes(session: &Session, changes: &[ObjectChange], out: &mut Output) 
     Ok(())
 }
 
-/// Such as `deployment.apps/web`.
-pub(crate) fn object_reference(ObjectName { group, kind, name, .. }: &ObjectName) -> String {
-    format!("{}{}{group}/{name}", kind.to_ascii_lowercase(), if group.is_empty() { "" } else { "." })
-}
-
 /// Prints one line for each field.
 pub(crate) fn print_diff(diff: &ObjectDiff, out: &mut Output) -> Result<()> {
     let text = |text: Option<&str>| match text {
@@ -135,8 +133,9 @@ pub(crate) fn print_diff(diff: &ObjectDiff, out: &mut Output) -> Result<()> {
         Some(text) => printable_cell(&text.replace('\r', "␍").replace('\n', "⏎")).into_owned(),
     };
     for field in &diff.fields {
-        let [path, before, after] =
-            [Some(&*field.path), field.before.as_deref(), field.after.as_deref()].map(text);
+        let path = text(Some(&field.path));
+        let before = text(field.before.as_deref());
+        let after = text(field.after.as_deref());
         out.styled_line(format!("    {path}: {} → {}", before.red(), after.green()))?;
     }
     if diff.more_fields > 0 {

@@ -6,13 +6,12 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
-use tonic::Streaming;
 use xebec_api::object::Object;
 use xebec_client::ApiError;
 use xebec_model::{container, pod};
 use xebec_rpc::error::from_status;
-use xebec_rpc::v1::pods_client::PodsClient;
-use xebec_rpc::v1::{LogsRequest, LogsResponse};
+use xebec_rpc::v1::LogsRequest;
+use xebec_session::containers::request_logs;
 
 use crate::cli::durations;
 use crate::output::{Output, error_hints};
@@ -178,17 +177,6 @@ async fn open_stream(
             Ok((prefix.clone(), chunk.data.into()))
         })
         .boxed())
-}
-
-/// Opens the log stream of a container.
-pub(crate) async fn request_logs(
-    session: &Session,
-    request: &LogsRequest,
-) -> Result<Streaming<LogsResponse>, ApiError> {
-    let response = session.client.call_service(true, |channel| async move {
-        Ok(PodsClient::new(channel).logs(request.clone()).await?.into_inner())
-    });
-    response.await
 }
 
 /// Adds the prefix to each line. Chunks end at line ends.

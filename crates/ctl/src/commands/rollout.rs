@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use serde_json::json;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
-use xebec_client::{ListParams, Patch};
+use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 use xebec_model::deployment;
+use xebec_session::workloads::restart;
 
 use crate::cli::durations;
 use crate::output::Output;
@@ -21,9 +21,6 @@ use crate::selection::resource_arg::distinct_plural;
 use crate::session::update::update_with_retry;
 use crate::session::{Session, reference};
 use progress::RolloutProgress;
-
-/// The annotation that `kubectl rollout restart` sets.
-const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 #[derive(Subcommand)]
 pub(crate) enum RolloutCommand {
@@ -163,14 +160,6 @@ async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &
         }
         out.line(format!("{} {action}", reference(resource, &name)))?;
     }
-    Ok(())
-}
-
-pub(crate) async fn restart(session: &Session, resource: &'static Resource, name: &str) -> Result<()> {
-    let now = xebec_api::time::rfc3339(jiff::Timestamp::now());
-    let annotations = json!({RESTARTED_AT: now});
-    let patch = Patch::Merge(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}));
-    session.client.patch(resource, &session.namespace, name, &patch).await?;
     Ok(())
 }
 

@@ -14,12 +14,12 @@ use xebec_model::pod::{self, phase};
 use xebec_model::{Container, PodPhase, container, container_status, service};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
+use xebec_session::containers::request_logs;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::cli::pairs::parse_pairs;
 use crate::commands::attach::attach;
 use crate::commands::create::new_object;
-use crate::commands::logs::request_logs;
 use crate::output::Output;
 use crate::selection::resource_arg;
 use crate::session::Session;

@@ -2,10 +2,8 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::json;
-use xebec_client::Patch;
-use xebec_kinds::resource::Resource;
 use xebec_model::scale;
+use xebec_session::workloads::set_replicas;
 
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectSelector};
@@ -47,16 +45,5 @@ pub(crate) async fn run(session: &Session, args: &ScaleArgs, out: &mut Output) -
         set_replicas(&session.in_namespace(&namespace), resource, &name, args.replicas).await?;
         out.line(format!("{} scaled", reference(resource, &name)))?;
     }
-    Ok(())
-}
-
-pub(crate) async fn set_replicas(
-    session: &Session,
-    resource: &'static Resource,
-    name: &str,
-    replicas: u32,
-) -> Result<()> {
-    let patch = Patch::Merge(json!({"spec": {"replicas": replicas}}));
-    session.client.patch_subresource(resource, &session.namespace, name, "scale", &patch).await?;
     Ok(())
 }

@@ -12,9 +12,9 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{
     CreateTokenRequest, DeleteTokenRequest, JoinToken, ListTokensRequest, create_token_request::Use,
 };
+use xebec_session::diagnosis::fetch_status;
 
 use crate::cli::durations;
-use crate::commands::cluster;
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
 use crate::session::Session;
@@ -93,7 +93,7 @@ async fn create(session: &Session, args: &CreateTokenArgs, out: &mut Output) -> 
 
 /// Uses the addresses that the masters advertise. The kubeconfig may name a tunnel or loopback.
 async fn join_command(session: &Session, args: &CreateTokenArgs, token: &str) -> Result<String> {
-    let masters = cluster::fetch_status(session).await?.masters;
+    let masters = fetch_status(session).await?.masters;
     let addresses: Vec<String> = masters.into_iter().map(|master| master.client_address).collect();
     let role = if args.master { " --master" } else { "" };
     Ok(format!("xebec join{role} {} --token {token}", addresses.join(" ")))

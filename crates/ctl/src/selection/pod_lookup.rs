@@ -6,12 +6,10 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::ListParams;
 use xebec_model::{PodPhase, container, pod, service, workload};
+use xebec_session::containers::{DEFAULT_CONTAINER, default_container};
 
 use crate::output::Output;
 use crate::session::Session;
-
-/// The annotation that names a pod's default container.
-const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 /// Finds the pod for `word`.
 ///
@@ -71,12 +69,6 @@ pub(crate) fn select_container(pod: &Object, requested: &str, out: &mut Output) 
         let _ = out.note(format!("Defaulted container {chosen:?} out of: {}", regular.join(", ")));
     }
     Ok(chosen.to_owned())
-}
-
-/// The container that the pod's annotation names, or else the first.
-pub(crate) fn default_container(pod: &Object) -> &str {
-    let annotated = pod.annotation(DEFAULT_CONTAINER).and_then(|name| pod::find_container(pod, name));
-    annotated.or_else(|| pod::spec::CONTAINERS.get(pod).next()).map_or("", |it| container::NAME.get(it))
 }
 
 /// Lists the pods with these labels, at least one.

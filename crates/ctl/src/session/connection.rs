@@ -37,6 +37,7 @@ pub(crate) fn open_session_with_warning(global: &GlobalArgs) -> Result<(Session,
         namespace: global.namespace.clone().unwrap_or(config.namespace),
         namespace_is_forced: global.namespace.is_some(),
         custom_kinds: Default::default(),
+        time_zone: jiff::tz::TimeZone::system,
         now: || jiff::Timestamp::now().as_second(),
     };
     let expiry_warning = match &config.credentials.identity {

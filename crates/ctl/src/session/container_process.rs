@@ -1,5 +1,5 @@
-//! Connects the standard streams of this program to a process in a container. `exec`, `attach`, `run` and
-//! `port-forward` share it.
+//! Connects the standard streams of this program to a process in a container. `exec`, `attach` and `run`
+//! share it.
 
 use anyhow::{Result, bail};
 use bytes::Bytes;
@@ -7,16 +7,14 @@ use clap::Args;
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use xebec_rpc::error::from_status;
-use xebec_rpc::v1::{ExecResponse, TerminalSize, exec_response};
+use xebec_rpc::v1::{ExecResponse, exec_response};
+use xebec_session::containers::ProcessInput;
 
 use crate::output::{Output, terminal};
 use crate::signals;
 
-/// Maximum number of queued outgoing messages.
-const MAX_QUEUED_CHUNKS: usize = 16;
 const CHUNK_BYTES: usize = 16 << 10;
 
 /// Arguments that select the container and its streams.
@@ -33,16 +31,6 @@ pub(crate) struct ProcessArgs {
     /// Connect the container to this terminal
     #[arg(short, long)]
     pub(crate) tty: bool,
-}
-
-/// A message to the process.
-pub(crate) enum ProcessInput {
-    /// Data for standard input.
-    Stdin(Bytes),
-    /// The end of standard input.
-    Closed,
-    /// The terminal's new size.
-    Resize(TerminalSize),
 }
 
 /// The local streams that the process gets.
@@ -63,13 +51,6 @@ impl StreamOptions {
         }
         Ok(Self { stdin, tty })
     }
-}
-
-/// Creates the request stream of a call, with its first message already queued.
-pub(crate) fn request_stream<T: Send + 'static>(first: T) -> (mpsc::Sender<T>, ReceiverStream<T>) {
-    let (sender, receiver) = mpsc::channel(MAX_QUEUED_CHUNKS);
-    let _ = sender.try_send(first);
-    (sender, ReceiverStream::new(receiver))
 }
 
 /// Relays input and output until the process exits. Returns the exit code, or `None` if the connection ended

@@ -5,12 +5,12 @@ use serde_json::json;
 use xebec_apiserver::fake::FakeApiServer;
 use xebec_apiserver::{Patch, RequestContext, Store as _, Target};
 use xebec_history::{HistoryQuery, HistoryRecord, RecordScope};
+use xebec_session::undo;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::custom_kinds::define;
 use super::test_cluster::{TestCluster, apply_manifest, serve_as};
 use super::test_session;
-use crate::commands::undo;
 
 const SHOP: &str = "
 apiVersion: v1

@@ -11,15 +11,13 @@ use xebec_history::answers::UndoPlan;
 use xebec_model::object::metadata::{GENERATION, RESOURCE_VERSION};
 use xebec_model::pod;
 use xebec_rpc::v1::HistoryRequest;
+use xebec_session::{undo, workloads};
 
 use super::cluster_data::ClusterData;
 use super::frame::{Kind, PageFrame};
 use super::live_page::{ActionOutcome, PageState};
 use super::pod_streams::{PodStream, TerminalInput};
 use super::route::Route;
-use crate::cli::dry_run::{DryRunArgs, DryRunMode};
-use crate::commands::history::object_reference;
-use crate::commands::{rollout, scale, undo};
 use crate::manifest;
 use crate::output::error_hints::format_error;
 use crate::output::printable::printable_yaml;
@@ -128,12 +126,12 @@ pub(super) async fn run(
 
 impl ViewedObject {
     async fn scale(&self, replicas: u32) -> Result<String> {
-        scale::set_replicas(&self.session, self.kind, self.object.name(), replicas).await?;
+        workloads::set_replicas(&self.session, self.kind, self.object.name(), replicas).await?;
         Ok(format!("Scaled {} to {replicas}.", self.object.name()))
     }
 
     async fn restart(&self) -> Result<String> {
-        rollout::restart(&self.session, self.kind, self.object.name()).await?;
+        workloads::restart(&self.session, self.kind, self.object.name()).await?;
         Ok(format!("Restarting {}.", self.object.name()))
     }
 
@@ -144,7 +142,7 @@ impl ViewedObject {
         let object = Object::from_map(fields);
         let is_same = (object.namespace(), object.name()) == (self.object.namespace(), self.object.name());
         ensure!(is_same, "metadata.name and metadata.namespace cannot change");
-        let session = DryRunArgs { dry_run: DryRunMode::Server }.writing_session(&self.session);
+        let session = self.session.with_dry_run();
         let result = Self { session, ..self }.update(object.clone(), base).await?;
         Ok(PendingWrite::Edit { object, result })
     }
@@ -177,7 +175,7 @@ async fn carry_out(session: &Session, request: &HistoryRequest, mut plan: UndoPl
     let mut errors = Vec::new();
     for step in &plan.steps {
         if let Err(error) = undo::execute(session, step).await {
-            errors.push(format!("{}: {}", object_reference(&step.target), format_error(&error)));
+            errors.push(format!("{}: {}", undo::object_reference(&step.target), format_error(&error)));
         }
     }
     ensure!(

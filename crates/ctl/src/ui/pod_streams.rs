@@ -16,14 +16,11 @@ use tonic::{Status, Streaming};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, call_error};
 use xebec_model::pod;
-use xebec_rpc::v1::{ExecRequest, LogsRequest, LogsResponse, TerminalSize, exec_response};
+use xebec_rpc::v1::{ExecRequest, LogsRequest, LogsResponse, TerminalSize, exec_request, exec_response};
+use xebec_session::containers::{ProcessInput, default_container, exec, request_logs, to_request};
 
 use super::route::Route;
-use crate::commands::exec::{start_command, to_request};
-use crate::commands::logs::request_logs;
-use crate::selection::pod_lookup::default_container;
 use crate::session::Session;
-use crate::session::container_process::{ProcessInput, StreamOptions};
 
 const KEPT_LINES: u32 = 1000;
 const KEPT_LOG_BYTES: usize = 256 << 10;
@@ -88,9 +85,18 @@ impl PodStream {
     ) -> Result<Self> {
         let words: Vec<String> = command.split_whitespace().map(str::to_owned).collect();
         ensure!(!words.is_empty(), "name a command, such as sh");
-        let options = StreamOptions { stdin: true, tty: true };
-        let (input, responses) =
-            start_command(session, pod, chosen_container(pod, container), words, options).await?;
+        let start = exec_request::Start {
+            namespace: pod.namespace().to_owned(),
+            pod: pod.name().to_owned(),
+            pod_uid: pod.uid().to_owned(),
+            container: chosen_container(pod, container).to_owned(),
+            command: words,
+            stdin: true,
+            tty: true,
+            // The browser sends the size once it has drawn the terminal.
+            size: None,
+        };
+        let (input, responses) = exec(session, start).await?;
         let output = responses.map_ok(|response| match response.message {
             Some(exec_response::Message::Stdout(bytes) | exec_response::Message::Stderr(bytes)) => bytes,
             Some(exec_response::Message::ExitCode(code)) => format!("\r\n[exit code {code}]").into(),

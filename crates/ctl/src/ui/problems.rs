@@ -10,12 +10,11 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 use xebec_api::object::Object;
 use xebec_model::pod;
+use xebec_session::why::{STORAGE_KINDS, add_changes, explain_object, explain_with_logs};
 use xebec_why::{ClusterFacts, Explanation, HOST_OWNERS};
 
 use super::cluster_data::{Loaded, Objects, Unavailable};
 use super::frame::{Kind, LIVE, PageFrame, RECENT};
-use crate::commands::why::facts_query::{STORAGE_KINDS, add_changes};
-use crate::commands::why::{explain_object, explain_with_logs};
 use crate::session::Session;
 
 /// Causes come before what they affect.

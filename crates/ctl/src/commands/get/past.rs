@@ -11,14 +11,15 @@ use crate::session::{Session, reference};
 const STATUS_COLUMNS: [&str; 8] =
     ["ACTIVE", "AVAILABLE", "COMPLETIONS", "CURRENT", "READY", "RESTARTS", "STATUS", "UP-TO-DATE"];
 
-/// The history has no status, and `0/2` would read as an outage.
+/// Writes `?` for the values that come from the status. The history keeps none, and `0/2` would read as an outage.
 pub(super) fn hide_status(headers: &[&str], cells: &mut [String]) {
     for (_, cell) in headers.iter().zip(cells).filter(|(header, _)| STATUS_COLUMNS.contains(header)) {
         cell.replace_range(..cell.find('/').unwrap_or(cell.len()), "?");
     }
 }
 
-/// Adds to `missing` what did not exist then, or what the history cannot tell.
+/// Reads the objects as they were at `--at`. Adds a message to `missing` for each that did not exist then, or that
+/// the history no longer has.
 pub(super) async fn fetch_objects(
     session: &Session,
     args: &GetArgs,
@@ -27,7 +28,9 @@ pub(super) async fn fetch_objects(
 ) -> Result<Vec<Object>> {
     let session = session.in_namespace(request_namespace(session, args, arg.resource));
     let mut found = Vec::new();
-    for name in arg.names.iter().map(String::as_str).chain(arg.names.is_empty().then_some("")) {
+    // The empty name selects all objects of the kind.
+    let names = if arg.names.is_empty() { vec![String::new()] } else { arg.names.clone() };
+    for name in &names {
         let request = HistoryRequest {
             label_selector: args.selector.clone(),
             field_selector: args.field_selector.clone(),

@@ -14,8 +14,9 @@ use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::port_forward_request::{Message as Outgoing, Start};
 use xebec_rpc::v1::port_forward_response::Message as Incoming;
 use xebec_rpc::v1::{PortForwardRequest, PortForwardResponse};
+use xebec_session::containers::request_stream;
 
-use crate::session::{Session, container_process};
+use crate::session::Session;
 
 /// Read size for local connections.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -48,7 +49,7 @@ pub(super) async fn relay(client: Client, target: ForwardTarget, port: u16, stre
         pod_uid: target.uid.clone(),
         ip: String::new(),
     };
-    let (sender, requests) = container_process::request_stream(request(Outgoing::Start(start)));
+    let (sender, requests) = request_stream(request(Outgoing::Start(start)));
     let mut pods = PodsClient::new(client.channel().await?);
     let responses = pods.port_forward(requests).await.map_err(|status| from_status(&status));
     let responses = responses.with_context(context)?.into_inner();

@@ -6,11 +6,10 @@ use maud::{Markup, html};
 use xebec_api::object::Object;
 use xebec_model::{condition, node, pod};
 use xebec_rpc::v1::ClusterStatusResponse;
+use xebec_session::diagnosis::{diagnose, fetch_status, problem};
 
 use super::widgets::{Tone, count, link_to, or_reason, pod_squares, sentence};
 use super::{timeline, usage};
-use crate::commands::cluster::diagnosis::{diagnose, problem};
-use crate::commands::cluster::fetch_status;
 use crate::ui::cluster_data::{Loaded, Objects, Unavailable};
 use crate::ui::frame::{LIVE, PageFrame, built_in};
 use crate::ui::problems::{self, MAX_PROBLEMS, Problem};
@@ -23,7 +22,7 @@ const RECENT_CHANGES: u64 = 5;
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     let masters = frame.poll("", LIVE, |session, _| async move { fetch_status(&session).await });
-    let trouble = masters.as_ref().ok().map(|status| diagnose(status).1).filter(|it| !it.healthy);
+    let trouble = masters.as_ref().ok().map(|status| diagnose(status).explanation).filter(|it| !it.healthy);
     let problems = problems::find(frame, namespace);
     let groups = group_by_cause(problems.as_deref().map_or(&[], Vec::as_slice));
     let pods = frame.objects(built_in(pod::KIND), namespace).unwrap_or_default();

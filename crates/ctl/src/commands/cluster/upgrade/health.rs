@@ -10,11 +10,10 @@ use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_model::{condition, node, pod};
 use xebec_rpc::v1::ClusterStatusResponse;
+use xebec_session::diagnosis::{diagnose, fetch_status};
 
 use super::member::ClusterMember;
 use super::plan::HostUpgrade;
-use crate::commands::cluster::diagnosis::diagnose;
-use crate::commands::cluster::fetch_status;
 use crate::session::Session;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -119,7 +118,7 @@ impl<'a> HealthCheck<'a> {
 
 pub(super) async fn check_masters(session: &Session) -> Result<ClusterStatusResponse> {
     let status = fetch_status(session).await?;
-    let (_, explanation) = diagnose(&status);
+    let explanation = diagnose(&status).explanation;
     // The fixes are for a master that is lost for good.
     ensure!(explanation.healthy, "{} See `xctl cluster status`", explanation.reasons.join(" "));
     if let Some(master) = status.masters.iter().find(|master| master.lag > MAX_LAG_ENTRIES) {

@@ -9,9 +9,11 @@ use xebec_kinds::{category, resource_table};
 
 /// A kind with the names of its objects. No names select all objects.
 #[derive(Clone)]
-pub(crate) struct ResourceArg {
-    pub(crate) resource: &'static Resource,
-    pub(crate) names: Vec<String>,
+pub struct ResourceArg {
+    /// The kind.
+    pub resource: &'static Resource,
+    /// The names, in the order of the arguments.
+    pub names: Vec<String>,
 }
 
 /// The words of resource arguments that name a kind or a category.
@@ -82,7 +84,7 @@ fn resolve_kinds(list: &str, custom: &[&'static Resource]) -> Result<Vec<&'stati
 }
 
 /// Keeps only the first row of each kind.
-pub(crate) fn first_versions(mut rows: Vec<&'static Resource>) -> Vec<&'static Resource> {
+pub fn first_versions(mut rows: Vec<&'static Resource>) -> Vec<&'static Resource> {
     let mut seen = BTreeSet::new();
     rows.retain(|&row| seen.insert((row.group(), row.plural())));
     rows
@@ -98,12 +100,12 @@ fn category_members(word: &str, custom: &[&'static Resource]) -> Vec<&'static Re
 }
 
 /// Resolves a built-in kind.
-pub(crate) fn resolve_kind(word: &str) -> Result<&'static Resource> {
+pub fn resolve_kind(word: &str) -> Result<&'static Resource> {
     resolve_among(word, &[])
 }
 
 /// Like [`find_among`], with an error that suggests a similar name.
-pub(crate) fn resolve_among(word: &str, custom: &[&'static Resource]) -> Result<&'static Resource> {
+pub fn resolve_among(word: &str, custom: &[&'static Resource]) -> Result<&'static Resource> {
     find_among(word, custom).ok_or_else(|| {
         let name = word.to_ascii_lowercase();
         let similar =
@@ -114,7 +116,7 @@ pub(crate) fn resolve_among(word: &str, custom: &[&'static Resource]) -> Result<
 }
 
 /// Finds a built-in kind or else a `custom` one by `NAME`, `NAME.GROUP` or `NAME.VERSION.GROUP`.
-pub(crate) fn find_among(word: &str, custom: &[&'static Resource]) -> Option<&'static Resource> {
+pub fn find_among(word: &str, custom: &[&'static Resource]) -> Option<&'static Resource> {
     let word = word.to_ascii_lowercase();
     known_rows(custom).find(|row| row.is_named(&word)).or_else(|| {
         let (name, rest) = word.split_once('.')?;
@@ -124,7 +126,7 @@ pub(crate) fn find_among(word: &str, custom: &[&'static Resource]) -> Option<&'s
 }
 
 /// The plural of a kind, with the group if the plural alone means a built-in kind.
-pub(crate) fn distinct_plural(row: &Resource) -> String {
+pub fn distinct_plural(row: &Resource) -> String {
     let is_shadowed = row.custom.is_some() && resource_table::resolve(row.plural()).is_some();
     if is_shadowed { row.qualified_name() } else { row.plural().to_owned() }
 }

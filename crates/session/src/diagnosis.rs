@@ -1,21 +1,29 @@
 //! Judges a cluster by the status of its masters, for `cluster status` and `why cluster`.
 
-use xebec_rpc::v1::{ClusterStatusResponse, MasterStatus};
+use anyhow::Result;
+use futures::future::BoxFuture;
+use xebec_rpc::v1::cluster_client::ClusterClient;
+use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, MasterStatus};
 use xebec_why::Explanation;
+
+use crate::Session;
 
 /// How well a cluster is, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ClusterCondition {
+pub enum ClusterCondition {
+    /// All masters are well.
     Healthy,
     /// A master has a problem, and the cluster would survive that of another one.
     Degraded,
     /// A master has a problem, and that of another one would stop all writes.
     NoSpare,
+    /// There is no leader or no majority, or the store refuses to grow.
     CannotWrite,
 }
 
 impl ClusterCondition {
-    pub(super) fn exit_code(self) -> u8 {
+    /// The exit code of `cluster status`.
+    pub fn exit_code(self) -> u8 {
         match self {
             Self::Healthy | Self::Degraded => 0,
             Self::CannotWrite => 1,
@@ -24,13 +32,32 @@ impl ClusterCondition {
     }
 }
 
+/// The verdict on a cluster's masters.
+pub struct Diagnosis {
+    /// How well they are.
+    pub condition: ClusterCondition,
+    /// Why, and what to do.
+    pub explanation: Explanation,
+}
+
+/// Asks any master for the members of the cluster.
+pub fn fetch_status(session: &Session) -> BoxFuture<'_, Result<ClusterStatusResponse>> {
+    Box::pin(async move {
+        let status = session.client.call_service(true, |channel| async move {
+            Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
+        });
+        Ok(status.await?)
+    })
+}
+
 /// What is wrong with a master. A master of an earlier release says only whether it is reachable.
-pub(crate) fn problem(master: &MasterStatus) -> Option<&str> {
+pub fn problem(master: &MasterStatus) -> Option<&str> {
     let unreachable = (!master.reachable).then_some("does not answer");
     Some(master.problem.as_str()).filter(|problem| !problem.is_empty()).or(unreachable)
 }
 
-pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Explanation) {
+/// Judges the masters by their status.
+pub fn diagnose(status: &ClusterStatusResponse) -> Diagnosis {
     let voters = status.masters.iter().filter(|master| master.voter);
     let reachable = voters.clone().filter(|master| master.reachable).count();
     let all = voters.clone().count();
@@ -81,16 +108,16 @@ pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Exp
     };
     let healthy = condition == ClusterCondition::Healthy;
     let fixes = fix.into_iter().map(str::to_owned).collect();
-    (
+    Diagnosis {
         condition,
-        Explanation {
+        explanation: Explanation {
             subject: "cluster".to_owned(),
             healthy,
             reasons: vec![reason],
             fixes,
             missing_log: None,
         },
-    )
+    }
 }
 
 #[cfg(test)]
@@ -109,7 +136,7 @@ mod tests {
             let masters = (1..=masters).map(master).collect();
             let leader = leader.to_owned();
             let growth_refusal = growth_refusal.to_owned();
-            let (condition, explanation) = diagnose(&ClusterStatusResponse {
+            let Diagnosis { condition, explanation } = diagnose(&ClusterStatusResponse {
                 masters,
                 leader,
                 growth_refusal,

@@ -6,7 +6,7 @@ use xebec_history::Moment;
 
 use super::durations;
 
-/// A time of day means its last occurrence.
+/// Parses what the user wrote. A time without a date is today if it has passed, and otherwise yesterday.
 pub(crate) fn parse(text: &str, now: &Zoned) -> Result<Moment> {
     let moment =
         text.parse().ok().or_else(|| parse_relative(text, now).map(Moment::Time)).with_context(|| {
@@ -19,7 +19,7 @@ pub(crate) fn parse(text: &str, now: &Zoned) -> Result<Moment> {
 }
 
 fn parse_relative(text: &str, now: &Zoned) -> Option<Timestamp> {
-    // 14:02:03 would be a duration too.
+    // Text with a colon is a time of day, although the parser of durations accepts 14:02:03 too.
     if !text.contains(':')
         && let Ok(age) = durations::parse(text)
     {

@@ -17,7 +17,7 @@ use xebec_model::{ConditionStatus, custom_resource_definition as crd, object};
 use xebec_rpc::v1::{CustomVersion, ResourceInfo};
 
 use super::Session;
-use crate::selection::resource_arg::{self, ResourceArg};
+use crate::resource_arg::{self, ResourceArg};
 
 /// How long objects wait for the definition that was written before them.
 const ESTABLISH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ const ESTABLISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The custom kinds that one run of the program has met. Like the built-in rows, their rows live until
 /// it ends.
 #[derive(Default)]
-pub(crate) struct CustomKinds {
+pub struct CustomKinds {
     discovered: OnceCell<()>,
     rows: Mutex<Vec<&'static Resource>>,
 }
@@ -38,8 +38,10 @@ impl CustomKinds {
     }
 
     /// Adds the kind that a document defines, if any, for the documents after it.
-    pub(crate) fn add_defined_by(&self, document: &Object) {
-        if let Some(kind) = is_definition(document).then(|| as_established(document.clone())).flatten() {
+    pub fn add_defined_by(&self, document: &Object) {
+        if is_definition(document)
+            && let Some(kind) = as_established(document.clone())
+        {
             self.add(kind);
         }
     }
@@ -52,24 +54,24 @@ impl CustomKinds {
 
 impl Session {
     /// Resolves a built-in or custom kind by a name that a user types.
-    pub(crate) async fn resolve_kind(&self, word: &str) -> Result<&'static Resource> {
+    pub async fn resolve_kind(&self, word: &str) -> Result<&'static Resource> {
         self.load_named([word]).await?;
         resource_arg::resolve_among(word, &self.custom_kinds.rows())
     }
 
     /// Parses resource arguments.
-    pub(crate) async fn resource_args(&self, words: &[String]) -> Result<Vec<ResourceArg>> {
+    pub async fn resource_args(&self, words: &[String]) -> Result<Vec<ResourceArg>> {
         self.load_named(resource_arg::kind_words(words)).await?;
         resource_arg::parse_resource_args(words, &self.custom_kinds.rows())
     }
 
     /// Parses resource arguments that must name each object.
-    pub(crate) async fn named_objects(&self, words: &[String]) -> Result<Vec<(&'static Resource, String)>> {
+    pub async fn named_objects(&self, words: &[String]) -> Result<Vec<(&'static Resource, String)>> {
         resource_arg::require_names(self.resource_args(words).await?)
     }
 
     /// A built-in or custom kind by `apiVersion` and `kind`.
-    pub(crate) async fn find_kind(
+    pub async fn find_kind(
         &self,
         api_version: &str,
         kind: &str,
@@ -91,13 +93,13 @@ impl Session {
     }
 
     /// All versions of all custom kinds, the preferred one of each kind first.
-    pub(crate) async fn custom_rows(&self) -> Result<Vec<&'static Resource>, ApiError> {
+    pub async fn custom_rows(&self) -> Result<Vec<&'static Resource>, ApiError> {
         self.discover_once().await?;
         Ok(self.custom_kinds.rows())
     }
 
     /// The row of a custom kind with its schema, which the other rows lack.
-    pub(crate) async fn row_with_schema(&self, row: &Resource) -> Result<Arc<Resource>> {
+    pub async fn row_with_schema(&self, row: &Resource) -> Result<Arc<Resource>> {
         let name = row.qualified_name();
         let all = self.client.discover_with_schemas(&name).await?.resources;
         let info = all.iter().find(|info| info.group == row.group() && info.resource == row.plural());
@@ -108,7 +110,7 @@ impl Session {
 
     /// If `written` is a definition, waits until its kind is served. If that fails, the requests for its
     /// objects report it.
-    pub(crate) async fn await_established(&self, written: &Object) {
+    pub async fn await_established(&self, written: &Object) {
         if !is_definition(written) || written.resource_version().is_empty() || custom::is_established(written)
         {
             return;

@@ -17,9 +17,9 @@ use xebec_model::pod::node_name;
 use xebec_rpc::v1::{HistoryRequest, LogsRequest};
 use xebec_why::{ClusterFacts, HOST_OWNERS, LogKey};
 
-use crate::commands::logs::request_logs;
-use crate::selection::resource_arg::{first_versions, resolve_kind};
-use crate::session::{Session, with_kind};
+use crate::containers::request_logs;
+use crate::resource_arg::{first_versions, resolve_kind};
+use crate::{Session, with_kind};
 
 /// The limits for a container's log.
 const MAX_LOG_LINES: u32 = 20;
@@ -37,7 +37,7 @@ const CRON_JOB_KINDS: &[&str] = &["jobs.batch"];
 /// A pod may depend on a Service, which depends on other pods.
 const SERVICE_KINDS: &[&str] = &["services", "endpointslices.discovery.k8s.io"];
 /// What decides whether a claim gets a volume, and where its pods can run.
-pub(crate) const STORAGE_KINDS: &[&str] =
+pub const STORAGE_KINDS: &[&str] =
     &["persistentvolumes", "storageclasses", "csinodes", "csidrivers", "csistoragecapacities"];
 const INGRESS_KINDS: &[&str] = &["ingressclasses.networking.k8s.io", "ingresses.networking.k8s.io"];
 const CONFIG_USER_KINDS: &[&str] =
@@ -185,7 +185,7 @@ async fn add_kind(
 }
 
 /// Reads the recent changes of the namespace, or of an object that has none. An explanation can do without them.
-pub(crate) async fn add_changes(
+pub async fn add_changes(
     session: &Session,
     resource: Option<&Resource>,
     name: &str,

@@ -1,7 +1,7 @@
 //! The calls to the history of changes.
 
 use anyhow::{Context as _, Result, bail};
-use jiff::tz::TimeZone;
+use futures::future::BoxFuture;
 use jiff::{Timestamp, Zoned};
 use serde::de::DeserializeOwned;
 use tonic::{Response, Status};
@@ -13,19 +13,18 @@ use xebec_rpc::v1::object::Body;
 use xebec_rpc::v1::{Encoding, HistoryRequest, ObjectResponse, Target};
 
 use super::Session;
-use crate::cli::moments;
+use crate::moments;
 
 const MAX_ANSWER_BYTES: usize = 128 << 20;
 
 impl Session {
-    /// The present in the user's time zone.
-    pub(crate) fn local_time(&self) -> Zoned {
-        let zone = if cfg!(test) { TimeZone::UTC } else { TimeZone::system() };
-        Timestamp::from_second((self.now)()).unwrap_or_default().to_zoned(zone)
+    /// The current time in the user's time zone.
+    pub fn local_time(&self) -> Zoned {
+        Timestamp::from_second((self.now)()).unwrap_or_default().to_zoned((self.time_zone)())
     }
 
     /// A request for the session's namespace, or for a kind or an object in it. `at` is as the user wrote it.
-    pub(crate) fn history_request(
+    pub fn history_request(
         &self,
         resource: Option<&Resource>,
         name: &str,
@@ -34,8 +33,10 @@ impl Session {
         let mut target =
             Target { namespace: self.namespace.clone(), name: name.to_owned(), ..Target::default() };
         if let Some(row) = resource {
-            [target.group, target.version, target.resource, target.namespace] =
-                [row.group(), row.version(), row.plural(), self.namespace_for(row)].map(str::to_owned);
+            target.group = row.group().to_owned();
+            target.version = row.version().to_owned();
+            target.resource = row.plural().to_owned();
+            target.namespace = self.namespace_for(row).to_owned();
         }
         let moment = at.map(|text| moments::parse(text, &self.local_time())).transpose()?;
         let at = moment.map(|moment| moment.to_string()).unwrap_or_default();
@@ -47,16 +48,28 @@ impl Session {
         })
     }
 
-    pub(crate) async fn list_changes(&self, request: &HistoryRequest) -> Result<ChangeList> {
-        self.ask_history(|mut client| async move { client.list_changes(request.clone()).await }).await
+    /// One page of changes, the newest first.
+    pub fn list_changes<'a>(&'a self, request: &'a HistoryRequest) -> BoxFuture<'a, Result<ChangeList>> {
+        Box::pin(async move {
+            self.ask_history(|mut client| async move { client.list_changes(request.clone()).await }).await
+        })
     }
 
-    pub(crate) async fn list_past_objects(&self, request: &HistoryRequest) -> Result<PastObjects> {
-        self.ask_history(|mut client| async move { client.list_objects(request.clone()).await }).await
+    /// The objects as they were at the moment of the request.
+    pub fn list_past_objects<'a>(
+        &'a self,
+        request: &'a HistoryRequest,
+    ) -> BoxFuture<'a, Result<PastObjects>> {
+        Box::pin(async move {
+            self.ask_history(|mut client| async move { client.list_objects(request.clone()).await }).await
+        })
     }
 
-    pub(crate) async fn plan_undo(&self, request: &HistoryRequest) -> Result<UndoPlan> {
-        self.ask_history(|mut client| async move { client.plan_undo(request.clone()).await }).await
+    /// The writes that would bring the objects back to that moment. Nothing is written yet.
+    pub fn plan_undo<'a>(&'a self, request: &'a HistoryRequest) -> BoxFuture<'a, Result<UndoPlan>> {
+        Box::pin(async move {
+            self.ask_history(|mut client| async move { client.plan_undo(request.clone()).await }).await
+        })
     }
 
     async fn ask_history<T: DeserializeOwned, F>(
@@ -66,7 +79,7 @@ impl Session {
     where
         F: Future<Output = Result<Response<ObjectResponse>, Status>>,
     {
-        // Another master would need as long.
+        // One attempt gets the whole deadline: a slow answer is work that another master would have to repeat.
         let settings = self.client.settings();
         let client = self
             .client

@@ -39,7 +39,7 @@ const INVISIBLE: [RangeInclusive<char>; 25] = [
 ];
 
 /// Escapes invisible characters and all control characters except tabs and newlines: ESC becomes `^[`.
-pub(crate) fn printable(text: &str) -> Cow<'_, str> {
+pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.chars().any(needs_escape) {
         return Cow::Borrowed(text);
     }
@@ -49,7 +49,7 @@ pub(crate) fn printable(text: &str) -> Cow<'_, str> {
 }
 
 /// Escapes the text of a table cell and keeps only its first line.
-pub(crate) fn printable_cell(text: &str) -> Cow<'_, str> {
+pub fn printable_cell(text: &str) -> Cow<'_, str> {
     match text.split_once('\n') {
         Some((first, _)) => Cow::Owned(format!("{}...", printable_cell(first.trim_end_matches('\r')))),
         None if text.contains('\t') => Cow::Owned(printable(text).replace('\t', " ")),
@@ -58,7 +58,7 @@ pub(crate) fn printable_cell(text: &str) -> Cow<'_, str> {
 }
 
 /// Indented JSON with a final newline. It uses JSON's escapes, so a parser reads the same value.
-pub(crate) fn printable_json(value: &Value) -> String {
+pub fn printable_json(value: &Value) -> String {
     let mut text = String::new();
     for character in format!("{value:#}\n").chars() {
         if !needs_escape(character) {
@@ -74,7 +74,7 @@ pub(crate) fn printable_json(value: &Value) -> String {
 }
 
 /// A YAML document. It uses YAML's escapes, so a parser reads the same value.
-pub(crate) fn printable_yaml(value: &Value) -> String {
+pub fn printable_yaml(value: &Value) -> String {
     yaml::to_string_escaping(value, needs_escape)
 }
 

@@ -22,7 +22,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
 }
 
 /// Parses a time limit, where 0 means no limit.
-pub(crate) fn parse_limit(text: &str) -> Result<Duration, String> {
+pub fn parse_limit(text: &str) -> Result<Duration, String> {
     parse(text).map(|limit| if limit.is_zero() { Duration::MAX } else { limit })
 }
 
