@@ -3,7 +3,6 @@
 //! - `commands/` holds one file for each command.
 //! - `cli/` parses the command line, `selection/` resolves its arguments, and `manifest/` reads `-f`.
 //! - `session/` talks to the cluster, and `http` to other servers.
-//! - `ui/` is the web page.
 //! - Only `output` prints.
 //! - Every error ends as one line on stderr with a hint, formatted by `output::error_hints`.
 
@@ -19,7 +18,6 @@ mod session;
 mod signals;
 #[cfg(test)]
 mod tests;
-mod ui;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

@@ -93,7 +93,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("ingress", &["client", "ingress-routes", "metrics", "rpc", "service-routes", "tls"]),
     ("dns", &["client", "datagram", "metrics", "service-routes"]),
     ("session", &["client", "history", "kinds", "rpc", "schema", "why"]),
-    ("ctl", &["backup", "client", "history", "kinds", "package", "rpc", "schema", "session", "why"]),
+    ("page", &["client", "history", "kinds", "rpc", "session", "why"]),
+    ("ctl", &["backup", "client", "history", "kinds", "package", "page", "rpc", "schema", "session", "why"]),
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.

@@ -1,19 +1,16 @@
 //! `ui`: serves the web page on loopback, and opens the browser.
 
-use std::net::Ipv4Addr;
 use std::process::Stdio;
 
 use anyhow::{Context as _, Result};
-use axum::serve::ListenerExt as _;
 use clap::Args;
 use tempfile::TempDir;
-use tokio::net::TcpListener;
 use tokio::process::Command;
+use xebec_page::ServedPage;
 
 use crate::manifest::private_dir;
 use crate::output::Output;
 use crate::session::Session;
-use crate::ui::server;
 
 /// The system's program that opens a file in its default application.
 const FILE_OPENER: &str = if cfg!(windows) {
@@ -39,12 +36,8 @@ pub(crate) struct UiArgs {
 pub(crate) async fn run(session: &Session, args: &UiArgs, out: &mut Output) -> Result<()> {
     session.client.discover().await?;
     let port = args.port.unwrap_or(0);
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
-    let listener =
-        listener.with_context(|| format!("cannot listen on port {port}: choose another --port"))?;
-    let (router, mut links) = server::router(session.clone(), listener.local_addr()?.port());
-    // Otherwise a small frame waits for the answer to the one before it.
-    let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
+    let ServedPage { mut links, server } = xebec_page::serve(session.clone(), port)
+        .with_context(|| format!("cannot listen on port {port}: choose another --port"))?;
     let first = links.borrow().clone();
     out.note("This link works once. Ctrl-C ends the page.")?;
     out.line(&first)?;
@@ -62,20 +55,18 @@ pub(crate) async fn run(session: &Session, args: &UiArgs, out: &mut Output) -> R
         }
     };
     tokio::select! {
-        served = axum::serve(listener, router).into_future() => Ok(served?),
+        served = server => Ok(served?),
         interrupted = tokio::signal::ctrl_c() => Ok(interrupted?),
         failed = print_links => failed,
     }
 }
 
-/// Every user of a host can read the arguments of a program, so the link goes through a private file.
+/// Opens the link through a private file that redirects to it, because every user of a host can read the arguments
+/// of a program. The file lasts as long as the returned folder.
 fn open_browser(link: &str) -> Result<TempDir> {
     let folder = private_dir::create("xctl-ui-")?;
     let page = folder.path().join("open.html");
-    std::fs::write(
-        &page,
-        maud::html! { meta http-equiv="refresh" content={"0;url=" (link)}; }.into_string(),
-    )?;
+    std::fs::write(&page, format!(r#"<meta http-equiv="refresh" content="0;url={link}">"#))?;
     let mut opener = Command::new(std::env::var_os("BROWSER").unwrap_or_else(|| FILE_OPENER.into()));
     // Ctrl-C must not end the browser too.
     #[cfg(unix)]

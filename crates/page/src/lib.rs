@@ -20,5 +20,7 @@ mod live_page;
 mod pod_streams;
 mod problems;
 mod route;
-pub(crate) mod server;
+mod server;
 mod views;
+
+pub use server::{ServedPage, serve};

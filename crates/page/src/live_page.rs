@@ -6,6 +6,8 @@ use std::time::Duration;
 use axum::extract::ws::{Message, WebSocket};
 use tokio::time::{Instant, sleep_until};
 use xebec_api::object::Object;
+use xebec_session::error_hints::format_error;
+use xebec_session::printable::printable;
 
 use super::actions::{self, PendingWrite};
 use super::cluster_data::ClusterData;
@@ -13,8 +15,6 @@ use super::frame::{LIVE, PageFrame};
 use super::pod_streams::PodStream;
 use super::route::Route;
 use super::views;
-use crate::output::error_hints::format_error;
-use crate::output::printable::printable;
 
 /// For this long the browser keeps the view before, rather than show half of this one.
 const FIRST_FRAME_TIMEOUT: Duration = Duration::from_millis(400);

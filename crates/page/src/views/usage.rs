@@ -9,8 +9,8 @@ use xebec_model::node;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
-use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{PageFrame, RECENT};
+use crate::cluster_data::Loaded;
+use crate::frame::{PageFrame, RECENT};
 
 const KEPT_SECONDS: i64 = 15 * 60;
 const MIN_PLOTTED_SECONDS: i64 = 30;

@@ -6,9 +6,9 @@ use xebec_history::answers::UndoPlan;
 
 use super::timeline::tone;
 use super::widgets::{field_diff, post_button};
-use crate::ui::actions::{PendingWrite, content};
-use crate::ui::frame::PageFrame;
-use crate::ui::live_page::PageState;
+use crate::actions::{PendingWrite, content};
+use crate::frame::PageFrame;
+use crate::live_page::PageState;
 
 const CONTEXT_LINES: usize = 3;
 /// After this the diff gets coarser.

@@ -13,9 +13,8 @@ use tokio_util::task::AbortOnDropHandle;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, ListState};
 use xebec_kinds::resource::Resource;
-
-use crate::output::error_hints::{format_api_error, format_error};
-use crate::session::{Session, without_managed_fields};
+use xebec_session::error_hints::{format_api_error, format_error};
+use xebec_session::{Session, without_managed_fields};
 
 const IDLE_TIME: Duration = Duration::from_secs(120);
 const OUTDATED_AFTER: Duration = Duration::from_secs(5);

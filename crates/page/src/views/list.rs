@@ -9,9 +9,9 @@ use xebec_why::event_time;
 
 use super::overview::is_ready;
 use super::widgets::{Tone, filter_box, label_text, link_to, passes_filter};
-use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Kind, PageFrame};
-use crate::ui::route::Route;
+use crate::cluster_data::Loaded;
+use crate::frame::{Kind, PageFrame};
+use crate::route::Route;
 
 pub(super) const ROWS_PER_PAGE: usize = 100;
 

@@ -4,16 +4,16 @@ use maud::{Markup, html};
 use xebec_api::object::Object;
 use xebec_model::event::{self, involved_object};
 use xebec_model::{deployment, workload};
+use xebec_session::printable::printable_yaml;
 
 use super::timeline::{self, CHANGES_PER_PAGE};
 use super::widgets::{current, link_to, or_reason, post_button, sentence};
 use super::{list, pod_tabs, summary};
-use crate::output::printable::printable_yaml;
-use crate::ui::actions::editable_text;
-use crate::ui::cluster_data::{Loaded, Unavailable};
-use crate::ui::frame::{Kind, PageFrame, built_in};
-use crate::ui::live_page::PageState;
-use crate::ui::route::Route;
+use crate::actions::editable_text;
+use crate::cluster_data::{Loaded, Unavailable};
+use crate::frame::{Kind, PageFrame, built_in};
+use crate::live_page::PageState;
+use crate::route::Route;
 
 pub(super) fn view(frame: &PageFrame<'_>, state: &PageState) -> Loaded<Markup> {
     let route = frame.route;

@@ -13,12 +13,12 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::{BuiltInKind, pod, self_subject_review, subject_access_review};
 use xebec_rpc::v1::DiscoverResponse;
+use xebec_session::resource_arg::{first_versions, resolve_among};
 use xebec_session::reviews::create_review;
+use xebec_session::{Session, without_managed_fields};
 
 use super::cluster_data::{ClusterData, Loaded, Objects, Unavailable};
 use super::route::Route;
-use crate::selection::resource_arg::{first_versions, resolve_among};
-use crate::session::{Session, without_managed_fields};
 
 /// How old a polled value may get.
 pub(super) const LIVE: Duration = Duration::from_secs(1);

@@ -1,5 +1,7 @@
 //! The HTTP side of the page: its files, the exchange of the token, and the WebSocket of each view.
 
+use std::io;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,15 +15,18 @@ use axum::http::{StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
+use axum::serve::ListenerExt as _;
+use futures::future::BoxFuture;
 use serde::Deserialize;
+use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use xebec_session::Session;
 
 use super::access::{PageAccess, has_own_origin};
 use super::cluster_data::ClusterData;
 use super::live_page;
 use super::route::Route;
-use crate::session::Session;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -41,8 +46,24 @@ struct Greeting {
     url: String,
 }
 
-/// The server, and the link that opens it next.
-pub(crate) fn router(session: Session, port: u16) -> (Router, watch::Receiver<String>) {
+/// A page that is ready for browsers.
+pub struct ServedPage {
+    /// The link that opens the page. It works once, and is then replaced by a new one.
+    pub links: watch::Receiver<String>,
+    /// Accepts connections for as long as it is polled.
+    pub server: BoxFuture<'static, io::Result<()>>,
+}
+
+/// Serves the page on a port of 127.0.0.1, or on a free one for 0. Every request to the cluster uses `session`.
+///
+/// # Errors
+/// The port cannot be bound.
+pub fn serve(session: Session, port: u16) -> io::Result<ServedPage> {
+    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+    listener.set_nonblocking(true)?;
+    let port = listener.local_addr()?.port();
+    // With Nagle's algorithm, a small frame would wait until the one before it is acknowledged.
+    let listener = TcpListener::from_std(listener)?.tap_io(|stream| drop(stream.set_nodelay(true)));
     let server = Arc::new(PageServer { access: PageAccess::new(port), data: ClusterData::start(session) });
     let router = Router::new()
         .route("/key", post(redeem))
@@ -50,7 +71,8 @@ pub(crate) fn router(session: Session, port: u16) -> (Router, watch::Receiver<St
         .route_layer(from_fn(require_own_origin))
         .fallback(get(serve_file))
         .layer(from_fn_with_state(server.clone(), require_own_host));
-    (router.with_state(server.clone()), server.access.link.subscribe())
+    let links = server.access.link.subscribe();
+    Ok(ServedPage { links, server: Box::pin(axum::serve(listener, router.with_state(server)).into_future()) })
 }
 
 async fn require_own_host(State(server): State<Arc<PageServer>>, request: Request, next: Next) -> Response {

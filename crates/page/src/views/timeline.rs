@@ -5,9 +5,9 @@ use xebec_history::answers::{ObjectChange, ObjectName, WriteAction};
 use xebec_rpc::v1::HistoryRequest;
 
 use super::widgets::{Tone, field_diff, or_reason};
-use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Kind, LIVE, PageFrame};
-use crate::ui::route::Route;
+use crate::cluster_data::Loaded;
+use crate::frame::{Kind, LIVE, PageFrame};
+use crate::route::Route;
 
 pub(super) const CHANGES_PER_PAGE: u64 = 50;
 

@@ -10,10 +10,10 @@ use xebec_model::{config_map, owner_reference, pod};
 use super::lanes::{NamespaceObjects, pod_spec};
 use super::widgets::{Tone, or_reason, sentence};
 use super::{list, map, usage};
-use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Kind, PageFrame, built_in};
-use crate::ui::problems;
-use crate::ui::route::Route;
+use crate::cluster_data::Loaded;
+use crate::frame::{Kind, PageFrame, built_in};
+use crate::problems;
+use crate::route::Route;
 
 const MAX_VALUE_BYTES: usize = 8 << 10;
 

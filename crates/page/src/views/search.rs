@@ -5,12 +5,12 @@ use maud::{Markup, html};
 use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_model::object::metadata::LABELS;
+use xebec_session::Session;
 
 use super::list::{ROWS_PER_PAGE, page_of, pager};
 use super::widgets::{label_text, link_to, passes_filter};
-use crate::session::Session;
-use crate::ui::cluster_data::Loaded;
-use crate::ui::frame::{Kind, PageFrame, STABLE};
+use crate::cluster_data::Loaded;
+use crate::frame::{Kind, PageFrame, STABLE};
 
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;

@@ -10,8 +10,8 @@ use xebec_api::selector::LabelSelector;
 use xebec_model::object::metadata::LABELS;
 use xebec_model::{PodSpec, http_ingress_path, ingress, ingress_rule, pod, pod_template_spec, service};
 
-use crate::ui::cluster_data::{Loaded, Objects};
-use crate::ui::frame::{Kind, PageFrame, built_in};
+use crate::cluster_data::{Loaded, Objects};
+use crate::frame::{Kind, PageFrame, built_in};
 
 const OWNER_KINDS: [&str; 6] =
     ["deployments", "statefulsets", "daemonsets", "cronjobs", "jobs", "replicasets"];

@@ -8,20 +8,19 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::Reason;
 use xebec_history::answers::UndoPlan;
+use xebec_kinds::manifest;
 use xebec_model::object::metadata::{GENERATION, RESOURCE_VERSION};
 use xebec_model::pod;
 use xebec_rpc::v1::HistoryRequest;
-use xebec_session::{undo, workloads};
+use xebec_session::error_hints::format_error;
+use xebec_session::printable::printable_yaml;
+use xebec_session::{Session, undo, without_managed_fields, workloads};
 
 use super::cluster_data::ClusterData;
 use super::frame::{Kind, PageFrame};
 use super::live_page::{ActionOutcome, PageState};
 use super::pod_streams::{PodStream, TerminalInput};
 use super::route::Route;
-use crate::manifest;
-use crate::output::error_hints::format_error;
-use crate::output::printable::printable_yaml;
-use crate::session::{Session, without_managed_fields};
 
 #[derive(Deserialize)]
 #[serde(tag = "action", rename_all = "lowercase")]

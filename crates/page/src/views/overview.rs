@@ -10,10 +10,10 @@ use xebec_session::diagnosis::{diagnose, fetch_status, problem};
 
 use super::widgets::{Tone, count, link_to, or_reason, pod_squares, sentence};
 use super::{timeline, usage};
-use crate::ui::cluster_data::{Loaded, Objects, Unavailable};
-use crate::ui::frame::{LIVE, PageFrame, built_in};
-use crate::ui::problems::{self, MAX_PROBLEMS, Problem};
-use crate::ui::route::Route;
+use crate::cluster_data::{Loaded, Objects, Unavailable};
+use crate::frame::{LIVE, PageFrame, built_in};
+use crate::problems::{self, MAX_PROBLEMS, Problem};
+use crate::route::Route;
 
 const MAX_NODES: usize = 24;
 const MAX_PODS_OF_NODE: usize = 56;

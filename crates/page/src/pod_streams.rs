@@ -17,10 +17,10 @@ use xebec_api::object::Object;
 use xebec_client::{ApiError, call_error};
 use xebec_model::pod;
 use xebec_rpc::v1::{ExecRequest, LogsRequest, LogsResponse, TerminalSize, exec_request, exec_response};
+use xebec_session::Session;
 use xebec_session::containers::{ProcessInput, default_container, exec, request_logs, to_request};
 
 use super::route::Route;
-use crate::session::Session;
 
 const KEPT_LINES: u32 = 1000;
 const KEPT_LOG_BYTES: usize = 256 << 10;

@@ -5,9 +5,9 @@ use xebec_api::object::Object;
 use xebec_history::answers::ObjectDiff;
 use xebec_model::{PodPhase, pod};
 
-use crate::ui::cluster_data::{Loaded, Unavailable};
-use crate::ui::frame::{Kind, PageFrame, built_in};
-use crate::ui::route::Route;
+use crate::cluster_data::{Loaded, Unavailable};
+use crate::frame::{Kind, PageFrame, built_in};
+use crate::route::Route;
 
 /// The colour of a state. The worst comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

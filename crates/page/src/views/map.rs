@@ -10,10 +10,10 @@ use super::lanes::{KindObject, Lane, NamespaceObjects, entry_details, pod_spec};
 use super::list::{page_of, pager};
 use super::overview::is_ready;
 use super::widgets::{Tone, count, filter_box, link_to, passes_filter, pod_squares};
-use crate::ui::cluster_data::{Loaded, Objects};
-use crate::ui::frame::{PageFrame, built_in};
-use crate::ui::problems::{self, Problem};
-use crate::ui::route::Route;
+use crate::cluster_data::{Loaded, Objects};
+use crate::frame::{PageFrame, built_in};
+use crate::problems::{self, Problem};
+use crate::route::Route;
 
 const LANES_PER_PAGE: usize = 40;
 /// In a cluster up to this size, each node has its column in every lane.

@@ -6,8 +6,8 @@ use xebec_api::object::Object;
 use xebec_model::{container, pod};
 
 use super::widgets::{current, filter_box, passes_filter};
-use crate::ui::frame::PageFrame;
-use crate::ui::pod_streams::{PodStream, chosen_container};
+use crate::frame::PageFrame;
+use crate::pod_streams::{PodStream, chosen_container};
 
 pub(super) fn log(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) -> Markup {
     let bytes: Vec<u8> = stream.log.iter().copied().collect();

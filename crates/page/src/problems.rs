@@ -10,12 +10,12 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 use xebec_api::object::Object;
 use xebec_model::pod;
+use xebec_session::Session;
 use xebec_session::why::{STORAGE_KINDS, add_changes, explain_object, explain_with_logs};
 use xebec_why::{ClusterFacts, Explanation, HOST_OWNERS};
 
 use super::cluster_data::{Loaded, Objects, Unavailable};
 use super::frame::{Kind, LIVE, PageFrame, RECENT};
-use crate::session::Session;
 
 /// Causes come before what they affect.
 const SUBJECT_KINDS: [&str; 12] = [
