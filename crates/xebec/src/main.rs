@@ -19,7 +19,6 @@ mod join;
 mod kubeconfig;
 mod master;
 mod master_args;
-mod name_services;
 mod node_args;
 mod node_name;
 mod open_files;
@@ -108,7 +107,7 @@ enum XebecCommand {
 fn main() -> ExitCode {
     disable_huge_pages();
     allocator::configure();
-    name_services::use_builtin_services();
+    xebec_nss::use_builtin_services();
     let program = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     if program.file_name().is_some_and(|name| name == "xctl") {
         return xctl(std::env::args_os().skip(1).collect());

@@ -34,6 +34,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("datagram", &[]),
     ("metrics", &[]),
     ("netlink", &[]),
+    ("nss", &[]),
     ("announcer", &["netlink"]),
     ("backup", &["history", "state"]),
     ("package", &["rpc"]),

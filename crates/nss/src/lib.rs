@@ -30,7 +30,7 @@ unsafe extern "C" {
 
 /// Limits this process and its forks to the services that are part of glibc: the files in `/etc`, and DNS.
 /// Call it before the first thread starts.
-pub(crate) fn use_builtin_services() {
+pub fn use_builtin_services() {
     // A dynamic binary runs on the host's glibc, which the host's modules fit.
     let hosts = cfg!(target_feature = "crt-static").then_some((c"hosts", c"files dns"));
     for (database, services) in FILE_DATABASES.into_iter().map(|name| (name, c"files")).chain(hosts) {
