@@ -1,7 +1,7 @@
 //! Decides who may use the page: the browser that has opened the printed link, and no other page in it.
 //!
-//! The link's token works once, and buys the key that each WebSocket must show. The key is no cookie, because a
-//! browser sends those to every port of a host.
+//! The link's token works once. The browser exchanges it for a key, which each WebSocket must send. The key is not a
+//! cookie, because a browser sends cookies to every port of a host.
 
 use axum::http::header::{HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderName};
@@ -36,7 +36,8 @@ impl PageAccess {
         is_same(text, &self.key)
     }
 
-    /// Another name for this address is somebody else's, who has pointed it here.
+    /// Whether a request names this server as its host. Another name means DNS rebinding: a foreign site has pointed
+    /// its own name at this address.
     pub(super) fn has_own_host(&self, headers: &HeaderMap) -> bool {
         let (name, port) = text(headers, HOST).split_once(':').unwrap_or((text(headers, HOST), "80"));
         ["127.0.0.1", "localhost"].contains(&name) && port.parse() == Ok(self.port)
@@ -52,7 +53,7 @@ fn text(headers: &HeaderMap, name: HeaderName) -> &str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// A browser sends the fragment to no server.
+/// The link that opens the page. The token is in the fragment, which a browser sends to no server.
 fn link(port: u16, token: &str) -> String {
     format!("http://127.0.0.1:{port}/#token={token}")
 }
@@ -61,6 +62,7 @@ fn new_secret() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 
+/// Compares secrets in constant time.
 fn is_same(one: &str, other: &str) -> bool {
     one.as_bytes().ct_eq(other.as_bytes()).into()
 }

@@ -17,11 +17,12 @@ use xebec_session::printable::printable_yaml;
 use xebec_session::{Session, undo, without_managed_fields, workloads};
 
 use super::cluster_data::ClusterData;
-use super::frame::{Kind, PageFrame};
+use super::frame::{Kind, PageFrame, Subject};
 use super::live_page::{ActionOutcome, PageState};
 use super::pod_streams::{PodStream, TerminalInput};
 use super::route::Route;
 
+/// A form or a key that the browser has sent.
 #[derive(Deserialize)]
 #[serde(tag = "action", rename_all = "lowercase")]
 enum PageAction {
@@ -32,7 +33,7 @@ enum PageAction {
     Edit {
         text: String,
     },
-    /// Without a kind, the whole namespace.
+    /// Plans an undo of one object, or of the whole namespace if `kind` is empty.
     Undo {
         kind: String,
         ns: String,
@@ -49,6 +50,7 @@ enum PageAction {
     },
 }
 
+/// A write that the dialog shows, and that the user has not confirmed yet.
 pub(super) enum PendingWrite {
     Scale(u32),
     Restart,
@@ -57,7 +59,10 @@ pub(super) enum PendingWrite {
         object: Object,
         result: Object,
     },
-    Undo(Box<HistoryRequest>, UndoPlan),
+    Undo {
+        request: Box<HistoryRequest>,
+        plan: UndoPlan,
+    },
 }
 
 /// The object of the view.
@@ -67,6 +72,7 @@ struct ViewedObject {
     object: Arc<Object>,
 }
 
+/// Carries out one message from the browser.
 pub(super) async fn run(
     data: &Arc<ClusterData>,
     route: &Route,
@@ -74,13 +80,16 @@ pub(super) async fn run(
     state: &mut PageState,
 ) -> Result<()> {
     let subject = || {
-        let (kind, object) = PageFrame::new(data, route).subject().ok().context("the object is gone")?;
+        let Subject { kind, object } =
+            PageFrame::new(data, route).subject().ok().context("the object is gone")?;
         anyhow::Ok(ViewedObject { session: data.session.in_namespace_of(&object), kind, object })
     };
-    let (action, pending) = match serde_json::from_str(form)? {
-        PageAction::Terminal { input } => return state.stream.send(input).await,
-        action => (action, state.pending.take()),
-    };
+    let action = serde_json::from_str(form)?;
+    // Input for the terminal leaves the dialog and the notice open.
+    if let PageAction::Terminal { input } = action {
+        return state.stream.send(input).await;
+    }
+    let pending = state.pending.take();
     state.notice = None;
     match action {
         PageAction::Scale { replicas } => {
@@ -92,19 +101,20 @@ pub(super) async fn run(
             state.pending = Some(subject()?.try_edit(&text, state.edited.as_deref()).await?)
         }
         PageAction::Undo { kind, ns, name, to } => {
-            let kind = (!kind.is_empty())
-                .then(|| PageFrame::new(data, route).kind(&kind).ok().context("the kind is gone"))
-                .transpose()?;
+            let kind = match kind.as_str() {
+                "" => None,
+                word => Some(PageFrame::new(data, route).kind(word).ok().context("the kind is gone")?),
+            };
             let request = data.session.in_namespace(&ns).history_request(kind, &name, Some(&to))?;
             let plan = data.session.plan_undo(&request).await?;
-            state.pending = Some(PendingWrite::Undo(request.into(), plan));
+            state.pending = Some(PendingWrite::Undo { request: request.into(), plan });
         }
         PageAction::Confirm => {
             let outcome = match pending {
                 None => return Ok(()),
                 Some(PendingWrite::Scale(replicas)) => subject()?.scale(replicas).await,
                 Some(PendingWrite::Restart) => subject()?.restart().await,
-                Some(PendingWrite::Undo(request, plan)) => carry_out(&data.session, &request, plan).await,
+                Some(PendingWrite::Undo { request, plan }) => carry_out(&data.session, &request, plan).await,
                 Some(PendingWrite::Edit { object, .. }) => {
                     state.edited = Some(subject()?.update(object, state.edited.as_deref()).await?.into());
                     Ok("Saved.".to_owned())
@@ -134,23 +144,26 @@ impl ViewedObject {
         Ok(format!("Restarting {}.", self.object.name()))
     }
 
+    /// Checks the editor's text by a dry run. `base` is the object that the editor began with.
     async fn try_edit(self, text: &str, base: Option<&Object>) -> Result<PendingWrite> {
         let parsed = manifest::parse_value(text, Some(self.kind)).map_err(|why| anyhow!(why))?;
         ensure!(parsed.duplicates.is_empty(), "{} appears twice: keep one", parsed.duplicates.join(", "));
         let Value::Object(fields) = parsed.value else { return Err(anyhow!("expected an object in YAML")) };
         let object = Object::from_map(fields);
-        let is_same = (object.namespace(), object.name()) == (self.object.namespace(), self.object.name());
+        let is_same = object.namespace() == self.object.namespace() && object.name() == self.object.name();
         ensure!(is_same, "metadata.name and metadata.namespace cannot change");
         let session = self.session.with_dry_run();
         let result = Self { session, ..self }.update(object.clone(), base).await?;
         Ok(PendingWrite::Edit { object, result })
     }
 
-    /// A new status since `base` is no conflict.
+    /// Replaces the object, unless somebody has changed more than its status since `base`.
     async fn update(&self, mut object: Object, base: Option<&Object>) -> Result<Object> {
         let present = self.session.client.get(self.kind, &self.session.namespace, object.name()).await?;
-        // A pasted manifest has no version, and would overwrite whatever is there.
-        if let Some(base) = base.filter(|_| object.resource_version().is_empty()) {
+        // A pasted manifest has no version. It gets that of `base`, or it would overwrite other people's changes.
+        if let Some(base) = base
+            && object.resource_version().is_empty()
+        {
             RESOURCE_VERSION.copy(base, &mut object);
         }
         let is_unchanged = |base: &Object| {
@@ -194,7 +207,7 @@ pub(super) fn editable_text(object: &Object) -> String {
     printable_yaml(&object.into_value())
 }
 
-/// The same without the version, for comparisons.
+/// The YAML of [`editable_text`] without the counters that every write changes, for comparisons.
 pub(super) fn content(object: &Object) -> String {
     let mut object = object.clone();
     RESOURCE_VERSION.remove(&mut object);

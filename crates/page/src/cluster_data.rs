@@ -16,21 +16,37 @@ use xebec_kinds::resource::Resource;
 use xebec_session::error_hints::{format_api_error, format_error};
 use xebec_session::{Session, without_managed_fields};
 
+/// How long a watch or a poll lasts after a view has last asked for it.
 const IDLE_TIME: Duration = Duration::from_secs(120);
+/// How long past its interval a polled value may go unused, and still be shown.
 const OUTDATED_AFTER: Duration = Duration::from_secs(5);
-/// A slow poll rests this many times as long as it took, up to [`MAX_REST`].
-const REST_FACTOR: u32 = 3;
-const MAX_REST: Duration = Duration::from_secs(10);
+/// After a slow poll, the next one waits this many times as long as it took, up to [`MAX_PAUSE`].
+const PAUSE_FACTOR: u32 = 3;
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 pub(super) type Loaded<T> = Result<T, Unavailable>;
 pub(super) type Objects = Vec<Arc<Object>>;
 
+/// Why a view cannot show a value.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Unavailable {
     Loading,
-    /// It does not exist, or not for this user.
+    /// It does not exist, or this user may not see it.
     Absent(String),
     Failed(String),
+}
+
+/// Names the objects of one kind in one namespace.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CollectionKey {
+    kind: String,
+    namespace: String,
+}
+
+impl CollectionKey {
+    pub(super) fn new(kind: &Resource, namespace: &str) -> Self {
+        Self { kind: kind.qualified_name(), namespace: namespace.to_owned() }
+    }
 }
 
 struct WatchedKind {
@@ -42,9 +58,9 @@ struct WatchedKind {
 struct PolledValue {
     value: Loaded<Arc<dyn Any + Send + Sync>>,
     used_at: Instant,
-    /// `None` while it is being fetched.
+    /// When to fetch the value again. `None` while it is being fetched.
     due_at: Option<Instant>,
-    /// Nobody has kept it current, so it must not be shown.
+    /// No view has asked for the value lately, so it is hidden until it has been fetched again.
     is_outdated: bool,
 }
 
@@ -52,7 +68,7 @@ pub(super) struct ClusterData {
     pub(super) session: Session,
     /// Signals that a view may look different now.
     pub(super) changed: watch::Sender<()>,
-    watches: Mutex<BTreeMap<(String, String), WatchedKind>>,
+    watches: Mutex<BTreeMap<CollectionKey, WatchedKind>>,
     polls: Mutex<BTreeMap<String, PolledValue>>,
 }
 
@@ -66,7 +82,9 @@ impl ClusterData {
         });
         let weak = Arc::downgrade(&data);
         tokio::spawn(async move {
-            while weak.upgrade().inspect(|data| data.drop_idle()).is_some() {
+            while let Some(data) = weak.upgrade() {
+                data.drop_idle();
+                drop(data);
                 sleep(IDLE_TIME / 4).await;
             }
         });
@@ -81,7 +99,8 @@ impl ClusterData {
     /// The objects of a kind in a namespace, or in all for `""`.
     pub(super) fn objects(&self, kind: &Resource, namespace: &str) -> Loaded<Objects> {
         let mut watches = lock(&self.watches);
-        let key = |namespace: &str| (kind.qualified_name(), namespace.to_owned());
+        let key = |namespace: &str| CollectionKey::new(kind, namespace);
+        // A watch of all namespaces also serves each single one.
         let is_covered = watches.get(&key("")).is_some_and(|all| all.cache.is_synced());
         let watched = if is_covered { "" } else { namespace };
         let watch = watches.entry(key(watched)).or_insert_with(|| self.watch(kind, watched));
@@ -118,7 +137,8 @@ impl ClusterData {
         WatchedKind { cache, used_at: Instant::now(), _signal: AbortOnDropHandle::new(signal) }
     }
 
-    /// The last result of `fetch`, which runs again once that is older than `interval`. It gets the result before.
+    /// Returns the last result of `fetch`, and starts it again if that is older than `interval`. `fetch` gets the
+    /// previous result. Polls with the same type and `key` are one.
     pub(super) fn poll<T: Any + Send + Sync, F>(
         self: &Arc<Self>,
         key: &str,
@@ -146,9 +166,9 @@ impl ClusterData {
             tokio::spawn(async move {
                 let outcome = fetched.await.unwrap_or_else(|panic| Err(panic.into()));
                 if let Some(poll) = lock(&data.polls).get_mut(&key) {
-                    let interval = if outcome.is_ok() { interval } else { interval.min(MAX_REST) };
+                    let interval = if outcome.is_ok() { interval } else { interval.min(MAX_PAUSE) };
                     poll.due_at =
-                        Some(Instant::now() + interval.max(MAX_REST.min(now.elapsed() * REST_FACTOR)));
+                        Some(Instant::now() + interval.max(MAX_PAUSE.min(now.elapsed() * PAUSE_FACTOR)));
                     poll.is_outdated = false;
                     poll.value = outcome
                         .map(|it| Arc::new(it) as _)

@@ -17,7 +17,7 @@ use xebec_session::resource_arg::{first_versions, resolve_among};
 use xebec_session::reviews::create_review;
 use xebec_session::{Session, without_managed_fields};
 
-use super::cluster_data::{ClusterData, Loaded, Objects, Unavailable};
+use super::cluster_data::{ClusterData, CollectionKey, Loaded, Objects, Unavailable};
 use super::route::Route;
 
 /// How old a polled value may get.
@@ -26,8 +26,38 @@ pub(super) const RECENT: Duration = Duration::from_secs(3);
 pub(super) const STABLE: Duration = Duration::from_secs(30);
 
 pub(super) type Kind = &'static Resource;
-/// By kind and namespace.
-type KnownNames = BTreeMap<(String, String), Option<BTreeSet<String>>>;
+/// The names of the objects in each collection, or `None` if it cannot be listed.
+type KnownNames = BTreeMap<CollectionKey, Option<BTreeSet<String>>>;
+
+/// The object that a view is about.
+pub(super) struct Subject {
+    pub(super) kind: Kind,
+    pub(super) object: Arc<Object>,
+}
+
+/// The watched objects of one kind.
+pub(super) struct KindList {
+    pub(super) kind: Kind,
+    pub(super) objects: Objects,
+}
+
+/// What a permission is asked for. An empty namespace or name means all.
+#[derive(Clone, Copy)]
+pub(super) struct AccessScope<'a> {
+    pub(super) namespace: &'a str,
+    pub(super) name: &'a str,
+    pub(super) subresource: &'a str,
+}
+
+impl<'a> AccessScope<'a> {
+    fn all_in(namespace: &'a str) -> Self {
+        Self { namespace, name: "", subresource: "" }
+    }
+
+    pub(super) fn of(object: &'a Object, subresource: &'a str) -> Self {
+        Self { namespace: object.namespace(), name: object.name(), subresource }
+    }
+}
 
 pub(super) struct PageFrame<'a> {
     data: &'a Arc<ClusterData>,
@@ -63,10 +93,13 @@ impl<'a> PageFrame<'a> {
         &self.data.session.namespace
     }
 
-    /// The chosen namespace. `""` is all of them, for a user who may see that much.
+    /// The chosen namespace. Without a choice it is `""`, for all, or that of the kubeconfig if the user may not list
+    /// the pods of all.
     pub(super) fn namespace(&self) -> Loaded<&'a str> {
         match self.route.get("ns") {
-            "" if !self.check("list", built_in(pod::KIND), ["", "", ""])? => Ok(self.home_namespace()),
+            "" if !self.check("list", built_in(pod::KIND), AccessScope::all_in(""))? => {
+                Ok(self.home_namespace())
+            }
             chosen => Ok(chosen),
         }
     }
@@ -81,17 +114,24 @@ impl<'a> PageFrame<'a> {
     where
         F: Future<Output = anyhow::Result<T>> + Send + 'static,
     {
-        self.note(self.data.poll(key, interval, fetch))
+        self.track_loading(self.data.poll(key, interval, fetch))
     }
 
-    /// Asks for the right first, since the masters log each refusal.
+    /// The watched objects of a kind. It asks for permission first, because the masters log each refused watch.
     pub(super) fn objects(&self, kind: Kind, namespace: &str) -> Loaded<Objects> {
         let namespace = if kind.namespaced { namespace } else { "" };
-        if self.check("list", kind, [namespace, "", ""])? && self.check("watch", kind, [namespace, "", ""])? {
-            self.note(self.data.objects(kind, namespace))
+        let scope = AccessScope::all_in(namespace);
+        if self.check("list", kind, scope)? && self.check("watch", kind, scope)? {
+            self.track_loading(self.data.objects(kind, namespace))
         } else {
             Err(Unavailable::Absent(format!("You may not list and watch {} here.", kind.plural())))
         }
+    }
+
+    /// Like [`Self::objects`], for the kind that a word such as `pods` names.
+    pub(super) fn list(&self, word: &str, namespace: &str) -> Loaded<KindList> {
+        let kind = self.kind(word)?;
+        Ok(KindList { kind, objects: self.objects(kind, namespace)? })
     }
 
     /// Whether an object certainly does not exist.
@@ -100,44 +140,48 @@ impl<'a> PageFrame<'a> {
         let list =
             || Some(self.objects(kind, namespace).ok()?.iter().map(|it| it.name().to_owned()).collect());
         known
-            .entry((kind.qualified_name(), namespace.to_owned()))
+            .entry(CollectionKey::new(kind, namespace))
             .or_insert_with(list)
             .as_ref()
             .is_some_and(|all| !all.contains(name))
     }
 
-    /// The object of an object's view.
-    pub(super) fn subject(&self) -> Loaded<(Kind, Arc<Object>)> {
+    /// The object that the route names.
+    pub(super) fn subject(&self) -> Loaded<Subject> {
         let kind = self.kind(self.route.get("kind"))?;
-        let [namespace, name] = ["ns", "name"].map(|it| self.route.get(it).to_owned());
+        let namespace = self.route.get("ns").to_owned();
+        let name = self.route.get("name").to_owned();
         let key = format!("{} {namespace} {name}", kind.qualified_name());
         let get = |session: Session, _| async move {
             Ok(without_managed_fields(session.client.get(kind, &namespace, &name).await?))
         };
-        Ok((kind, self.poll(&key, LIVE, get)?))
+        Ok(Subject { kind, object: self.poll(&key, LIVE, get)? })
     }
 
-    pub(super) fn may(&self, verb: &str, kind: Kind, namespace_name_and_part: [&str; 3]) -> bool {
-        self.check(verb, kind, namespace_name_and_part).unwrap_or(false)
+    /// Whether the user has a permission. `false` until the answer has arrived.
+    pub(super) fn may(&self, verb: &str, kind: Kind, scope: AccessScope<'_>) -> bool {
+        self.check(verb, kind, scope).unwrap_or(false)
     }
 
-    fn check(&self, verb: &str, kind: Kind, [namespace, name, subresource]: [&str; 3]) -> Loaded<bool> {
+    pub(super) fn may_list(&self, kind: Kind, namespace: &str) -> bool {
+        self.may("list", kind, AccessScope::all_in(namespace))
+    }
+
+    fn check(&self, verb: &str, kind: Kind, scope: AccessScope<'_>) -> Loaded<bool> {
+        let AccessScope { namespace, name, subresource } = scope;
         let spec = json!({"resourceAttributes": {"verb": verb, "group": kind.group(), "resource": kind.plural(),
             "subresource": subresource, "namespace": if kind.namespaced { namespace } else { "" }, "name": name}});
         let allowed = self.poll(&spec.to_string(), STABLE, |session, before: Option<Arc<bool>>| async move {
-            match (
-                create_review(&session, "authorization.k8s.io", "selfsubjectaccessreviews", spec).await,
-                before,
-            ) {
-                // An outage must not take the last picture away.
-                (Err(_), Some(before)) => Ok(*before),
-                (review, _) => Ok(subject_access_review::status::ALLOWED.get(&review?)),
+            match create_review(&session, "authorization.k8s.io", "selfsubjectaccessreviews", spec).await {
+                Ok(review) => Ok(subject_access_review::status::ALLOWED.get(&review)),
+                // Keep the last answer during an outage, so that the page still shows what it knew.
+                Err(error) => before.map(|allowed| *allowed).ok_or(error),
             }
         });
         allowed.map(|allowed| *allowed)
     }
 
-    /// Fails while no master answers.
+    /// The user's name. It fails while no master answers, which is how views notice an outage.
     pub(super) fn user(&self) -> Loaded<Arc<String>> {
         self.poll("user", RECENT, |session, _| async move {
             let review =
@@ -159,7 +203,7 @@ impl<'a> PageFrame<'a> {
     fn custom_kinds(&self) -> Loaded<Vec<Kind>> {
         let discover = |session: Session, before: Option<Arc<DiscoveredKinds>>| async move {
             let response = session.client.discover().await?;
-            // Rows are never freed, so they are made only after a change.
+            // A session never frees the rows of custom kinds, so they are reused until discovery changes.
             let custom = match before.filter(|before| before.response == response) {
                 Some(before) => before.custom.clone(),
                 None => {
@@ -171,8 +215,11 @@ impl<'a> PageFrame<'a> {
         Ok(self.poll("", STABLE, discover)?.custom.clone())
     }
 
-    fn note<T>(&self, loaded: Loaded<T>) -> Loaded<T> {
-        loaded.inspect_err(|why| self.is_loading.set(self.is_loading.get() || *why == Unavailable::Loading))
+    fn track_loading<T>(&self, loaded: Loaded<T>) -> Loaded<T> {
+        if matches!(loaded, Err(Unavailable::Loading)) {
+            self.is_loading.set(true);
+        }
+        loaded
     }
 }
 

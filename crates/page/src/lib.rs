@@ -10,7 +10,7 @@
 //!
 //! - A view never waits. It shows what has arrived, so a dead node delays no other part of the page.
 //! - All HTML comes from templates that escape their values, and the browser never has the user's credentials.
-//! - The cluster decides every request. Hiding a button is a courtesy.
+//! - The cluster authorizes every request. The page hides buttons only so that it offers nothing that would fail.
 
 mod access;
 mod actions;

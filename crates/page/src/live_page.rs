@@ -11,16 +11,16 @@ use xebec_session::printable::printable;
 
 use super::actions::{self, PendingWrite};
 use super::cluster_data::ClusterData;
-use super::frame::{LIVE, PageFrame};
+use super::frame::{LIVE, PageFrame, Subject};
 use super::pod_streams::PodStream;
 use super::route::Route;
 use super::views;
 
-/// For this long the browser keeps the view before, rather than show half of this one.
+/// How long a new view waits for its data before it is sent incomplete. Meanwhile the browser shows the previous view.
 const FIRST_FRAME_TIMEOUT: Duration = Duration::from_millis(400);
 const MIN_FRAME_INTERVAL: Duration = Duration::from_millis(30);
 
-/// What a view has beside its URL. It ends with the connection.
+/// The state of a view that is not in its URL. It ends with the connection.
 #[derive(Default)]
 pub(super) struct PageState {
     /// The outcome of the last action.
@@ -35,6 +35,12 @@ pub(super) struct PageState {
 pub(super) enum ActionOutcome {
     Done(String),
     Failed(String),
+}
+
+struct Rendering {
+    html: String,
+    /// A part of the view has not arrived yet.
+    is_loading: bool,
 }
 
 pub(super) async fn serve(
@@ -58,8 +64,8 @@ pub(super) async fn serve(
                     state.edited = read_afresh(data, &route).await;
                 }
                 let started = Instant::now();
-                let (html, is_loading) = render(data, &route, &state);
-                // Rendering takes at most a quarter of the time.
+                let Rendering { html, is_loading } = render(data, &route, &state);
+                // Pause after a slow rendering, so that a view takes at most a quarter of a core.
                 earliest = started + MIN_FRAME_INTERVAL.max(started.elapsed() * 4);
                 due = started + LIVE;
                 if is_loading && shown.is_empty() && opened_at.elapsed() < FIRST_FRAME_TIMEOUT {
@@ -86,14 +92,15 @@ pub(super) async fn serve(
     }
 }
 
-/// An edit of a polled copy would end in a conflict.
+/// Reads the object for the editor. The polled copy may be old, and saving an edit of it would conflict.
 async fn read_afresh(data: &Arc<ClusterData>, route: &Route) -> Option<Arc<Object>> {
-    let (kind, polled) = PageFrame::new(data, route).subject().ok()?;
+    let Subject { kind, object: polled } = PageFrame::new(data, route).subject().ok()?;
     Some(data.session.client.get(kind, polled.namespace(), polled.name()).await.map_or(polled, Arc::new))
 }
 
-fn render(data: &Arc<ClusterData>, route: &Route, state: &PageState) -> (String, bool) {
+fn render(data: &Arc<ClusterData>, route: &Route, state: &PageState) -> Rendering {
     let frame = PageFrame::new(data, route);
-    // A character that turns the text around is as misleading here as in a terminal.
-    (printable(&views::page(&frame, state).into_string()).into_owned(), frame.is_loading.get())
+    // Escape invisible characters: one that reverses the text misleads in a browser as it does in a terminal.
+    let html = printable(&views::page(&frame, state).into_string()).into_owned();
+    Rendering { html, is_loading: frame.is_loading.get() }
 }

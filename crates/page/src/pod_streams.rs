@@ -31,8 +31,11 @@ const INPUT_TIMEOUT: Duration = Duration::from_secs(1);
 #[serde(rename_all = "lowercase")]
 pub(super) enum TerminalInput {
     Keys(String),
-    Size(u16, u16),
-    /// Lines towards the past.
+    Size {
+        rows: u16,
+        columns: u16,
+    },
+    /// Scrolls back by this many lines, or forward if it is negative.
     Scroll(isize),
 }
 
@@ -48,15 +51,16 @@ pub(super) struct PodStream {
     output: Option<BoxStream<'static, PodOutput>>,
     input: Option<mpsc::Sender<ExecRequest>>,
     pub(super) terminal: Option<Box<vt100::Parser>>,
-    /// The end of the log.
+    /// The last [`KEPT_LOG_BYTES`] of the log.
     pub(super) log: VecDeque<u8>,
+    /// The log was opened again. The old text stays until new text arrives, so that the view does not flicker.
     is_log_outdated: bool,
-    /// Why nothing more comes.
+    /// Why the stream has ended, once it has.
     pub(super) end: Option<String>,
 }
 
 impl PodStream {
-    /// Reads the log again whenever it ends, since the container may start later, or once more.
+    /// Follows a container's log. It opens the log again whenever it ends, because the container may start or restart.
     pub(super) fn follow_log(session: &Session, route: &Route) -> Self {
         let session = session.clone();
         let route = route.clone();
@@ -120,7 +124,10 @@ impl PodStream {
                 self.log.extend(bytes);
                 self.log.drain(..self.log.len().saturating_sub(KEPT_LOG_BYTES));
             }
-            (Some(PodOutput::Ended(why)), _) => (self.end, self.input) = (Some(why), None),
+            (Some(PodOutput::Ended(why)), _) => {
+                self.end = Some(why);
+                self.input = None;
+            }
             (None, _) => self.output = None,
         }
     }
@@ -133,7 +140,7 @@ impl PodStream {
                 screen.set_scrollback(0);
                 ProcessInput::Stdin(keys.into())
             }
-            TerminalInput::Size(rows, columns) => {
+            TerminalInput::Size { rows, columns } => {
                 let rows = cells(rows);
                 let columns = cells(columns);
                 screen.set_size(rows, columns);
@@ -174,7 +181,7 @@ fn until_end(chunks: impl Stream<Item = Result<Bytes, Status>> + Unpin) -> impl 
     })
 }
 
-/// A height or a width that a screen can have.
+/// Limits a height or a width from the browser to what the emulated screen may have.
 fn cells(wanted: u16) -> NonZeroU16 {
     NonZeroU16::new(wanted.clamp(5, 400)).expect("at least 5")
 }

@@ -1,4 +1,4 @@
-//! Asks `why` about every object that people look after, on the watched objects.
+//! Finds the unhealthy objects and explains them as `xctl why` does, from the watches of the page.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use xebec_session::Session;
 use xebec_session::why::{STORAGE_KINDS, add_changes, explain_object, explain_with_logs};
 use xebec_why::{ClusterFacts, Explanation, HOST_OWNERS};
 
-use super::cluster_data::{Loaded, Objects, Unavailable};
-use super::frame::{Kind, LIVE, PageFrame, RECENT};
+use super::cluster_data::{Loaded, Unavailable};
+use super::frame::{Kind, KindList, LIVE, PageFrame, RECENT};
 
-/// Causes come before what they affect.
+/// The kinds that are checked, in the order in which problems are listed: causes before what they affect.
 const SUBJECT_KINDS: [&str; 12] = [
     "nodes",
     "persistentvolumeclaims",
@@ -34,9 +34,10 @@ const SUBJECT_KINDS: [&str; 12] = [
 ];
 const GATEWAY_KINDS: [&str; 2] =
     ["gateways.gateway.networking.k8s.io", "httproutes.gateway.networking.k8s.io"];
+/// The kinds that explanations read, but that are not checked themselves.
 const EVIDENCE_KINDS: [&str; 5] = ["configmaps", "secrets", "endpointslices", "ingressclasses", "events"];
 pub(super) const MAX_PROBLEMS: usize = 40;
-/// The log may be on a node that is gone.
+/// How long an explanation waits for logs and changes. A log may be on a node that does not answer.
 const DETAIL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long an explanation with its logs and changes is used.
 const DETAIL_LIFETIME: Duration = Duration::from_secs(5);
@@ -51,30 +52,35 @@ pub(super) struct Problem {
 
 /// The lists that the user may see.
 struct WatchedObjects {
-    subjects: Vec<(Kind, Objects)>,
-    evidence: Vec<(Kind, Objects)>,
+    subjects: Vec<KindList>,
+    evidence: Vec<KindList>,
 }
 
 /// The unhealthy objects among those that the user may list.
 pub(super) fn find(frame: &PageFrame<'_>, namespace: &str) -> Loaded<Arc<Vec<Problem>>> {
     let watched = WatchedObjects::load(frame, namespace)?;
     frame.poll(namespace, LIVE, |session, before| {
-        beside_rendering(survey(session.in_namespace(namespace), watched, before.unwrap_or_default()))
+        on_own_thread(survey(session.in_namespace(namespace), watched, before.unwrap_or_default()))
     })
 }
 
-/// What `xctl why` says of one object. That command lists a namespace anew each time, so the watches stand in.
+/// What `xctl why` says of one object. It reads the watches if they have the kind, because that command would list
+/// the namespace again at each poll.
 pub(super) fn explain(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loaded<Arc<Explanation>> {
     let is_watched =
         kind.custom.is_none() && SUBJECT_KINDS.iter().chain(&EVIDENCE_KINDS).any(|it| *it == kind.plural());
-    let watched = match is_watched.then(|| WatchedObjects::load(frame, object.namespace())) {
-        None | Some(Err(Unavailable::Absent(_))) => None,
-        Some(watched) => Some(watched?),
+    let watched = if is_watched {
+        match WatchedObjects::load(frame, object.namespace()) {
+            Err(Unavailable::Absent(_)) => None,
+            loaded => Some(loaded?),
+        }
+    } else {
+        None
     };
     frame.poll(object.uid(), RECENT, |session, _| {
         let session = Session { namespace_is_forced: true, ..session.in_namespace_of(object) };
         let object = object.clone();
-        beside_rendering(async move {
+        on_own_thread(async move {
             let Some(watched) = watched else { return explain_object(&session, kind, object.name()).await };
             let mut facts = watched.facts(&session);
             add_changes(&session, Some(kind), object.name(), &mut facts).await;
@@ -83,13 +89,14 @@ pub(super) fn explain(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loa
     })
 }
 
-/// Runs work that computes for long on a thread of its own.
-async fn beside_rendering<T: Send + 'static>(
+/// Runs a long computation on another thread, so that it does not delay rendering.
+async fn on_own_thread<T: Send + 'static>(
     work: impl Future<Output = Result<T>> + Send + 'static,
 ) -> Result<T> {
     tokio::task::spawn_blocking(|| Handle::current().block_on(work)).await?
 }
 
+/// Finds the problems, and adds logs and changes to those that `before` has not explained lately.
 async fn survey(
     session: Session,
     watched: WatchedObjects,
@@ -126,32 +133,30 @@ async fn add_details(session: &Session, facts: &ClusterFacts, problem: &mut Prob
 
 impl WatchedObjects {
     fn load(frame: &PageFrame<'_>, namespace: &str) -> Loaded<Self> {
-        let list = |word: &str| frame.kind(word).and_then(|kind| Ok((kind, frame.objects(kind, namespace)?)));
-        // All watches start before any is missed.
-        let [subjects, evidence] = [[&SUBJECT_KINDS[..], &GATEWAY_KINDS], [&EVIDENCE_KINDS, STORAGE_KINDS]]
-            .map(|words| {
-                let lists: Vec<_> = words.concat().into_iter().map(list).collect();
-                lists
-                    .into_iter()
-                    .filter(|list| !matches!(list, Err(Unavailable::Absent(_))))
-                    .collect::<Loaded<_>>()
-            });
-        // Without pods, nothing may be called well.
-        list("pods")?;
+        let load = |words: &[&str]| -> Loaded<Vec<KindList>> {
+            // Ask for every list before failing on one, so that all watches start at once.
+            let lists: Vec<_> = words.iter().map(|word| frame.list(word, namespace)).collect();
+            lists.into_iter().filter(|list| !matches!(list, Err(Unavailable::Absent(_)))).collect()
+        };
+        let subjects = load(&[&SUBJECT_KINDS[..], &GATEWAY_KINDS].concat());
+        let evidence = load(&[&EVIDENCE_KINDS, STORAGE_KINDS].concat());
+        // Pods are required: without them, finding no problem would prove nothing.
+        frame.list("pods", namespace)?;
         Ok(Self { subjects: subjects?, evidence: evidence? })
     }
 
     fn facts(&self, session: &Session) -> ClusterFacts {
         let mut facts = ClusterFacts::new((session.now)(), None);
-        for (kind, objects) in self.subjects.iter().chain(&self.evidence) {
+        for KindList { kind, objects } in self.subjects.iter().chain(&self.evidence) {
             facts.share_objects(kind.kind(), objects.clone());
         }
         let owners = facts
             .objects("ConfigMap")
-            .find(|it| (it.namespace(), it.name()) == ("kube-system", HOST_OWNERS))
+            .find(|it| it.namespace() == "kube-system" && it.name() == HOST_OWNERS)
             .cloned();
         facts.host_owners = owners.unwrap_or_default().into();
-        // The room on a node depends on the pods of all namespaces.
+        // With the pods of only one namespace, nodes would look emptier than they are. Leave them out, so that a pending
+        // pod gets no wrong explanation.
         if !session.namespace.is_empty() && facts.objects("Pod").any(|pod| pod::node_name(pod).is_none()) {
             facts.remove_kind("Node");
         }
@@ -160,10 +165,12 @@ impl WatchedObjects {
 
     fn problems(&self, facts: &ClusterFacts) -> Vec<Problem> {
         let all = || {
-            self.subjects.iter().flat_map(|(kind, objects)| objects.iter().map(move |object| (*kind, object)))
+            self.subjects
+                .iter()
+                .flat_map(|KindList { kind, objects }| objects.iter().map(move |object| (*kind, object)))
         };
         let uids: BTreeSet<&str> = all().map(|(_, object)| object.uid()).collect();
-        // Its owner speaks for it, and a ready pod needs no explanation.
+        // Skip an object whose owner is explained too, and a pod that is ready and has never restarted.
         let is_covered = |object: &Object| {
             object.controller_uid().is_some_and(|owner| uids.contains(owner))
                 || object.kind() == "Pod" && pod::is_ready(object) && pod::restart_count(object) == 0

@@ -1,11 +1,11 @@
-//! The URL of a view, which is all that selects it.
+//! The URL of a view. Nothing else selects what is shown, so every view can be reloaded and bookmarked.
 
 use std::collections::BTreeMap;
 
 use maud::Render;
 use xebec_kinds::resource::Resource;
 
-/// A path with parameters. An empty parameter is a missing one.
+/// A path with parameters. An empty parameter counts as missing.
 #[derive(Clone)]
 pub(super) struct Route {
     pub(super) view: String,
@@ -15,7 +15,7 @@ pub(super) struct Route {
 impl Route {
     pub(super) fn parse(url: &str) -> Self {
         let (path, query) = url.split_once('?').unwrap_or((url, ""));
-        // A link with this path must not lead to another host.
+        // Keep only letters: the path goes into links, where `//host` would lead to another site.
         let view = path.chars().filter(char::is_ascii_alphabetic).collect();
         Self { view, parameters: form_urlencoded::parse(query.as_bytes()).into_owned().collect() }
     }

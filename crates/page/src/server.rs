@@ -30,7 +30,7 @@ use super::route::Route;
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-/// An edited object, with room for its escapes.
+/// The largest message from the browser. An edited object must fit, escaped as a JSON string.
 const MAX_MESSAGE_BYTES: usize = 8 << 20;
 const GREETING_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -93,7 +93,7 @@ async fn require_own_origin(request: Request, next: Next) -> Result<Response, St
     if has_own_origin(request.headers()) { Ok(next.run(request).await) } else { Err(StatusCode::FORBIDDEN) }
 }
 
-/// None of these says anything about the cluster.
+/// Serves the static files. They need no key, because they hold no data of the cluster.
 async fn serve_file(uri: Uri) -> Response {
     let (media_type, content) = match uri.path() {
         "/page.js" => ("text/javascript", include_str!("assets/page.js")),

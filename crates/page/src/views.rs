@@ -1,4 +1,4 @@
-//! The views, one file each, and what stands around all of them.
+//! The views, one file each, and the header, menu and notices that all of them share.
 
 mod dialog;
 mod lanes;
@@ -22,14 +22,33 @@ use super::frame::{PageFrame, built_in};
 use super::live_page::{ActionOutcome, PageState};
 use super::route::Route;
 
-/// Each with its key.
-const MAIN_VIEWS: [(&str, &str, &str); 3] =
-    [("", "Overview", "o"), ("map", "Map", "m"), ("timeline", "Timeline", "t")];
-const MENU: [(&str, &[&str]); 4] = [
-    ("Workloads", &["Pods", "Deployments", "StatefulSets", "DaemonSets", "Jobs", "CronJobs"]),
-    ("Network", &["Services", "Ingresses"]),
-    ("Data", &["ConfigMaps", "Secrets", "PersistentVolumeClaims"]),
-    ("Cluster", &["Nodes", "Namespaces", "Events"]),
+/// An entry at the top of the menu.
+struct MainView {
+    view: &'static str,
+    label: &'static str,
+    shortcut: &'static str,
+}
+
+/// A heading of the menu, and the kinds that are listed under it.
+struct MenuGroup {
+    title: &'static str,
+    words: &'static [&'static str],
+}
+
+const MAIN_VIEWS: [MainView; 4] = [
+    MainView { view: "", label: "Overview", shortcut: "o" },
+    MainView { view: "map", label: "Map", shortcut: "m" },
+    MainView { view: "timeline", label: "Timeline", shortcut: "t" },
+    MainView { view: "kinds", label: "All kinds", shortcut: "a" },
+];
+const MENU: [MenuGroup; 4] = [
+    MenuGroup {
+        title: "Workloads",
+        words: &["Pods", "Deployments", "StatefulSets", "DaemonSets", "Jobs", "CronJobs"],
+    },
+    MenuGroup { title: "Network", words: &["Services", "Ingresses"] },
+    MenuGroup { title: "Data", words: &["ConfigMaps", "Secrets", "PersistentVolumeClaims"] },
+    MenuGroup { title: "Cluster", words: &["Nodes", "Namespaces", "Events"] },
 ];
 
 pub(super) fn page(frame: &PageFrame<'_>, state: &PageState) -> Markup {
@@ -98,17 +117,16 @@ fn menu(frame: &PageFrame<'_>) -> Markup {
     let listable = |word: &'static str| {
         let kind = frame.kind(word).ok()?;
         let namespace = frame.namespace().ok()?;
-        frame.may("list", kind, [namespace, "", ""]).then_some((word, kind))
+        frame.may_list(kind, namespace).then_some((word, kind))
     };
     html! {
         nav aria-label="Views" {
-            @for (view, label, key) in MAIN_VIEWS {
-                a href=(Route::new(view, chosen)) aria-current=[current(route.view == view)] data-shortcut=(key) { (label) kbd { (key) } }
+            @for MainView { view, label, shortcut } in MAIN_VIEWS {
+                a href=(Route::new(view, chosen)) aria-current=[current(route.view == view)] data-shortcut=(shortcut) { (label) kbd { (shortcut) } }
             }
-            a href=(Route::new("kinds", chosen)) aria-current=[current(route.view == "kinds")] data-shortcut="a" { "All kinds" kbd { "a" } }
-            @for (group, words) in MENU {
+            @for MenuGroup { title, words } in MENU {
                 @let kinds: Vec<_> = words.iter().copied().filter_map(listable).collect();
-                @if !kinds.is_empty() { p { (group) } }
+                @if !kinds.is_empty() { p { (title) } }
                 @for (word, kind) in kinds {
                     a href=(Route::list(kind, chosen)) aria-current=[current(route.get("kind") == kind.qualified_name())] { (word) }
                 }

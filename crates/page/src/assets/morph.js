@@ -1,7 +1,7 @@
-// Makes the page look like a new rendering. Nodes that stay keep their focus, their scrolling and what was typed.
+// Updates the page in place to a new rendering. Nodes that stay keep their focus, their scrolling and what was typed.
 
 /**
- * Nodes with the same identity stand for the same thing.
+ * The key by which a shown node is matched with one of the new rendering.
  * @param {Node} node
  * @returns {string}
  */
@@ -44,7 +44,7 @@ function morph(shown, wanted) {
     }
     morphChildren(shown, wanted);
   } else if (shown instanceof Text && wanted instanceof Text) {
-    // A selection in a growing log survives.
+    // Append to text that has only grown, so that the user's selection in a log survives.
     if (wanted.data.startsWith(shown.data)) shown.appendData(wanted.data.slice(shown.length));
     else shown.data = wanted.data;
   }

@@ -11,10 +11,11 @@ const page = /** @type {HTMLElement} */ (document.getElementById("page"));
 const trouble = /** @type {HTMLElement} */ (document.getElementById("trouble"));
 /** @type {WebSocket | undefined} */
 let socket;
-/** The next connection, after a loss or a pause in typing. */
+/** The timer that connects again, after a lost connection or a pause in typing. */
 let timer = 0;
 /**
- * The connection that has rendered the page, and its URL. A form of one view must not reach the next.
+ * The connection that has rendered the page, and its URL.
+ * Forms go only to this one, so that a form of one view never acts on the next.
  * @type {{socket?: WebSocket, url?: string}}
  */
 let shown = {};
@@ -56,10 +57,11 @@ function send(message) {
  * @returns {void}
  */
 function show(html) {
-  const [wanted, before] = [new DOMParser().parseFromString(html, "text/html").body, page.querySelector("main")];
+  const wanted = new DOMParser().parseFromString(html, "text/html").body;
+  const before = page.querySelector("main");
   const dialog = page.querySelector("dialog");
   if (dialog && !wanted.querySelector("dialog")) {
-    // Closing it gives the focus back.
+    // Close the dialog before it is removed, so that the browser restores the focus.
     dialog.close();
     if (wanted.querySelector(".notices .good")) askingForm?.reset();
   }
@@ -88,7 +90,7 @@ function mayLeave() {
 
 /**
  * @param {URL} url
- * @param {boolean} isRefinement It takes the place of the present view in the browser's history.
+ * @param {boolean} isRefinement Whether it replaces the present view in the browser's history.
  * @returns {void}
  */
 function navigate(url, isRefinement) {

@@ -1,6 +1,6 @@
 // Sends the keys and the size of the terminal. xctl emulates its screen.
 
-/** @typedef {{keys: string} | {size: [number, number]} | {scroll: number}} TerminalInput */
+/** @typedef {{keys: string} | {size: {rows: number, columns: number}} | {scroll: number}} TerminalInput */
 
 /** @type {Record<string, string>} */
 const KEYS = {
@@ -16,7 +16,7 @@ const KEYS = {
 const CURSOR_KEYS = { ArrowUp: "A", ArrowDown: "B", ArrowRight: "C", ArrowLeft: "D", Home: "H", End: "F" };
 
 /**
- * What a key sends, unless it types text or is the browser's.
+ * The control sequence of a key. Keys that type text and the browser's shortcuts have none.
  * @param {KeyboardEvent} event
  * @param {boolean} isApplicationCursor
  * @returns {string | undefined}
@@ -61,8 +61,10 @@ export function connectTerminal(send) {
   };
   new ResizeObserver(() => {
     const cell = field.getBoundingClientRect();
-    if (cell.width)
-      send({ size: [Math.floor(screen.clientHeight / cell.height), Math.floor(screen.clientWidth / cell.width)] });
+    if (!cell.width) return;
+    const rows = Math.floor(screen.clientHeight / cell.height);
+    const columns = Math.floor(screen.clientWidth / cell.width);
+    send({ size: { rows, columns } });
   }).observe(screen);
   field.focus();
 }

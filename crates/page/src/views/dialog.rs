@@ -1,4 +1,4 @@
-//! Shows what a write will do, and asks.
+//! The dialog that shows what a write will do, and asks for confirmation.
 
 use maud::{Markup, html};
 use similar::{ChangeTag, TextDiff};
@@ -11,33 +11,39 @@ use crate::frame::PageFrame;
 use crate::live_page::PageState;
 
 const CONTEXT_LINES: usize = 3;
-/// After this the diff gets coarser.
+/// How long to search for the smallest diff. After that, the diff is correct but longer.
 const DIFF_TIME: std::time::Duration = std::time::Duration::from_millis(200);
 
 pub(super) fn view(frame: &PageFrame<'_>, write: &PendingWrite, state: &PageState) -> Markup {
     let name = frame.route.get("name");
-    let (title, details, verb) = match write {
-        PendingWrite::Scale(replicas) => (
-            format!("Scale {name} to {replicas}?"),
-            html! { @if *replicas == 0 { p { "All its pods end." } } },
-            Some("Scale"),
-        ),
+    match write {
+        PendingWrite::Scale(replicas) => {
+            let details = html! { @if *replicas == 0 { p { "All its pods end." } } };
+            dialog(&format!("Scale {name} to {replicas}?"), details, Some("Scale"))
+        }
         PendingWrite::Restart => {
-            (format!("Restart {name}?"), html! { p { "A rollout replaces all its pods." } }, Some("Restart"))
+            let details = html! { p { "A rollout replaces all its pods." } };
+            dialog(&format!("Restart {name}?"), details, Some("Restart"))
         }
         PendingWrite::Edit { result, .. } => {
-            match (state.edited.as_deref().map(content).unwrap_or_default(), content(result)) {
-                (before, after) if before == after => ("This changes nothing".to_owned(), html! {}, None),
-                (before, after) => (format!("Save {name}?"), line_diff(&before, &after), Some("Save")),
+            let before = state.edited.as_deref().map(content).unwrap_or_default();
+            let after = content(result);
+            if before == after {
+                return dialog("This changes nothing", html! {}, None);
             }
+            dialog(&format!("Save {name}?"), line_diff(&before, &after), Some("Save"))
         }
-        PendingWrite::Undo(_, plan) if plan.steps.is_empty() => {
-            ("There is nothing to take back".to_owned(), steps(plan), None)
+        PendingWrite::Undo { plan, .. } if plan.steps.is_empty() => {
+            dialog("There is nothing to take back", steps(plan), None)
         }
-        PendingWrite::Undo(_, plan) => {
-            ("Go back to before this change?".to_owned(), steps(plan), Some("Take back"))
+        PendingWrite::Undo { plan, .. } => {
+            dialog("Go back to before this change?", steps(plan), Some("Take back"))
         }
-    };
+    }
+}
+
+/// `verb` is the label of the button that confirms. Without one, the user can only cancel.
+fn dialog(title: &str, details: Markup, verb: Option<&str>) -> Markup {
     html! {
         dialog aria-label=(title) {
             h2 { (title) }

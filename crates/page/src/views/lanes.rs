@@ -11,21 +11,34 @@ use xebec_model::object::metadata::LABELS;
 use xebec_model::{PodSpec, http_ingress_path, ingress, ingress_rule, pod, pod_template_spec, service};
 
 use crate::cluster_data::{Loaded, Objects};
-use crate::frame::{Kind, PageFrame, built_in};
+use crate::frame::{Kind, KindList, PageFrame, built_in};
 
 const OWNER_KINDS: [&str; 6] =
     ["deployments", "statefulsets", "daemonsets", "cronjobs", "jobs", "replicasets"];
 const ENTRY_KINDS: [&str; 3] =
     ["ingresses", "httproutes.gateway.networking.k8s.io", "grpcroutes.gateway.networking.k8s.io"];
-/// A pod, its ReplicaSet or Job, and the owner of that.
+/// The longest chain of owners that is followed: a pod, its ReplicaSet or Job, and the owner of that.
 const MAX_OWNER_DEPTH: usize = 3;
 
-pub(super) type KindObject<'a> = (Kind, &'a Object);
+/// An object with its kind.
+#[derive(Clone, Copy)]
+pub(super) struct KindObject<'a> {
+    pub(super) kind: Kind,
+    pub(super) object: &'a Object,
+}
 
+impl<'a> KindObject<'a> {
+    fn pod(object: &'a Object) -> Self {
+        Self { kind: built_in(pod::KIND), object }
+    }
+}
+
+/// One row of the map.
 #[derive(Default)]
 pub(super) struct Lane<'a> {
+    /// The Ingresses and routes through which requests enter.
     pub(super) entries: Vec<KindObject<'a>>,
-    /// An entry may name one that does not exist.
+    /// The names of the Services. They are not objects, because an entry may name one that does not exist.
     pub(super) services: Vec<&'a str>,
     pub(super) workload: Option<KindObject<'a>>,
     pub(super) pods: Vec<&'a Object>,
@@ -34,15 +47,14 @@ pub(super) struct Lane<'a> {
 /// What the user may list of a namespace.
 pub(super) struct NamespaceObjects {
     pods: Objects,
-    owners: Vec<(Kind, Objects)>,
-    entries: Vec<(Kind, Objects)>,
+    owners: Vec<KindList>,
+    entries: Vec<KindList>,
     pub(super) services: Option<Objects>,
 }
 
 impl NamespaceObjects {
     pub(super) fn load(frame: &PageFrame<'_>, namespace: &str) -> Loaded<Self> {
-        let load =
-            |word: &&str| frame.kind(word).and_then(|kind| Ok((kind, frame.objects(kind, namespace)?))).ok();
+        let load = |word: &&str| frame.list(word, namespace).ok();
         Ok(Self {
             owners: OWNER_KINDS.iter().filter_map(load).collect(),
             entries: ENTRY_KINDS.iter().filter_map(load).collect(),
@@ -54,11 +66,11 @@ impl NamespaceObjects {
     /// The pods that a Service selects, or that belong to another object.
     pub(super) fn pods_of(&self, object: &Object) -> Vec<&Object> {
         let owners = self.owners_by_uid();
-        let selector = selector(object).filter(|_| object.kind() == "Service");
+        let selector = if object.kind() == "Service" { selector(object) } else { None };
         let belongs = |pod: &&Object| match &selector {
             Some(selector) => selector.matches(pod),
-            None => lineage(&owners, (built_in(pod::KIND), pod))
-                .any(|(_, it)| it.controller_uid() == Some(object.uid())),
+            None => lineage(&owners, KindObject::pod(pod))
+                .any(|it| it.object.controller_uid() == Some(object.uid())),
         };
         self.pods.iter().map(AsRef::as_ref).filter(belongs).collect()
     }
@@ -66,7 +78,7 @@ impl NamespaceObjects {
     pub(super) fn lanes(&self) -> Vec<Lane<'_>> {
         let mut lanes = self.workload_lanes();
         let services = || self.services.iter().flatten();
-        // Each Service is under the first label that it asks for.
+        // Index the Services by the first label of their selector, so that a lane need not try all of them.
         let mut by_label = BTreeMap::<_, Vec<_>>::new();
         for (service, selector) in services().filter_map(|it| Some((it, selector(it)?))) {
             by_label
@@ -74,10 +86,10 @@ impl NamespaceObjects {
                 .or_default()
                 .push((service.name(), selector));
         }
-        let routes: Vec<_> = flatten(&self.entries).map(|entry| (entry, backends(entry.1))).collect();
+        let routes: Vec<_> = flatten(&self.entries).map(|entry| (entry, backends(entry.object))).collect();
         for lane in &mut lanes {
             let template =
-                lane.workload.and_then(|(kind, it)| Some(pod::template_field(kind.kind())?.get(it)));
+                lane.workload.and_then(|it| Some(pod::template_field(it.kind.kind())?.get(it.object)));
             let labels = match (lane.pods.first(), template) {
                 (Some(pod), _) => LABELS.get(pod),
                 (None, Some(template)) => pod_template_spec::metadata::LABELS.get(template),
@@ -89,6 +101,7 @@ impl NamespaceObjects {
                 .map(|(name, _)| *name)
                 .collect();
         }
+        // A Service that selects no workload gets a lane of its own.
         let placed: BTreeSet<&str> = lanes.iter().flat_map(|lane| lane.services.iter().copied()).collect();
         let named: BTreeSet<&str> = services()
             .map(|it| it.name())
@@ -100,6 +113,7 @@ impl NamespaceObjects {
                 routes.iter().filter(|(_, names)| lane.services.iter().any(|name| names.contains(name)));
             lane.entries = leading_here.map(|(entry, _)| *entry).collect();
         }
+        // Lanes with an entry come first, and those with only a Service last.
         lanes.sort_by_key(|lane| {
             (lane.entries.is_empty(), lane.entries.is_empty() && lane.workload.is_none(), lane.name())
         });
@@ -109,33 +123,34 @@ impl NamespaceObjects {
     fn workload_lanes(&self) -> Vec<Lane<'_>> {
         let owners = self.owners_by_uid();
         let mut lanes = BTreeMap::<&str, Lane<'_>>::new();
-        for (kind, object) in
-            flatten(&self.owners).chain(self.pods.iter().map(|pod| (built_in(pod::KIND), &**pod)))
-        {
-            let root = lineage(&owners, (kind, object)).last().unwrap_or((kind, object));
-            let lane =
-                lanes.entry(root.1.uid()).or_insert_with(|| Lane { workload: Some(root), ..Lane::default() });
-            lane.pods.extend((kind.kind() == "Pod").then_some(object));
+        for member in flatten(&self.owners).chain(self.pods.iter().map(|pod| KindObject::pod(pod))) {
+            let root = lineage(&owners, member).last().unwrap_or(member);
+            let lane = lanes
+                .entry(root.object.uid())
+                .or_insert_with(|| Lane { workload: Some(root), ..Lane::default() });
+            if member.kind.kind() == "Pod" {
+                lane.pods.push(member.object);
+            }
         }
         lanes.into_values().collect()
     }
 
     fn owners_by_uid(&self) -> BTreeMap<&str, KindObject<'_>> {
-        flatten(&self.owners).map(|owner| (owner.1.uid(), owner)).collect()
+        flatten(&self.owners).map(|owner| (owner.object.uid(), owner)).collect()
     }
 }
 
 impl<'a> Lane<'a> {
     pub(super) fn name(&self) -> &'a str {
         self.workload
-            .map(|(_, workload)| workload.name())
+            .map(|workload| workload.object.name())
             .or(self.services.first().copied())
             .unwrap_or_default()
     }
 }
 
 /// The spec of a pod, or of the pods of a workload.
-pub(super) fn pod_spec<'a>((kind, object): KindObject<'a>) -> Option<&'a PodSpec> {
+pub(super) fn pod_spec<'a>(KindObject { kind, object }: KindObject<'a>) -> Option<&'a PodSpec> {
     match kind.built_in_kind()? {
         "Pod" => Some(pod::SPEC.get(object)),
         other => Some(pod_template_spec::SPEC.get(pod::template_field(other)?.get(object))),
@@ -158,6 +173,7 @@ pub(super) fn entry_details(entry: &Object, services: &[&str]) -> Vec<String> {
         .collect()
 }
 
+/// The names of the Services in its own namespace that an entry leads to.
 fn backends(entry: &Object) -> BTreeSet<&str> {
     let references = spec_items(entry, "rules").filter_map(|rule| rule["backendRefs"].as_array()).flatten();
     let is_local_service = |it: &&Value| {
@@ -176,13 +192,12 @@ fn spec_items<'a>(object: &'a Object, field: &str) -> std::slice::Iter<'a, Value
 }
 
 fn selector(service: &Object) -> Option<LabelSelector> {
-    Some(service::spec::SELECTOR.get(service))
-        .filter(|pairs| !pairs.is_empty())
-        .map(LabelSelector::from_pairs)
+    let pairs = service::spec::SELECTOR.get(service);
+    if pairs.is_empty() { None } else { Some(LabelSelector::from_pairs(pairs)) }
 }
 
-fn flatten(lists: &[(Kind, Objects)]) -> impl Iterator<Item = KindObject<'_>> {
-    lists.iter().flat_map(|(kind, objects)| objects.iter().map(|object| (*kind, &**object)))
+fn flatten(lists: &[KindList]) -> impl Iterator<Item = KindObject<'_>> {
+    lists.iter().flat_map(|list| list.objects.iter().map(|object| KindObject { kind: list.kind, object }))
 }
 
 /// An object, and its known owners from the nearest on.
@@ -190,6 +205,6 @@ fn lineage<'a>(
     owners: &BTreeMap<&'a str, KindObject<'a>>,
     first: KindObject<'a>,
 ) -> impl Iterator<Item = KindObject<'a>> {
-    std::iter::successors(Some(first), |(_, object)| owners.get(object.controller_uid()?).copied())
+    std::iter::successors(Some(first), |it| owners.get(it.object.controller_uid()?).copied())
         .take(MAX_OWNER_DEPTH)
 }

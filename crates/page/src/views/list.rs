@@ -23,7 +23,7 @@ pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
         |object| table_view::cells(kind, object, true, true, frame.seconds()).join(" ") + &label_text(object);
     let objects: Vec<&Object> =
         all.iter().map(AsRef::as_ref).filter(|object| passes_filter(frame, || text(object))).collect();
-    // The plural, with the capitals of the kind.
+    // The title is the plural with the capitals of the kind: `NetworkPolicy` and `networkpolicies` give `NetworkPolicies`.
     let shared =
         kind.kind().bytes().zip(kind.plural().bytes()).take_while(|(a, b)| a.eq_ignore_ascii_case(b)).count();
     let title: String = kind.kind().chars().take(shared).chain(kind.plural().chars().skip(shared)).collect();
@@ -101,7 +101,7 @@ pub(super) fn pager(frame: &PageFrame<'_>, total: usize, size: usize) -> Markup 
 pub(super) fn kinds(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     let mut groups = BTreeMap::<_, BTreeMap<_, Kind>>::new();
-    for kind in frame.all_kinds()?.into_iter().filter(|kind| frame.may("list", kind, [namespace, "", ""])) {
+    for kind in frame.all_kinds()?.into_iter().filter(|kind| frame.may_list(kind, namespace)) {
         if passes_filter(frame, || {
             format!("{} {} {}", kind.kind(), kind.qualified_name(), kind.short_names().join(" "))
         }) {

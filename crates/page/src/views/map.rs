@@ -26,12 +26,15 @@ struct NamespaceMap<'a> {
     objects: &'a NamespaceObjects,
     nodes: Objects,
     problems: &'a [Problem],
-    /// Whatever is not among the problems is healthy.
+    /// The list of problems is complete, so an object that is not in it is healthy.
     knows_all_problems: bool,
 }
 
 pub(super) fn namespace<'a>(frame: &PageFrame<'a>) -> &'a str {
-    Some(frame.route.get("ns")).filter(|name| !name.is_empty()).unwrap_or(frame.home_namespace())
+    match frame.route.get("ns") {
+        "" => frame.home_namespace(),
+        chosen => chosen,
+    }
 }
 
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
@@ -59,8 +62,8 @@ impl NamespaceMap<'_> {
         let ready = lane.pods.iter().filter(|pod| Tone::of_pod(pod) == Tone::Good).count();
         let active = lane.pods.iter().filter(|pod| pod::is_active(pod)).count();
         html! {
-            div.lane data-key=(lane.workload.map_or(lane.name(), |(_, it)| it.uid())) data-name=(lane.name()) {
-                div.stage { @for entry in &lane.entries { (self.station(*entry, &entry_details(entry.1, &lane.services).join(" · "), true)) } }
+            div.lane data-key=(lane.workload.map_or(lane.name(), |it| it.object.uid())) data-name=(lane.name()) {
+                div.stage { @for entry in &lane.entries { (self.station(*entry, &entry_details(entry.object, &lane.services).join(" · "), true)) } }
                 div.stage { @for name in &lane.services { (self.service(name)) } }
                 div.stage { @if let Some(workload) = lane.workload {
                     (self.station(workload, &if active == 0 { "no pods".to_owned() } else { format!("{ready} of {active} ready") }, active > 0 && ready == active))
@@ -71,10 +74,13 @@ impl NamespaceMap<'_> {
         }
     }
 
-    fn station(&self, (kind, object): KindObject<'_>, detail: &str, looks_well: bool) -> Markup {
+    /// The box of one object in a lane.
+    fn station(&self, KindObject { kind, object }: KindObject<'_>, detail: &str, looks_well: bool) -> Markup {
         let problem = self.problems.iter().find(|problem| problem.object.uid() == object.uid());
-        let tone = if problem.is_some() || looks_well && self.knows_all_problems {
-            Tone::good_if(problem.is_none())
+        let tone = if problem.is_some() {
+            Tone::Bad
+        } else if looks_well && self.knows_all_problems {
+            Tone::Good
         } else {
             Tone::Idle
         };
@@ -96,14 +102,18 @@ impl NamespaceMap<'_> {
         };
         let ports: Vec<_> =
             service::spec::PORTS.get(found).map(|port| service_port::PORT.get(port).to_string()).collect();
-        self.station((kind, found), &ports.join(", "), true)
+        self.station(KindObject { kind, object: found }, &ports.join(", "), true)
     }
 
+    /// The pods of a lane, grouped by their nodes.
     fn hosts(&self, pods: &[&Object]) -> Markup {
-        let columns = self.nodes.iter().filter(|_| self.nodes.len() <= MAX_NODE_COLUMNS);
-        let mut by_node: BTreeMap<_, Vec<&Object>> =
-            columns.map(|node| (Some(node.name()), Vec::new())).collect();
-        pods.iter().for_each(|pod| by_node.entry(pod::node_name(pod)).or_default().push(pod));
+        let mut by_node = BTreeMap::<_, Vec<&Object>>::new();
+        if self.nodes.len() <= MAX_NODE_COLUMNS {
+            by_node.extend(self.nodes.iter().map(|node| (Some(node.name()), Vec::new())));
+        }
+        for pod in pods {
+            by_node.entry(pod::node_name(pod)).or_default().push(pod);
+        }
         if by_node.len() > MAX_NODES_OF_LANE {
             return html! { div.host { small { (count(by_node.len(), "node")) } (pod_squares(pods, 3 * MAX_PODS_OF_NODE)) } };
         }
@@ -119,11 +129,13 @@ impl NamespaceMap<'_> {
 
 /// The claims, ConfigMaps and Secrets of a pod or a workload.
 pub(super) fn configuration(frame: &PageFrame<'_>, workload: KindObject<'_>, pods: &[&Object]) -> Markup {
-    // Only the pods of a StatefulSet name its claims.
-    let with_claims = pods.iter().filter(|_| workload.0.kind() == "StatefulSet").take(MAX_PODS_OF_NODE);
-    let specs = pod_spec(workload).into_iter().chain(with_claims.map(|it| pod::SPEC.get(it)));
-    let references: Vec<_> = specs.flat_map(xebec_why::spec_references).collect();
-    let namespace = workload.1.namespace();
+    let mut specs = Vec::from_iter(pod_spec(workload));
+    // The claims of a StatefulSet are named in its pods, not in its template.
+    if workload.kind.kind() == "StatefulSet" {
+        specs.extend(pods.iter().take(MAX_PODS_OF_NODE).map(|it| pod::SPEC.get(it)));
+    }
+    let references: Vec<_> = specs.into_iter().flat_map(xebec_why::spec_references).collect();
+    let namespace = workload.object.namespace();
     let references = references.iter().map(|it| (it.kind, it.name, it.optional));
     html! { div.chips { @for (word, name, is_optional) in references.collect::<BTreeSet<_>>() { @if let Ok(kind) = frame.kind(word) {
         @let is_missing = !is_optional && frame.lacks(kind, namespace, name);

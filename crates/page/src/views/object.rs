@@ -11,18 +11,20 @@ use super::widgets::{current, link_to, or_reason, post_button, sentence};
 use super::{list, pod_tabs, summary};
 use crate::actions::editable_text;
 use crate::cluster_data::{Loaded, Unavailable};
-use crate::frame::{Kind, PageFrame, built_in};
+use crate::frame::{AccessScope, Kind, PageFrame, built_in};
 use crate::live_page::PageState;
 use crate::route::Route;
 
 pub(super) fn view(frame: &PageFrame<'_>, state: &PageState) -> Loaded<Markup> {
     let route = frame.route;
     let kind = frame.kind(frame.route.get("kind"))?;
-    let [namespace, name, tab] = ["ns", "name", "tab"].map(|it| route.get(it));
+    let namespace = route.get("ns");
+    let name = route.get("name");
+    let tab = route.get("tab");
     let subject = frame.subject();
     let history = || timeline::changes(frame, Some(kind), namespace, CHANGES_PER_PAGE);
-    // The user's text outlasts the object and the masters.
-    let object = subject.as_ref().ok().map(|(_, object)| object).or(state.edited.as_ref());
+    // The editor stays open if the object is deleted or no master answers, so that the user's text is not lost.
+    let object = subject.as_ref().ok().map(|subject| &subject.object).or(state.edited.as_ref());
     let content = match (tab, object) {
         (_, None) if matches!(subject, Err(Unavailable::Loading)) => Err(Unavailable::Loading),
         ("history", _) | (_, None) => history(),
@@ -47,25 +49,35 @@ pub(super) fn view(frame: &PageFrame<'_>, state: &PageState) -> Loaded<Markup> {
     })
 }
 
+struct Tab {
+    name: &'static str,
+    label: &'static str,
+    is_offered: bool,
+}
+
 fn tabs(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
-    let may = |verb, part| frame.may(verb, kind, [object.namespace(), object.name(), part]);
+    let may = |verb, part| frame.may(verb, kind, AccessScope::of(object, part));
     let is_pod = kind.built_in_kind() == Some("Pod");
     let tabs = [
-        ("", "Summary", true),
-        ("logs", "Logs", is_pod && may("get", "log")),
-        ("terminal", "Terminal", is_pod && may("create", "exec")),
-        ("events", "Events", frame.may("list", built_in(event::KIND), [object.namespace(), "", ""])),
-        ("history", "History", true),
-        ("yaml", "YAML", true),
-        ("edit", "Edit", may("update", "")),
+        Tab { name: "", label: "Summary", is_offered: true },
+        Tab { name: "logs", label: "Logs", is_offered: is_pod && may("get", "log") },
+        Tab { name: "terminal", label: "Terminal", is_offered: is_pod && may("create", "exec") },
+        Tab {
+            name: "events",
+            label: "Events",
+            is_offered: frame.may_list(built_in(event::KIND), object.namespace()),
+        },
+        Tab { name: "history", label: "History", is_offered: true },
+        Tab { name: "yaml", label: "YAML", is_offered: true },
+        Tab { name: "edit", label: "Edit", is_offered: may("update", "") },
     ];
-    html! { div.tabs { @for (key, (tab, label, _)) in (1..).zip(tabs.into_iter().filter(|(.., is_offered)| *is_offered)) {
-        a href=(link_to(kind, object).with("tab", tab)) aria-current=[current(frame.route.get("tab") == tab)] data-shortcut=(key) { (label) }
+    html! { div.tabs { @for (key, tab) in (1..).zip(tabs.into_iter().filter(|tab| tab.is_offered)) {
+        a href=(link_to(kind, object).with("tab", tab.name)) aria-current=[current(frame.route.get("tab") == tab.name)] data-shortcut=(key) { (tab.label) }
     } } }
 }
 
 fn buttons(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
-    let may_patch = |part| frame.may("patch", kind, [object.namespace(), object.name(), part]);
+    let may_patch = |part| frame.may("patch", kind, AccessScope::of(object, part));
     let rolls_out = matches!(kind.built_in_kind(), Some("Deployment" | "StatefulSet" | "DaemonSet"))
         && !deployment::spec::PAUSED.get(object);
     let replicas = workload::spec::REPLICAS.find(object);
@@ -98,7 +110,7 @@ fn editor(object: &Object) -> Markup {
 fn events(frame: &PageFrame<'_>, object: &Object) -> Loaded<Markup> {
     let all = frame.objects(built_in(event::KIND), object.namespace())?;
     let is_about = |it: &&Object| {
-        (involved_object::KIND.get(it), involved_object::NAME.get(it)) == (object.kind(), object.name())
+        involved_object::KIND.get(it) == object.kind() && involved_object::NAME.get(it) == object.name()
     };
     Ok(list::table(
         frame,

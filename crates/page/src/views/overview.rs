@@ -19,6 +19,18 @@ const MAX_NODES: usize = 24;
 const MAX_PODS_OF_NODE: usize = 56;
 const RECENT_CHANGES: u64 = 5;
 
+/// The headline of the page.
+struct Verdict {
+    tone: Tone,
+    text: String,
+}
+
+impl Verdict {
+    fn new(tone: Tone, text: impl Into<String>) -> Self {
+        Self { tone, text: text.into() }
+    }
+}
+
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     let masters = frame.poll("", LIVE, |session, _| async move { fetch_status(&session).await });
@@ -27,23 +39,25 @@ pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let groups = group_by_cause(problems.as_deref().map_or(&[], Vec::as_slice));
     let pods = frame.objects(built_in(pod::KIND), namespace).unwrap_or_default();
     let nodes = frame.objects(built_in(node::KIND), "");
-    let (tone, verdict) = match (&problems, groups.len() + usize::from(trouble.is_some())) {
-        _ if matches!(frame.user(), Err(Unavailable::Failed(_))) => {
-            (Tone::Bad, "The cluster does not answer".to_owned())
+    let number = groups.len() + usize::from(trouble.is_some());
+    let verdict = if matches!(frame.user(), Err(Unavailable::Failed(_))) {
+        Verdict::new(Tone::Bad, "The cluster does not answer")
+    } else if problems.as_ref().is_ok_and(|all| all.len() == MAX_PROBLEMS) {
+        Verdict::new(Tone::Bad, format!("At least {}", count(number, "problem")))
+    } else if number > 0 {
+        Verdict::new(Tone::Bad, count(number, "problem"))
+    } else {
+        match &problems {
+            Err(Unavailable::Loading) => Verdict::new(Tone::Idle, "Looking…"),
+            Err(Unavailable::Absent(why) | Unavailable::Failed(why)) => Verdict::new(Tone::Idle, why),
+            Ok(_) if masters.is_err() => Verdict::new(Tone::Idle, "Asking the masters…"),
+            Ok(_) => Verdict::new(Tone::Good, "Everything is well"),
         }
-        (Err(Unavailable::Loading), 0) => (Tone::Idle, "Looking…".to_owned()),
-        (Err(Unavailable::Absent(why) | Unavailable::Failed(why)), 0) => (Tone::Idle, why.clone()),
-        (_, 0) if masters.is_err() => (Tone::Idle, "Asking the masters…".to_owned()),
-        (_, 0) => (Tone::Good, "Everything is well".to_owned()),
-        (Ok(all), number) if all.len() == MAX_PROBLEMS => {
-            (Tone::Bad, format!("At least {}", count(number, "problem")))
-        }
-        (_, number) => (Tone::Bad, count(number, "problem")),
     };
     let active = pods.iter().filter(|pod| pod::is_active(pod));
     Ok(html! {
-        div.verdict.(tone) {
-            h1 { (verdict) @if !namespace.is_empty() && tone != Tone::Idle { " in " (namespace) } }
+        div.verdict.(verdict.tone) {
+            h1 { (verdict.text) @if !namespace.is_empty() && verdict.tone != Tone::Idle { " in " (namespace) } }
             p {
                 (active.clone().filter(|pod| pod::is_ready(pod)).count()) " of " (count(active.count(), "pod")) " ready"
                 @if let Ok(nodes) = &nodes { " · " (nodes.iter().filter(|it| is_ready(it)).count()) " of " (count(nodes.len(), "node")) " ready" }
@@ -66,7 +80,7 @@ pub(super) fn is_ready(node: &Object) -> bool {
     condition::is_true(node, "Ready")
 }
 
-/// An explanation begins with its root cause, which several objects may share.
+/// Groups the problems that have the same root cause, which is the first reason of an explanation.
 fn group_by_cause(problems: &[Problem]) -> Vec<Vec<&Problem>> {
     let mut groups: Vec<Vec<&Problem>> = Vec::new();
     for problem in problems {

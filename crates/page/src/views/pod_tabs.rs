@@ -31,7 +31,7 @@ pub(super) fn log(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) -> Ma
     }
 }
 
-/// A link alone starts no process, since any page can lead the browser to one.
+/// The terminal tab. Only its button starts a process, not its URL, because any site can send the browser to a URL.
 pub(super) fn terminal(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) -> Markup {
     let is_running = stream.terminal.is_some() && stream.end.is_none();
     html! {
@@ -43,7 +43,8 @@ pub(super) fn terminal(frame: &PageFrame<'_>, pod: &Object, stream: &PodStream) 
         }
         div.console.terminal {
             @if let Some(screen) = stream.terminal.as_ref().map(|terminal| terminal.screen()) {
-                pre { @for row in 0..screen.size().0.get() { div { (screen_row(screen, row)) } } }
+                @let (rows, _) = screen.size();
+                pre { @for row in 0..rows.get() { div { (screen_row(screen, row)) } } }
                 @if is_running {
                     textarea aria-label="Terminal" autocapitalize="off" spellcheck="false"
                         data-application-cursor[screen.application_cursor()] data-bracketed-paste[screen.bracketed_paste()] {}
@@ -61,20 +62,28 @@ fn containers(frame: &PageFrame<'_>, pod: &Object) -> Markup {
     } }
 }
 
-fn screen_row(screen: &Screen, row: u16) -> Markup {
-    let cursor = (!screen.hide_cursor() && screen.scrollback() == 0).then(|| screen.cursor_position());
-    let cells = (0..screen.size().1.get()).filter_map(|column| {
-        let cell = screen.cell(row, column).filter(|cell| !cell.is_wide_continuation())?;
-        Some((
-            classes(cell, cursor == Some((row, column))),
-            if cell.has_contents() { cell.contents() } else { " " },
-        ))
-    });
-    let cells: Vec<_> = cells.collect();
-    html! { @for run in cells.chunk_by(|one, next| one.0 == next.0) { span class=(run[0].0) { @for (_, text) in run { (text) } } } }
+struct StyledCell<'a> {
+    classes: String,
+    text: &'a str,
 }
 
-/// The policy of the page forbids inline styles, so only the eight basic colours are shown.
+fn screen_row(screen: &Screen, row: u16) -> Markup {
+    let cursor = (!screen.hide_cursor() && screen.scrollback() == 0).then(|| screen.cursor_position());
+    let (_, columns) = screen.size();
+    let cells = (0..columns.get()).filter_map(|column| {
+        let cell = screen.cell(row, column).filter(|cell| !cell.is_wide_continuation())?;
+        Some(StyledCell {
+            classes: classes(cell, cursor == Some((row, column))),
+            text: if cell.has_contents() { cell.contents() } else { " " },
+        })
+    });
+    let cells: Vec<_> = cells.collect();
+    let runs = cells.chunk_by(|one, next| one.classes == next.classes);
+    html! { @for run in runs { span class=(run[0].classes) { @for cell in run { (cell.text) } } } }
+}
+
+/// The CSS classes of a cell. Only the eight basic colours have one; others would need inline styles, which the
+/// content security policy forbids.
 fn classes(cell: &Cell, is_cursor: bool) -> String {
     let colour = |prefix: &str, colour| {
         if let Color::Idx(index @ ..16) = colour { format!("{prefix}{} ", index % 8) } else { String::new() }

@@ -15,8 +15,7 @@ use crate::frame::{Kind, PageFrame, STABLE};
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     let wanted = frame.route.get("q").trim();
-    let is_searched =
-        |kind: &Kind| kind.built_in_kind() != Some("Event") && frame.may("list", kind, [namespace, "", ""]);
+    let is_searched = |kind: &Kind| kind.built_in_kind() != Some("Event") && frame.may_list(kind, namespace);
     let load = |kind: Kind| {
         let key = format!("{} {namespace}", kind.qualified_name());
         Some((

@@ -1,4 +1,4 @@
-//! The first tab of an object: how it is and why, what it uses, and its pods.
+//! The first tab of an object: its health and the reason for it, what it uses, and its pods.
 
 use maud::{Markup, html};
 use xebec_api::excerpt::shorten;
@@ -7,7 +7,7 @@ use xebec_kinds::table_view;
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::{config_map, owner_reference, pod};
 
-use super::lanes::{NamespaceObjects, pod_spec};
+use super::lanes::{KindObject, NamespaceObjects, pod_spec};
 use super::widgets::{Tone, or_reason, sentence};
 use super::{list, map, usage};
 use crate::cluster_data::Loaded;
@@ -34,7 +34,8 @@ pub(super) fn view(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup
             } }
             div.chips {
                 @for owner in OWNER_REFERENCES.get(object) {
-                    @let [word, name] = [owner_reference::KIND, owner_reference::NAME].map(|field| field.get(owner));
+                    @let word = owner_reference::KIND.get(owner);
+                    @let name = owner_reference::NAME.get(owner);
                     @let link = |it: Kind| Route::object(it, if it.namespaced { object.namespace() } else { "" }, name);
                     a href=[frame.kind(word).ok().map(link)] { small { "Owner " } (word) " " (name) }
                 }
@@ -42,7 +43,7 @@ pub(super) fn view(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup
                     a href=(Route::new("search", object.namespace()).with("q", format!("{key}={value}"))) { small { (key) "=" } (value) }
                 }
             }
-            (map::configuration(frame, (kind, object), &[]))
+            (map::configuration(frame, KindObject { kind, object }, &[]))
         }
         (or_reason(details(frame, kind, object)))
     }
@@ -61,7 +62,7 @@ fn details(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loaded<Markup>
         "ConfigMap" => html! { @for (key, value) in config_map::DATA.get(object) {
             h2 { (key) } pre.card { (shorten(value.to_owned(), MAX_VALUE_BYTES)) }
         } },
-        other if other == "Service" || pod_spec((kind, object)).is_some() => {
+        other if other == "Service" || pod_spec(KindObject { kind, object }).is_some() => {
             let objects = NamespaceObjects::load(frame, object.namespace())?;
             let pods = objects.pods_of(object);
             html! { @if !pods.is_empty() { (plots(&pods)) } (table(pods)) }

@@ -6,7 +6,7 @@ use xebec_rpc::v1::HistoryRequest;
 
 use super::widgets::{Tone, field_diff, or_reason};
 use crate::cluster_data::Loaded;
-use crate::frame::{Kind, LIVE, PageFrame};
+use crate::frame::{AccessScope, Kind, LIVE, PageFrame};
 use crate::route::Route;
 
 pub(super) const CHANGES_PER_PAGE: u64 = 50;
@@ -19,14 +19,14 @@ pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     })
 }
 
-/// With a kind, the changes of the view's object.
+/// Lists the changes of a namespace or, with a `kind`, those of the object that the route names.
 pub(super) fn changes(
     frame: &PageFrame<'_>,
     kind: Option<Kind>,
     namespace: &str,
     limit: u64,
 ) -> Loaded<Markup> {
-    let name = kind.map_or("", |_| frame.route.get("name"));
+    let name = if kind.is_some() { frame.route.get("name") } else { "" };
     let before = frame.route.get("before").parse().unwrap_or(0);
     let key = format!("{:?}", (kind.map(|it| it.qualified_name()), namespace, name, limit, before));
     let list = frame.poll(&key, LIVE, |session, _| {
@@ -51,10 +51,24 @@ pub(super) fn tone(action: WriteAction) -> Tone {
     }
 }
 
+/// What a button takes back: one object, or a whole namespace.
+struct UndoTarget<'a> {
+    kind: &'a str,
+    namespace: &'a str,
+    name: &'a str,
+}
+
+impl<'a> UndoTarget<'a> {
+    fn all_in(namespace: &'a str) -> Self {
+        Self { kind: "", namespace, name: "" }
+    }
+}
+
 fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
     let ObjectName { group, resource, namespace, name, .. } = &change.target;
     let kind = frame.kind(format!("{resource}.{group}").trim_end_matches('.')).ok();
     let time = change.time.to_zoned(frame.now.time_zone().clone());
+    // The permission that an undo needs. The page offers none for a creation.
     let verb = match change.action {
         WriteAction::Create => None,
         WriteAction::Update => Some("update"),
@@ -62,9 +76,10 @@ fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
     };
     let can_undo = |kind: &Kind| {
         kind.built_in_kind() != Some("Secret")
-            && verb.is_some_and(|verb| frame.may(verb, kind, [namespace, name, ""]))
+            && verb
+                .is_some_and(|verb| frame.may(verb, kind, AccessScope { namespace, name, subresource: "" }))
     };
-    let undo = |label: &str, class: &str, [kind, namespace, name]: [&str; 3]| {
+    let undo = |label: &str, class: &str, UndoTarget { kind, namespace, name }: UndoTarget<'_>| {
         html! { form data-action="undo" {
             @for (field, value) in [("kind", kind), ("ns", namespace), ("name", name), ("to", &(change.revision - 1).to_string())] {
                 input type="hidden" name=(field) value=(value);
@@ -88,9 +103,11 @@ fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
                 (field_diff(&change.diff))
             }
             div.row { @if let Some(kind) = kind.filter(can_undo) {
-                @if kind.built_in_kind() == Some("Namespace") && change.action == WriteAction::Delete { (undo("Undo", "", ["", name, ""])) } @else {
-                    @if frame.route.view == "timeline" && kind.namespaced { (undo("Undo all from here", "quiet", ["", namespace, ""])) }
-                    (undo("Undo", "", [&kind.qualified_name(), namespace, name]))
+                @if kind.built_in_kind() == Some("Namespace") && change.action == WriteAction::Delete {
+                    (undo("Undo", "", UndoTarget::all_in(name)))
+                } @else {
+                    @if frame.route.view == "timeline" && kind.namespaced { (undo("Undo all from here", "quiet", UndoTarget::all_in(namespace))) }
+                    (undo("Undo", "", UndoTarget { kind: &kind.qualified_name(), namespace, name }))
                 }
             } }
         }

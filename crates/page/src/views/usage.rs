@@ -15,17 +15,38 @@ use crate::frame::{PageFrame, RECENT};
 const KEPT_SECONDS: i64 = 15 * 60;
 const MIN_PLOTTED_SECONDS: i64 = 30;
 
-/// Each with its name in a node's status, and the format of an amount.
-const MEASURES: [(&str, &str, AmountFormat); 2] =
-    [("CPU", "cpu", format_cores), ("Memory", "memory", format_bytes)];
+const MEASURES: [Measure; 2] = [
+    Measure { label: "CPU", resource: "cpu", amount: |it| it.cores, format: format_cores },
+    Measure { label: "Memory", resource: "memory", amount: |it| it.bytes, format: format_bytes },
+];
 
-type AmountFormat = fn(f64) -> String;
-/// Cores and bytes.
-type Amounts = [f64; 2];
+/// What a meter or a plot shows.
+struct Measure {
+    label: &'static str,
+    /// Its name in a node's status.
+    resource: &'static str,
+    amount: fn(Amounts) -> f64,
+    format: fn(f64) -> String,
+}
 
-/// The amounts by name, at each second of a measurement.
+#[derive(Clone, Copy, Default)]
+struct Amounts {
+    cores: f64,
+    bytes: f64,
+}
+
+#[derive(Clone)]
+struct Measurement {
+    /// The time in Unix seconds.
+    second: i64,
+    by_name: Arc<BTreeMap<String, Amounts>>,
+}
+
+/// The recent measurements, the oldest first.
 #[derive(Clone, Default)]
-pub(super) struct UsageSeries(VecDeque<(i64, Arc<BTreeMap<String, Amounts>>)>);
+pub(super) struct UsageSeries {
+    measurements: VecDeque<Measurement>,
+}
 
 pub(super) fn of_nodes(frame: &PageFrame<'_>) -> Loaded<Arc<UsageSeries>> {
     frame.poll("", RECENT, |session, before| async move {
@@ -40,12 +61,12 @@ pub(super) fn of_nodes(frame: &PageFrame<'_>) -> Loaded<Arc<UsageSeries>> {
     })
 }
 
-/// The sum of these pods, under the name `""`. `owner` names the series.
+/// The usage of these pods together, under the name `""`. The series belongs to `owner`, so it outlasts single pods.
 pub(super) fn of_pods(frame: &PageFrame<'_>, owner: &Object, pods: &[&Object]) -> Loaded<Arc<UsageSeries>> {
     frame.poll(owner.uid(), RECENT, |session, before| {
         let names: BTreeSet<String> = pods.iter().map(|pod| pod.name().to_owned()).collect();
-        let name = names.first().filter(|_| names.len() == 1).cloned().unwrap_or_default();
-        // The masters ask only the nodes of the selected pods.
+        let name = if let [only] = pods { only.name().to_owned() } else { String::new() };
+        // Select by the labels that all these pods share, so that the masters need not ask every node.
         let labels = pods.iter().take(1).flat_map(|pod| pod.labels());
         let shared = labels.filter(|label| pods.iter().all(|pod| pod.labels().any(|other| other == *label)));
         let label_selector =
@@ -71,23 +92,23 @@ impl UsageSeries {
         let mut series = Arc::unwrap_or_clone(before.unwrap_or_default());
         let mut sums = BTreeMap::<_, Amounts>::new();
         for (name, usage) in measured.filter_map(|(name, usage)| Some((name, usage?))) {
-            let [cores, bytes] = sums.entry(name).or_default();
-            *cores += usage.cpu_nanocores as f64 / 1e9;
-            *bytes += usage.memory_working_set_bytes as f64;
+            let sum = sums.entry(name).or_default();
+            sum.cores += usage.cpu_nanocores as f64 / 1e9;
+            sum.bytes += usage.memory_working_set_bytes as f64;
         }
-        series.0.retain(|(second, _)| now - second < KEPT_SECONDS);
-        series.0.push_back((now, sums.into()));
+        series.measurements.retain(|it| now - it.second < KEPT_SECONDS);
+        series.measurements.push_back(Measurement { second: now, by_name: sums.into() });
         series
     }
 
     fn latest(&self, name: &str) -> Option<Amounts> {
-        self.0.back()?.1.get(name).copied()
+        self.measurements.back()?.by_name.get(name).copied()
     }
 
     pub(super) fn meters(&self, node: &Object) -> Markup {
-        html! { div.meters { @for (index, (label, resource, format)) in MEASURES.into_iter().enumerate() {
+        html! { div.meters { @for Measure { label, resource, amount, format } in MEASURES {
             @let total = xebec_api::quantity::parse(node::status::ALLOCATABLE.get(node).text(resource)).map_or(0.0, |it| it.millis() as f64 / 1e3);
-            @let used = self.latest(node.name()).map(|amounts| amounts[index]);
+            @let used = self.latest(node.name()).map(amount);
             small { (label) }
             progress max=(total) value=(used.unwrap_or(0.0)) aria-label=(label) {}
             small { (used.map_or_else(|| "–".to_owned(), format)) " / " (format(total)) }
@@ -96,18 +117,18 @@ impl UsageSeries {
 
     pub(super) fn plots(&self, name: &str) -> Markup {
         let samples: Vec<_> =
-            self.0.iter().filter_map(|(second, all)| Some((*second, *all.get(name)?))).collect();
-        let (Some((first, _)), Some((last, _))) = (samples.first(), self.0.back()) else {
+            self.measurements.iter().filter_map(|it| Some((it.second, *it.by_name.get(name)?))).collect();
+        let (Some((first, _)), Some(last)) = (samples.first(), self.measurements.back()) else {
             return html! { p.empty { "No measurements yet." } };
         };
-        let span = MIN_PLOTTED_SECONDS.max(last - first);
-        let x = |second: i64| 1000 - (last - second) * 1000 / span;
-        html! { div.plots { @for (index, (label, _, format)) in MEASURES.into_iter().enumerate() {
-            @let peak = samples.iter().map(|(_, amounts)| amounts[index]).fold(0.0, f64::max);
-            @let point = |(second, amounts): &(i64, Amounts)| format!("{},{:.0} ", x(*second), 98.0 - 85.0 * amounts[index] / peak.max(0.005));
+        let span = MIN_PLOTTED_SECONDS.max(last.second - first);
+        let x = |second: i64| 1000 - (last.second - second) * 1000 / span;
+        html! { div.plots { @for Measure { label, amount, format, .. } in MEASURES {
+            @let peak = samples.iter().map(|(_, amounts)| amount(*amounts)).fold(0.0, f64::max);
+            @let point = |(second, amounts): &(i64, Amounts)| format!("{},{:.0} ", x(*second), 98.0 - 85.0 * amount(*amounts) / peak.max(0.005));
             @let line: String = samples.iter().map(point).collect();
             figure.card {
-                h3 { (label) small { (self.latest(name).map_or_else(|| "–".to_owned(), |it| format(it[index]))) " now · " (format(peak)) " at most" } }
+                h3 { (label) small { (self.latest(name).map_or_else(|| "–".to_owned(), |it| format(amount(it)))) " now · " (format(peak)) " at most" } }
                 svg viewBox="0 0 1000 100" preserveAspectRatio="none" role="img" aria-label={(label) " over time"} {
                     path.area d={"M" (line) "V100 H" (x(*first)) " Z"} {}
                     path.line d={"M" (line) "h0"} {}

@@ -34,16 +34,27 @@ impl Tone {
     }
 
     pub(super) fn pod_state(self) -> &'static str {
-        ["not ready", "waiting", "ready", "ended or ending"][self as usize]
+        match self {
+            Self::Bad => "not ready",
+            Self::Waiting => "waiting",
+            Self::Good => "ready",
+            Self::Idle => "ended or ending",
+        }
     }
 }
 
 impl Render for Tone {
     fn render_to(&self, html: &mut String) {
-        html.push_str(["bad", "waiting", "good", "idle"][*self as usize]);
+        html.push_str(match self {
+            Self::Bad => "bad",
+            Self::Waiting => "waiting",
+            Self::Good => "good",
+            Self::Idle => "idle",
+        });
     }
 }
 
+/// The content, or the reason why there is none.
 pub(super) fn or_reason(content: Loaded<Markup>) -> Markup {
     content.unwrap_or_else(|why| match why {
         Unavailable::Loading => html! { p.empty { "Loading…" } },
@@ -51,7 +62,7 @@ pub(super) fn or_reason(content: Loaded<Markup>) -> Markup {
     })
 }
 
-/// Text in which backticks enclose commands.
+/// Renders text, with the parts between backticks as code.
 pub(super) fn sentence(text: &str) -> Markup {
     html! { @for (index, part) in text.split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } }
 }
@@ -92,7 +103,7 @@ pub(super) fn label_text(object: &Object) -> String {
     object.labels().flat_map(|(key, value)| [" ", key, "=", value]).collect()
 }
 
-/// A square for each pod, the troubled ones first. The keyboard reaches pods through the lists.
+/// A square for each pod, the troubled ones first. The Tab key skips them, because the lists have the same links.
 pub(super) fn pod_squares(pods: &[&Object], most: usize) -> Markup {
     let mut pods: Vec<_> = pods.iter().map(|pod| (Tone::of_pod(pod), pod)).collect();
     pods.sort_by_key(|(tone, _)| *tone);
