@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1::{self, resources_client::ResourcesClient};
 
@@ -131,8 +132,8 @@ impl Client {
     ///
     /// # Errors
     /// No master accepts a connection before the deadline.
-    pub async fn channel(&self) -> Result<Channel, ApiError> {
-        self.call(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await
+    pub fn channel(&self) -> BoxFuture<'_, Result<Channel, ApiError>> {
+        Box::pin(async move { self.call(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await })
     }
 
     /// Sends a request to another service, with the same failover as all requests. After an unknown
@@ -164,13 +165,18 @@ impl Client {
     ///
     /// # Errors
     /// As for every request.
-    pub async fn discover_with_schemas(&self, definition: &str) -> Result<v1::DiscoverResponse, ApiError> {
-        self.call(RetryPolicy::Always, |channel, timeout| async move {
-            let request =
-                call::with_timeout(v1::DiscoverRequest { schemas_of: definition.to_owned() }, timeout);
-            Ok(resources(channel).discover(request).await?.into_inner())
+    pub fn discover_with_schemas<'a>(
+        &'a self,
+        definition: &'a str,
+    ) -> BoxFuture<'a, Result<v1::DiscoverResponse, ApiError>> {
+        Box::pin(async move {
+            self.call(RetryPolicy::Always, |channel, timeout| async move {
+                let request =
+                    call::with_timeout(v1::DiscoverRequest { schemas_of: definition.to_owned() }, timeout);
+                Ok(resources(channel).discover(request).await?.into_inner())
+            })
+            .await
         })
-        .await
     }
 
     /// The object in a response. Passes warnings to the hook.

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use anyhow::{Result, bail, ensure};
+use futures::future::BoxFuture;
 use tempfile::TempDir;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::release::ARCHITECTURE;
@@ -60,29 +61,35 @@ impl PackageInstaller {
     ///
     /// # Errors
     /// Why this host takes no package.
-    pub async fn describe(self) -> Result<DescribeHostResponse, Status> {
-        let format = self.installed_format().map_err(refusal)?;
-        on_own_thread(move || describe_process(format)).await
+    pub fn describe(self) -> BoxFuture<'static, Result<DescribeHostResponse, Status>> {
+        Box::pin(async move {
+            let format = self.installed_format().map_err(refusal)?;
+            on_own_thread(move || describe_process(format)).await
+        })
     }
 
     /// Receives a package, and returns when its installation has begun.
     ///
     /// # Errors
     /// Why nothing is installed.
-    pub async fn install(
+    pub fn install(
         self,
         first: InstallPackageRequest,
         rest: Streaming<InstallPackageRequest>,
-    ) -> Result<InstallPackageResponse, Status> {
-        let format = self.installed_format().map_err(refusal)?;
-        let folder = create_staging_folder(first.size_bytes).map_err(refusal)?;
-        upload::write_parts(
-            first,
-            rest,
-            &mut tokio::fs::File::create(folder.path().join(STAGED_FILE)).await?,
-        )
-        .await?;
-        on_own_thread(move || start_installation(folder, format)).await.map(|()| InstallPackageResponse {})
+    ) -> BoxFuture<'static, Result<InstallPackageResponse, Status>> {
+        Box::pin(async move {
+            let format = self.installed_format().map_err(refusal)?;
+            let folder = create_staging_folder(first.size_bytes).map_err(refusal)?;
+            upload::write_parts(
+                first,
+                rest,
+                &mut tokio::fs::File::create(folder.path().join(STAGED_FILE)).await?,
+            )
+            .await?;
+            on_own_thread(move || start_installation(folder, format))
+                .await
+                .map(|()| InstallPackageResponse {})
+        })
     }
 
     fn installed_format(self) -> Result<PackageFormat> {

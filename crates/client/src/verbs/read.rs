@@ -4,8 +4,8 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_rpc::v1::{Encoding, GetRequest, ListRequest, ListResponse};
 
-use crate::client::{Client, invalid_response, resources};
-use crate::failover::call::{self, RetryPolicy};
+use crate::client::{Client, invalid_response};
+use crate::failover::call::RetryPolicy;
 use crate::target;
 use xebec_model::ResourceName;
 
@@ -65,12 +65,7 @@ impl Client {
     ) -> Result<Object, ApiError> {
         let target = target::new(&resource.into(), namespace, name, subresource);
         let message = GetRequest { target: Some(target), encoding: Encoding::Json.into() };
-        let response = self
-            .call(RetryPolicy::Always, |channel, timeout| {
-                let request = call::with_timeout(message.clone(), timeout);
-                async move { Ok(resources(channel).get(request).await?.into_inner()) }
-            })
-            .await?;
+        let response = self.send_get(RetryPolicy::Always, &message).await?;
         self.decode_response(response)
     }
 
@@ -160,10 +155,6 @@ impl Client {
     }
 
     async fn list_page(&self, message: &ListRequest) -> Result<ListResponse, ApiError> {
-        self.call(RetryPolicy::Always, |channel, timeout| {
-            let request = call::with_timeout(message.clone(), timeout);
-            async move { Ok(resources(channel).list(request).await?.into_inner()) }
-        })
-        .await
+        self.send_list(RetryPolicy::Always, message).await
     }
 }

@@ -15,8 +15,8 @@ use xebec_rpc::v1::{
     self, ApplyRequest, CreateRequest, DeleteRequest, Encoding, PatchRequest, UpdateRequest,
 };
 
-use crate::client::{Client, resources};
-use crate::failover::call::{self, RetryPolicy};
+use crate::client::Client;
+use crate::failover::call::RetryPolicy;
 use crate::target;
 use xebec_model::ResourceName;
 
@@ -132,12 +132,7 @@ impl Client {
             field_manager: self.settings.field_manager.clone(),
             dry_run: self.settings.dry_run,
         };
-        let response = self
-            .call(self.retry_policy(false), |channel, timeout| {
-                let request = call::with_timeout(message.clone(), timeout);
-                async move { Ok(resources(channel).create(request).await?.into_inner()) }
-            })
-            .await?;
+        let response = self.send_create(self.retry_policy(false), &message).await?;
         self.decode_response(response)
     }
 
@@ -183,12 +178,8 @@ impl Client {
             field_manager: self.settings.field_manager.clone(),
             dry_run: self.settings.dry_run,
         };
-        let response = self
-            .call(self.retry_policy(!object.resource_version().is_empty()), |channel, timeout| {
-                let request = call::with_timeout(message.clone(), timeout);
-                async move { Ok(resources(channel).update(request).await?.into_inner()) }
-            })
-            .await?;
+        let response =
+            self.send_update(self.retry_policy(!object.resource_version().is_empty()), &message).await?;
         self.decode_response(response)
     }
 
@@ -235,12 +226,7 @@ impl Client {
             field_manager: self.settings.field_manager.clone(),
             dry_run: self.settings.dry_run,
         };
-        let response = self
-            .call(self.retry_policy(patch.has_resource_version()), |channel, timeout| {
-                let request = call::with_timeout(message.clone(), timeout);
-                async move { Ok(resources(channel).patch(request).await?.into_inner()) }
-            })
-            .await;
+        let response = self.send_patch(self.retry_policy(patch.has_resource_version()), &message).await;
         match response {
             Err(error) if error.reason == Reason::Timeout && !patch.has_resource_version() => {
                 let current = self.get_subresource(resource, namespace, name, subresource).await;
@@ -271,10 +257,7 @@ impl Client {
             force,
         };
         let response = self
-            .call(self.retry_policy(!configuration.resource_version().is_empty()), |channel, timeout| {
-                let request = call::with_timeout(message.clone(), timeout);
-                async move { Ok(resources(channel).apply(request).await?.into_inner()) }
-            })
+            .send_apply(self.retry_policy(!configuration.resource_version().is_empty()), &message)
             .await?;
         self.decode_response(response)
     }
@@ -306,12 +289,7 @@ impl Client {
             propagation: propagation.into(),
             dry_run: self.settings.dry_run,
         };
-        let response = self
-            .call(self.retry_policy(has_precondition), |channel, timeout| {
-                let request = call::with_timeout(message.clone(), timeout);
-                async move { Ok(resources(channel).delete(request).await?.into_inner()) }
-            })
-            .await?;
+        let response = self.send_delete(self.retry_policy(has_precondition), &message).await?;
         self.decode_response(response)
     }
 }

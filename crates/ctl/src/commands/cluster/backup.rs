@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
+use futures::future::LocalBoxFuture;
 use futures::{Stream, TryFutureExt as _, TryStreamExt as _, stream};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
@@ -99,11 +100,13 @@ pub(super) async fn run(session: &Session, command: &BackupCommand, out: &mut Ou
 ///
 /// # Errors
 /// If the file cannot be written.
-pub async fn save_backup(args: &BackupArgs, content: BackupContent) -> Result<()> {
-    let summary =
-        Summary { revision: content.state.revision(), objects: content.state.object_count() as u64 };
-    let parts = content.encode().map(Part::Data).chain([Part::Summary(summary)]).map(Ok);
-    save_to_target(args, Timestamp::now(), stream::iter(parts), &mut Output::stdio()).await
+pub fn save_backup(args: &BackupArgs, content: BackupContent) -> LocalBoxFuture<'_, Result<()>> {
+    Box::pin(async move {
+        let summary =
+            Summary { revision: content.state.revision(), objects: content.state.object_count() as u64 };
+        let parts = content.encode().map(Part::Data).chain([Part::Summary(summary)]).map(Ok);
+        save_to_target(args, Timestamp::now(), stream::iter(parts), &mut Output::stdio()).await
+    })
 }
 
 async fn save_to_target(
