@@ -58,9 +58,10 @@ fn read_deb(file: impl Read) -> Result<PackageContents> {
         match member.header().identifier() {
             b"control.tar.gz" => {
                 control =
-                    read_file(member, "control", |text| io::read_to_string(text.take(MAX_CONTROL_BYTES)))?.1
+                    read_file(member, "control", |text| io::read_to_string(text.take(MAX_CONTROL_BYTES)))?
+                        .value
             }
-            b"data.tar.gz" => binary_sha256 = Some(read_file(member, "usr/bin/xebec", sha256)?.1),
+            b"data.tar.gz" => binary_sha256 = Some(read_file(member, "usr/bin/xebec", sha256)?.value),
             _ => {}
         }
     }
@@ -77,7 +78,7 @@ fn read_deb(file: impl Read) -> Result<PackageContents> {
 }
 
 fn read_archive(file: impl Read) -> Result<PackageContents> {
-    let (folder, binary_sha256) = read_file(file, "usr/local/bin/xebec", sha256)?;
+    let FoundFile { folder, value: binary_sha256 } = read_file(file, "usr/local/bin/xebec", sha256)?;
     let name = folder.strip_prefix("xebec-").and_then(|rest| rest.split_once("-linux-"));
     let (version, architecture) = name.context("its folder is not xebec-VERSION-linux-ARCHITECTURE")?;
     Ok(PackageContents {
@@ -88,12 +89,19 @@ fn read_archive(file: impl Read) -> Result<PackageContents> {
     })
 }
 
-/// Reads one file below the top folder of a `.tar.gz`, and also returns the name of that folder.
+struct FoundFile {
+    /// The name of the archive's top folder.
+    folder: String,
+    /// What the caller's function has made of the content.
+    value: String,
+}
+
+/// Reads one file below the top folder of a `.tar.gz`.
 fn read_file(
     packed: impl Read,
     path: &str,
     read: fn(&mut dyn Read) -> io::Result<String>,
-) -> Result<(String, String)> {
+) -> Result<FoundFile> {
     let mut archive = tar::Archive::new(GzDecoder::new(packed).take(MAX_UNPACKED_BYTES));
     let mut found = None;
     // Raw, so that no long name is kept in memory. Ours are short.
@@ -101,7 +109,7 @@ fn read_file(
         let mut entry = entry?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         if let Some((folder, _)) = name.split_once('/').filter(|(_, below)| *below == path) {
-            found = Some((folder.to_owned(), read(&mut entry)?));
+            found = Some(FoundFile { folder: folder.to_owned(), value: read(&mut entry)? });
         }
     }
     // The checksum comes last.

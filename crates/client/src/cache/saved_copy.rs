@@ -66,7 +66,7 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> SavedCopy<T> {
         loop {
             changed.mark_unchanged();
             let outcome = self.save().await;
-            if let Some(error) = outcome.as_ref().err().filter(|_| !has_failed) {
+            if !has_failed && let Err(error) = &outcome {
                 let path = self.path.display();
                 tracing::warn!(%path, %error, "cannot save a copy: after a restart, this pod needs a master");
             }

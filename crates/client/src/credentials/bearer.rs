@@ -26,7 +26,13 @@ pub struct BearerInterceptor(TokenSource);
 enum TokenSource {
     None,
     Fixed(Header),
-    File { path: PathBuf, cache: Arc<Mutex<Option<(Instant, Header)>>> },
+    File { path: PathBuf, cache: Arc<Mutex<Option<CachedToken>>> },
+}
+
+#[derive(Debug)]
+struct CachedToken {
+    read_at: Instant,
+    header: Header,
 }
 
 impl BearerInterceptor {
@@ -51,16 +57,18 @@ fn header(token: &str) -> Result<Header, Status> {
     Ok(header)
 }
 
-fn read_token_file(path: &PathBuf, cache: &Mutex<Option<(Instant, Header)>>) -> Result<Header, Status> {
+fn read_token_file(path: &PathBuf, cache: &Mutex<Option<CachedToken>>) -> Result<Header, Status> {
     let mut cached = cache.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((_, header)) = cached.as_ref().filter(|(read_at, _)| read_at.elapsed() < TOKEN_FILE_TTL) {
-        return Ok(header.clone());
+    if let Some(token) = &*cached
+        && token.read_at.elapsed() < TOKEN_FILE_TTL
+    {
+        return Ok(token.header.clone());
     }
     let token = fs::read(path).and_then(text_file::decode).map_err(|error| {
         Status::unauthenticated(format!("cannot read the token file {}: {error}", path.display()))
     })?;
     let header = header(&token)?;
-    *cached = Some((Instant::now(), header.clone()));
+    *cached = Some(CachedToken { read_at: Instant::now(), header: header.clone() });
     Ok(header)
 }
 

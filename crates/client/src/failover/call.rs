@@ -47,26 +47,36 @@ pub(crate) fn with_timeout<T>(message: T, timeout: Duration) -> Request<T> {
 
 /// The failures of one round, by server.
 #[derive(Default)]
-struct AttemptRound(Vec<(Server, RequestFailure)>);
+struct AttemptRound {
+    attempts: Vec<FailedAttempt>,
+}
+
+struct FailedAttempt {
+    server: Server,
+    failure: RequestFailure,
+}
 
 impl AttemptRound {
     /// Whether authentication failed with every master, so that retries are pointless.
     fn is_unauthorized_everywhere(&self) -> bool {
-        self.0.iter().all(|(_, failure)| failure.error.reason == Reason::Unauthorized)
+        self.attempts.iter().all(|it| it.failure.error.reason == Reason::Unauthorized)
     }
 
     /// The error for the caller: the server's own if there is only one, else a summary of all.
     fn into_error(mut self) -> ApiError {
-        let first = &self.0[0].1;
+        let first = &self.attempts[0].failure;
         // Identical errors about one object, such as a lost node, are not failures of the masters.
         let all_identical =
-            !first.error.details.is_empty() && self.0.iter().all(|(_, failure)| failure.error == first.error);
-        if (self.0.len() == 1 || all_identical) && !first.broken && first.error.reason != Reason::Timeout {
-            return self.0.remove(0).1.error;
+            !first.error.details.is_empty() && self.attempts.iter().all(|it| it.failure.error == first.error);
+        if (self.attempts.len() == 1 || all_identical)
+            && !first.broken
+            && first.error.reason != Reason::Timeout
+        {
+            return self.attempts.remove(0).failure.error;
         }
-        let reason = self.0.last().map_or(Reason::ServiceUnavailable, |(_, failure)| failure.error.reason);
+        let reason = self.attempts.last().map_or(Reason::ServiceUnavailable, |it| it.failure.error.reason);
         let mut message = "no master is available".to_owned();
-        for (index, (server, failure)) in self.0.iter().enumerate() {
+        for (index, FailedAttempt { server, failure }) in self.attempts.iter().enumerate() {
             let separator = if index == 0 { ": " } else { "; " };
             let _ = write!(message, "{separator}{server}: {}", failure.error.message);
         }
@@ -113,8 +123,8 @@ impl Client {
             if !policy.allows(failure.outcome) {
                 return Err(final_error(failure, connection.server()));
             }
-            round.0.push((connection.server().clone(), failure));
-            if round.0.len() >= self.pool.servers().len() {
+            round.attempts.push(FailedAttempt { server: connection.server().clone(), failure });
+            if round.attempts.len() >= self.pool.servers().len() {
                 let wait = backoff.next_wait();
                 if round.is_unauthorized_everywhere() || Instant::now() + wait >= deadline {
                     return Err(round.into_error());

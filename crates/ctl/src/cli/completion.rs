@@ -46,7 +46,9 @@ pub(crate) fn candidates_for(words: &[String]) -> Candidates {
     if let Some(option) = &line.option {
         return option_values(option, &line);
     }
-    if let Some((option, _)) = last.split_once('=').filter(|_| last.starts_with("--")) {
+    if last.starts_with("--")
+        && let Some((option, _)) = last.split_once('=')
+    {
         return match find_option(&line.command, option) {
             Some(arg) => with_prefix(&format!("{option}="), option_values(&arg, &line)),
             None => Candidates::ShellDefault,

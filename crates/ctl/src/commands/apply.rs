@@ -88,7 +88,9 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
             }
         }
     }
-    if let Some(pruner) = pruner.filter(|_| code == ExitCode::SUCCESS) {
+    if code == ExitCode::SUCCESS
+        && let Some(pruner) = pruner
+    {
         for (resource, object) in pruner.prune(session, args.output_args.dry_run).await? {
             printer.print_change(&args.output_args, resource, object, "pruned", out)?;
         }

@@ -9,7 +9,7 @@ use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::output::Output;
-use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::object_selector::{self, ObjectRef, ObjectSelector};
 use crate::selection::resource_arg;
 use crate::session::Session;
 
@@ -49,7 +49,7 @@ pub(crate) async fn run(session: &Session, args: &AutoscaleArgs, out: &mut Outpu
     let autoscalers = resource_arg::resolve_kind("horizontalpodautoscalers")?;
     let mut printer = ChangePrinter::default();
     for target in object_selector::resolve_targets(session, &args.words, &args.object_selector).await? {
-        let (resource, namespace, name) = target.map_err(|error| anyhow!(error))?;
+        let ObjectRef { resource, namespace, name } = target.map_err(|error| anyhow!(error))?;
         if !resource.has_subresource("scale") {
             bail!("{} cannot be autoscaled: they have no number of replicas", resource.plural());
         }

@@ -13,7 +13,7 @@ use xebec_kinds::resource::Resource;
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::durations;
 use crate::output::{Output, error_hints};
-use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::object_selector::{self, ObjectRef, ObjectSelector};
 use crate::session::{Session, reference};
 
 /// Arguments of `delete`.
@@ -80,7 +80,7 @@ pub(crate) async fn run(session: &Session, args: &DeleteArgs, out: &mut Output) 
     }
     for target in targets {
         let outcome = match target {
-            Ok((resource, namespace, name)) => {
+            Ok(ObjectRef { resource, namespace, name }) => {
                 delete_object(session, args, resource, &namespace, &name).await.map(|o| (resource, o))
             }
             Err(error) => Err(error),

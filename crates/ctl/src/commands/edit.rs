@@ -71,7 +71,9 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
         if edited.trim().is_empty() || edited == original {
             return Ok(EditOutcome::Cancelled);
         }
-        if let Some(reason) = refusal.filter(|_| edited == text) {
+        if edited == text
+            && let Some(reason) = refusal
+        {
             // Keep the user's text.
             let saved_path = directory.keep().join(file);
             bail!(

@@ -76,7 +76,8 @@ pub(crate) struct LogsArgs {
     pub(crate) max_log_requests: usize,
 }
 
-type LogChunk = Result<(String, Vec<u8>), ApiError>;
+/// Lines of a log, with their prefixes.
+type LogChunk = Result<Vec<u8>, ApiError>;
 
 /// Prints the logs.
 pub(crate) async fn run(session: &Session, args: &LogsArgs, out: &mut Output) -> Result<()> {
@@ -109,9 +110,9 @@ pub(crate) async fn run(session: &Session, args: &LogsArgs, out: &mut Output) ->
         stream::iter(streams).flatten().boxed()
     };
     while let Some(chunk) = chunks.next().await {
-        let (prefix, data) =
+        let lines =
             chunk.context("the log stream was interrupted: run the command again with --since 10s")?;
-        out.write_bytes(&prefix_lines(&prefix, &data))?;
+        out.write_bytes(&lines)?;
     }
     Ok(())
 }
@@ -174,7 +175,7 @@ async fn open_stream(
     Ok(response
         .map(move |chunk| {
             let chunk = chunk.map_err(|status| from_status(&status))?;
-            Ok((prefix.clone(), chunk.data.into()))
+            Ok(prefix_lines(&prefix, &chunk.data))
         })
         .boxed())
 }

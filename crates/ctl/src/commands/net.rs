@@ -69,8 +69,10 @@ pub(crate) async fn run(
 
 fn split_port(to: &str) -> Result<(&str, Option<u16>)> {
     let is_address = to.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    let (host, port) =
-        to.rsplit_once(':').filter(|_| !is_address).map_or((to, None), |(host, port)| (host, Some(port)));
+    let (host, port) = match to.rsplit_once(':') {
+        Some((host, port)) if !is_address => (host, Some(port)),
+        _ => (to, None),
+    };
     ensure!(
         !host.is_empty() && !to.contains("://"),
         "TO is {to:?}: write a host and a port, such as db:5432"
@@ -85,7 +87,7 @@ fn split_port(to: &str) -> Result<(&str, Option<u16>)> {
 }
 
 fn address_of(pod: &Object) -> Result<IpAddr> {
-    let address = pod::addresses(pod).next().filter(|_| !pod::is_terminal(pod));
+    let address = if pod::is_terminal(pod) { None } else { pod::addresses(pod).next() };
     let name = pod.name();
     address.with_context(|| format!("pod {name} is not running: see `xctl why pod/{name}`"))
 }

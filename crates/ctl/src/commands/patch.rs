@@ -98,8 +98,10 @@ fn read_patch_text(args: &PatchArgs) -> Result<String> {
 fn parse_patch(text: &str, patch_type: PatchType, resource: Option<&Resource>) -> Result<Patch> {
     let ParsedValue { value, duplicates, .. } = manifest::parse_value(text, resource)
         .map_err(|error| anyhow!("unable to parse {text:?}: {error}"))?;
-    for field in duplicates.iter().filter(|_| resource.is_none()) {
-        warning(&format!("{field} appears twice: the last value is used"));
+    if resource.is_none() {
+        for field in &duplicates {
+            warning(&format!("{field} appears twice: the last value is used"));
+        }
     }
     match patch_type {
         PatchType::Json if !value.is_array() => {

@@ -6,7 +6,7 @@ use xebec_model::scale;
 use xebec_session::workloads::set_replicas;
 
 use crate::output::Output;
-use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::object_selector::{self, ObjectRef, ObjectSelector};
 use crate::session::{Session, reference};
 
 /// Arguments of `scale`.
@@ -28,7 +28,7 @@ pub(crate) struct ScaleArgs {
 /// Sets the replicas through the `scale` subresource.
 pub(crate) async fn run(session: &Session, args: &ScaleArgs, out: &mut Output) -> Result<()> {
     for target in object_selector::resolve_targets(session, &args.words, &args.object_selector).await? {
-        let (resource, namespace, name) = target.map_err(|error| anyhow!(error))?;
+        let ObjectRef { resource, namespace, name } = target.map_err(|error| anyhow!(error))?;
         if !resource.has_subresource("scale") {
             bail!(
                 "{} cannot be scaled: only deployments, replicasets and statefulsets can",

@@ -9,7 +9,7 @@ use xebec_model::taint_spec::{EFFECT, KEY, VALUE};
 use xebec_model::{TaintEffect, TaintSpec, node};
 
 use crate::output::Output;
-use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::object_selector::{self, ObjectRef, ObjectSelector};
 use crate::session::Session;
 use crate::session::update::update_with_retry;
 
@@ -54,7 +54,7 @@ pub(crate) async fn run(session: &Session, args: &TaintArgs, out: &mut Output) -
         "modified"
     };
     for target in object_selector::resolve_targets(session, &words, &args.object_selector).await? {
-        let (resource, _, name) = target.map_err(|error| anyhow!(error))?;
+        let ObjectRef { resource, name, .. } = target.map_err(|error| anyhow!(error))?;
         if resource.kind() != "Node" {
             bail!("{} have no taints: only nodes do", resource.plural());
         }

@@ -12,7 +12,7 @@ use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
 use crate::output::Output;
-use crate::selection::object_selector::{self, ObjectSelector};
+use crate::selection::object_selector::{self, ObjectRef, ObjectSelector};
 use crate::session::{Session, reference};
 use condition::WaitCondition;
 
@@ -56,7 +56,7 @@ pub(crate) async fn run(session: &Session, args: &WaitArgs, out: &mut Output) ->
     let mut timeouts = Vec::new();
     let deadline = Instant::now() + args.timeout;
     for target in targets {
-        let (resource, namespace, name) = target.map_err(|error| anyhow!(error))?;
+        let ObjectRef { resource, namespace, name } = target.map_err(|error| anyhow!(error))?;
         match wait_for_object(session, &args.r#for, resource, &namespace, &name, deadline).await? {
             WaitOutcome::ConditionMet => out.line(format!("{} condition met", reference(resource, &name)))?,
             WaitOutcome::TimedOut => {

@@ -99,7 +99,9 @@ impl Downloader {
             let error = anyhow!("the server returned {status}: try again later");
             return Ok(FetchResponse::TemporaryFailure(error));
         }
-        if let Some(location) = response.headers().get(LOCATION).filter(|_| status.is_redirection()) {
+        if status.is_redirection()
+            && let Some(location) = response.headers().get(LOCATION)
+        {
             return Ok(FetchResponse::Redirect(String::from_utf8_lossy(location.as_bytes()).into_owned()));
         }
         if status != StatusCode::OK {

@@ -64,7 +64,10 @@ fn cell_style(headers: &[String], row: &[String], index: usize) -> Style {
     if let [kind, status, ..] = headers
         && (kind.as_str(), status.as_str()) == ("TYPE", "STATUS")
     {
-        return match condition_health::is_good(&row[0], cell).filter(|_| index == 1) {
+        if index != 1 {
+            return Style::new();
+        }
+        return match condition_health::is_good(&row[0], cell) {
             Some(true) => Style::new().green(),
             Some(false) => Style::new().red(),
             None => Style::new(),

@@ -37,7 +37,11 @@ impl ObjectSelector {
 }
 
 /// An object's kind, namespace and name.
-pub(crate) type ObjectRef = (&'static Resource, String, String);
+pub(crate) struct ObjectRef {
+    pub(crate) resource: &'static Resource,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
 
 /// A named object, or an object from a list response.
 enum SelectedObject {
@@ -76,7 +80,7 @@ pub(crate) async fn fetch_objects(
     for selected in select_objects(session, words, object_selector).await? {
         objects.push(match selected.map_err(|error| anyhow!(error))? {
             SelectedObject::Found(resource, object) => (resource, object),
-            SelectedObject::Named((resource, namespace, name)) => {
+            SelectedObject::Named(ObjectRef { resource, namespace, name }) => {
                 (resource, session.client.get(resource, &namespace, &name).await?)
             }
         });
@@ -107,7 +111,11 @@ async fn select_objects(
         match (arg.names.is_empty(), object_selector.has_query()) {
             (false, false) => {
                 let namespace = session.namespace_for(resource);
-                let named = arg.names.into_iter().map(|name| (resource, namespace.to_owned(), name));
+                let named = arg.names.into_iter().map(|name| ObjectRef {
+                    resource,
+                    namespace: namespace.to_owned(),
+                    name,
+                });
                 selected.extend(named.map(|target| Ok(SelectedObject::Named(target))));
             }
             (true, true) => match list_matching(session, resource, object_selector).await {
@@ -127,7 +135,7 @@ async fn select_objects(
 }
 
 fn object_ref(resource: &'static Resource, object: &Object) -> ObjectRef {
-    (resource, object.namespace().to_owned(), object.name().to_owned())
+    ObjectRef { resource, namespace: object.namespace().to_owned(), name: object.name().to_owned() }
 }
 
 async fn list_matching(

@@ -108,10 +108,10 @@ pub(super) fn unpack(from: impl Read, packed: &Path, to: &Path) -> Result<Skippe
         })?;
         // A single file is copied into an existing directory.
         let into = is_first && !entry.header().entry_type().is_dir() && to.is_dir();
-        let destination = match packed.file_name().filter(|_| into) {
-            Some(name) => to.join(name),
-            None if below.as_os_str().is_empty() => to.to_owned(),
-            None => to.join(below),
+        let destination = match packed.file_name() {
+            Some(name) if into => to.join(name),
+            _ if below.as_os_str().is_empty() => to.to_owned(),
+            _ => to.join(below),
         };
         is_first = false;
         unpack_entry(&mut entry, &path, &destination, to, &root, &mut skipped)

@@ -15,7 +15,12 @@ use super::service;
 use crate::session::Session;
 
 /// The Services of an Ingress by name, with their EndpointSlices. `None` for a missing Service.
-pub(super) type Backends = BTreeMap<String, Option<(Object, Vec<Object>)>>;
+pub(super) type Backends = BTreeMap<String, Option<BackendService>>;
+
+pub(super) struct BackendService {
+    service: Object,
+    slices: Vec<Object>,
+}
 
 /// Fetches the Services of an Ingress and their EndpointSlices.
 pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Result<Backends> {
@@ -27,7 +32,10 @@ pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Resul
         }
         let service = session.client.find(xebec_model::service::KIND, ingress.namespace(), name).await?;
         let with_slices = match service {
-            Some(service) => Some((service.clone(), service::list_endpoint_slices(session, &service).await?)),
+            Some(service) => Some(BackendService {
+                slices: service::list_endpoint_slices(session, &service).await?,
+                service,
+            }),
             None => None,
         };
         found.insert(name.to_owned(), with_slices);
@@ -81,7 +89,7 @@ fn backend_line(backend: &IngressBackend, backends: &Backends) -> String {
         Some(number) => number.to_string(),
         None => ingress_backend::service::port::NAME.get(backend).to_owned(),
     };
-    let Some(Some((service, slices))) = backends.get(name) else {
+    let Some(Some(BackendService { service, slices })) = backends.get(name) else {
         return format!("{name}:{port_name} (<error: services {name:?} not found>)");
     };
     let matches_port = |port: &&ServicePort| {

@@ -28,7 +28,7 @@ pub(crate) enum OutputFormat {
     /// The output of a Go template.
     GoTemplate(GoTemplate),
     /// A table with custom columns: headings and paths.
-    Columns(Vec<(String, JsonPath)>),
+    Columns(Vec<CustomColumn>),
     /// The format of the template in `--template`.
     TemplateOption(String),
 }
@@ -140,8 +140,15 @@ fn read_template(path: &str) -> Result<String, String> {
     std::fs::read(path).and_then(text_file::decode).map_err(|error| format!("{path}: {error}"))
 }
 
+/// One column of `custom-columns`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct CustomColumn {
+    pub(super) heading: String,
+    pub(super) path: JsonPath,
+}
+
 /// Parses a file with headings in the first line and paths in the second.
-fn parse_columns_file(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
+fn parse_columns_file(text: &str) -> Result<Vec<CustomColumn>, String> {
     let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let headings = lines.next().unwrap_or_default();
     let paths = lines.next().unwrap_or_default();
@@ -151,12 +158,14 @@ fn parse_columns_file(text: &str) -> Result<Vec<(String, JsonPath)>, String> {
         );
     }
     let columns = headings.into_iter().zip(paths);
-    columns.map(|(heading, path)| Ok((heading.to_owned(), JsonPath::parse(path)?))).collect()
+    columns
+        .map(|(heading, path)| Ok(CustomColumn { heading: heading.to_owned(), path: JsonPath::parse(path)? }))
+        .collect()
 }
 
-fn parse_column(text: &str) -> Result<(String, JsonPath), String> {
+fn parse_column(text: &str) -> Result<CustomColumn, String> {
     let (heading, path) = text.split_once(':').ok_or_else(|| format!("{text:?}: expected HEADING:PATH"))?;
-    Ok((heading.to_owned(), JsonPath::parse(path)?))
+    Ok(CustomColumn { heading: heading.to_owned(), path: JsonPath::parse(path)? })
 }
 
 #[cfg(test)]
@@ -169,11 +178,12 @@ mod tests {
         let columns: OutputFormat =
             "custom-columns=NAME:.metadata.name,N:{.spec.n}".parse().expect("valid columns");
         let path = |text: &str| JsonPath::parse(text).expect("valid path");
-        let expected = vec![("NAME".to_owned(), path(".metadata.name")), ("N".to_owned(), path(".spec.n"))];
+        let column = |heading: &str, text| CustomColumn { heading: heading.to_owned(), path: path(text) };
+        let expected = vec![column("NAME", ".metadata.name"), column("N", ".spec.n")];
         assert_eq!(columns, OutputFormat::Columns(expected));
         assert_eq!("jsonpath-as-json={.a}".parse(), Ok(OutputFormat::JsonPathAsJson(path(".a"))));
         let lines = "NAME  N\n.metadata.name  .spec.n\n";
-        let expected = vec![("NAME".to_owned(), path(".metadata.name")), ("N".to_owned(), path(".spec.n"))];
+        let expected = vec![column("NAME", ".metadata.name"), column("N", ".spec.n")];
         assert_eq!(parse_columns_file(lines), Ok(expected));
         assert!(parse_columns_file("NAME N\n.metadata.name\n").is_err());
         let parse_error = |text: &str| text.parse::<OutputFormat>().expect_err("invalid format");

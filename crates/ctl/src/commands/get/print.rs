@@ -11,6 +11,7 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;
 use xebec_model::object::metadata;
 
+use super::output_format::CustomColumn;
 use super::{GetArgs, OutputFormat, StructuredFormat};
 use crate::output::Output;
 use crate::output::printable::{printable_json, printable_yaml};
@@ -86,7 +87,7 @@ fn full_values(groups: Vec<KindObjects<'_>>) -> Vec<Value> {
 
 fn print_columns(
     args: &GetArgs,
-    columns: &[(String, JsonPath)],
+    columns: &[CustomColumn],
     objects: &[Value],
     out: &mut Output,
 ) -> Result<()> {
@@ -97,17 +98,17 @@ fn print_columns(
 }
 
 /// The headings of custom columns.
-pub(super) fn headings(columns: &[(String, JsonPath)]) -> Vec<&str> {
-    columns.iter().map(|(heading, _)| heading.as_str()).collect()
+pub(super) fn headings(columns: &[CustomColumn]) -> Vec<&str> {
+    columns.iter().map(|column| column.heading.as_str()).collect()
 }
 
 /// The cells of custom columns for one object.
-pub(super) fn column_cells(columns: &[(String, JsonPath)], object: &Value) -> Vec<String> {
+pub(super) fn column_cells(columns: &[CustomColumn], object: &Value) -> Vec<String> {
     let cell = |path: &JsonPath| {
         let found: Vec<String> = path.find(object).into_iter().map(scalar).collect();
         if found.is_empty() { "<none>".to_owned() } else { found.join(",") }
     };
-    columns.iter().map(|(_, path)| cell(path)).collect()
+    columns.iter().map(|column| cell(&column.path)).collect()
 }
 
 /// The object as JSON, with `kind` and `apiVersion`, without `managedFields`.

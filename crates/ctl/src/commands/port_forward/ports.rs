@@ -37,19 +37,19 @@ pub(super) async fn resolve_mappings(
 /// Parses `LOCAL:REMOTE`, `REMOTE` or `:REMOTE`.
 fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<PortMapping> {
     let (local, remote) = word.split_once(':').map_or((None, word), |(local, remote)| (Some(local), remote));
-    let (requested, remote) = match service {
+    let default = match service {
         Some(service) => service_port(remote, service, pod)?,
         None => {
             let port = container_port(remote, pod)?;
-            (port, port)
+            PortMapping { local: port, remote: port }
         }
     };
     let local = match local {
-        None => requested,
+        None => default.local,
         Some("") => 0,
         Some(text) => text.parse().with_context(|| format!("{word:?}: {text:?} is not a valid port"))?,
     };
-    Ok(PortMapping { local, remote })
+    Ok(PortMapping { local, ..default })
 }
 
 /// Resolves a container port from its number or its name.
@@ -63,8 +63,8 @@ fn container_port(word: &str, pod: &Object) -> Result<u16> {
     found.ok_or_else(|| anyhow!("pod {} has no port named {word:?}", pod.name()))
 }
 
-/// Resolves a Service port. Returns the Service's port and the pod's target port.
-fn service_port(word: &str, service: &Object, pod: &Object) -> Result<(u16, u16)> {
+/// Maps the number of a Service's port to the pod's target port.
+fn service_port(word: &str, service: &Object, pod: &Object) -> Result<PortMapping> {
     let ports = service::spec::PORTS.get(service);
     let is_requested = |port: &&ServicePort| {
         service_port::NAME.find(port) == Some(word) || word.parse() == Ok(service_port::PORT.get(port))
@@ -75,9 +75,11 @@ fn service_port(word: &str, service: &Object, pod: &Object) -> Result<(u16, u16)
     };
     let exposed = container_port(&service_port::PORT.get(found).to_string(), pod)?;
     let headless = service::spec::CLUSTER_IP.get(service) == "None";
-    match service_port::TARGET_PORT.find(found).filter(|_| !headless) {
-        Some(target) => Ok((exposed, container_port(&target.to_string(), pod)?)),
-        None => Ok((exposed, exposed)),
+    match service_port::TARGET_PORT.find(found) {
+        Some(target) if !headless => {
+            Ok(PortMapping { local: exposed, remote: container_port(&target.to_string(), pod)? })
+        }
+        _ => Ok(PortMapping { local: exposed, remote: exposed }),
     }
 }
 

@@ -11,8 +11,16 @@ use super::for_each_container;
 /// The requests and limits to set.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ResourceChanges {
-    requests: Vec<(String, Quantity, String)>,
-    limits: Vec<(String, Quantity, String)>,
+    requests: Vec<ResourceAmount>,
+    limits: Vec<ResourceAmount>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct ResourceAmount {
+    name: String,
+    quantity: Quantity,
+    /// The quantity as the user wrote it.
+    written: String,
 }
 
 /// Parses lists such as `cpu=500m,memory=64Mi`.
@@ -26,14 +34,14 @@ pub(super) fn parse_changes(requests: &str, limits: &str) -> Result<ResourceChan
     })
 }
 
-fn parse_amounts(option: &str, text: &str) -> Result<Vec<(String, Quantity, String)>> {
+fn parse_amounts(option: &str, text: &str) -> Result<Vec<ResourceAmount>> {
     let pairs = text.split(',').filter(|pair| !pair.is_empty());
     pairs
         .map(|pair| {
             let (name, amount) =
                 pair.split_once('=').ok_or_else(|| anyhow!("{option} {pair:?}: expected NAME=AMOUNT"))?;
             let quantity = Quantity::parse(amount).map_err(|error| anyhow!("{option} {name}: {error}"))?;
-            Ok((name.to_owned(), quantity, amount.to_owned()))
+            Ok(ResourceAmount { name: name.to_owned(), quantity, written: amount.to_owned() })
         })
         .collect()
 }
@@ -45,7 +53,7 @@ pub(super) fn set(object: &mut Object, pattern: &str, changes: &ResourceChanges)
         for (field, amounts) in
             [(resources::REQUESTS, &changes.requests), (resources::LIMITS, &changes.limits)]
         {
-            for (name, quantity, written) in amounts {
+            for ResourceAmount { name, quantity, written } in amounts {
                 if quantity.is_zero() {
                     field.remove_key(container, name);
                 } else {
