@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
-use std::os::fd::AsRawFd;
 
 /// The maximum number of idle pipes. They count against the pipe memory of root on the whole host,
 /// 64 MiB by default (`fs.pipe-user-pages-soft`). Beyond that limit, processes without
@@ -63,7 +62,7 @@ fn open() -> io::Result<PipeEnds> {
     let (read, write) = pipe2(OFlag::O_NONBLOCK | OFlag::O_CLOEXEC)?;
     // A smaller pipe works too, if a limit refuses this size.
     let size = i32::try_from(PIPE_BYTES).expect("the value fits");
-    let _ = fcntl(write.as_raw_fd(), FcntlArg::F_SETPIPE_SZ(size));
+    let _ = fcntl(&write, FcntlArg::F_SETPIPE_SZ(size));
     Ok(PipeEnds { read, write })
 }
 

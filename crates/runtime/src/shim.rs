@@ -44,7 +44,7 @@ use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::str::FromStr;
 
-use nix::unistd::ForkResult;
+use nix::unistd::{ForkResult, dup2_stderr, dup2_stdin, dup2_stdout};
 
 pub(crate) use helper::oci::{cpu_quota_us, cpu_shares};
 pub use overlay::check_overlay_support;
@@ -135,11 +135,10 @@ fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<Str
 
 /// Closes stdin, stdout and stderr, so that the agent's terminal or log is not kept open.
 fn detach_stdio() -> io::Result<()> {
-    use std::os::fd::AsRawFd;
     let null = File::options().read(true).write(true).open("/dev/null")?;
-    for fd in 0..3 {
-        nix::unistd::dup2(null.as_raw_fd(), fd)?;
-    }
+    dup2_stdin(&null)?;
+    dup2_stdout(&null)?;
+    dup2_stderr(&null)?;
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::{RenameFlags, renameat2};
+use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use xebec_api::object::Object;
 use xebec_files::if_found;
@@ -92,7 +92,7 @@ impl KubeletLogLayout {
             fs::create_dir_all(&by_uid)?;
             symlink(&folder, &by_name)?;
             // Folder and link change places at once, so the shim's path always leads to the folder.
-            renameat2(None, &by_uid, None, &by_name, RenameFlags::RENAME_EXCHANGE)?;
+            renameat2(AT_FDCWD, &by_uid, AT_FDCWD, &by_name, RenameFlags::RENAME_EXCHANGE)?;
         }
         // People delete below `/var/log` to make room, and a shim cannot create a folder through a link.
         fs::create_dir_all(&by_name)?;

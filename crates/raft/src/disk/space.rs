@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
@@ -32,7 +31,7 @@ pub(crate) fn measure(dir: &Path) -> FolderUsage {
 
 /// Reserves the first `bytes` of a file, and makes it that long if it is shorter.
 pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
-    match fallocate(file.as_raw_fd(), FallocateFlags::empty(), 0, bytes.cast_signed()) {
+    match fallocate(file, FallocateFlags::empty(), 0, bytes.cast_signed()) {
         // Such a file system reserves nothing.
         Err(Errno::EOPNOTSUPP) => file.set_len(bytes.max(file.metadata()?.len())),
         outcome => Ok(outcome?),
@@ -41,8 +40,7 @@ pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
 
 /// Reserves the holes of a file and `bytes` behind its end, or else what is left on the disk. Its length stays.
 pub(crate) fn allocate_ahead(file: &File, bytes: u64) -> io::Result<()> {
-    let reserve =
-        |end: u64| fallocate(file.as_raw_fd(), FallocateFlags::FALLOC_FL_KEEP_SIZE, 0, end.cast_signed());
+    let reserve = |end: u64| fallocate(file, FallocateFlags::FALLOC_FL_KEEP_SIZE, 0, end.cast_signed());
     let end = file.metadata()?.len() + bytes;
     let outcome = reserve(end);
     if outcome == Err(Errno::ENOSPC) {

@@ -5,7 +5,6 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
@@ -37,7 +36,7 @@ impl Segment {
     /// The kernel caches what was read or written in bulk in large units, and each later sync would go through a whole
     /// one. This is only advice to the kernel, so a failure does not matter.
     pub(super) fn drop_cached_pages(&self) {
-        let _ = posix_fadvise(self.file.as_raw_fd(), 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+        let _ = posix_fadvise(&self.file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
     }
 }
 

@@ -4,7 +4,7 @@
 use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
 
@@ -75,10 +75,9 @@ impl RootedDir {
 
 /// Creates a directory if it is missing. If the name is a link, returns its target instead.
 fn create_dir_or_read_link(parent: &OwnedFd, name: &OsStr) -> io::Result<Option<OsString>> {
-    let fd = Some(parent.as_raw_fd());
-    match nix::fcntl::readlinkat(fd, name) {
+    match nix::fcntl::readlinkat(parent, name) {
         Ok(target) => return Ok(Some(target)),
-        Err(Errno::ENOENT) => mkdirat(fd, name, Mode::from_bits_truncate(0o755))?,
+        Err(Errno::ENOENT) => mkdirat(parent, name, Mode::from_bits_truncate(0o755))?,
         Err(Errno::EINVAL) => {}
         Err(error) => return Err(error.into()),
     }

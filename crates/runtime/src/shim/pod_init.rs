@@ -6,7 +6,6 @@
 
 use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
@@ -68,7 +67,7 @@ fn confine() -> io::Result<()> {
     let empty = FilesystemContext::open(c"tmpfs")?;
     empty.set("mode", "555".as_ref())?;
     let empty = empty.mount(false)?;
-    unistd::fchdir(empty.as_raw_fd())?;
+    unistd::fchdir(&empty)?;
     unistd::chroot(".")?;
     drop(empty);
     unistd::setgroups(&[])?;

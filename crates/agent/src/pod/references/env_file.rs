@@ -48,10 +48,8 @@ pub(super) fn read_variable(
 fn read_below(volume: &Path, path: &str) -> io::Result<String> {
     // `O_PATH` finds the file without opening a device or a pipe.
     let how = OpenHow::new().flags(OFlag::O_PATH | OFlag::O_CLOEXEC).resolve(ResolveFlag::RESOLVE_IN_ROOT);
-    let found = openat2(File::open(volume)?.as_raw_fd(), path, how)?;
-    let text = read_regular_file(Path::new(&format!("/proc/self/fd/{found}")));
-    nix::unistd::close(found)?;
-    text
+    let found = openat2(File::open(volume)?, path, how)?;
+    read_regular_file(Path::new(&format!("/proc/self/fd/{}", found.as_raw_fd())))
 }
 
 fn read_regular_file(path: &Path) -> io::Result<String> {

@@ -1,7 +1,7 @@
 //! Collects the causes of errors that libcontainer only logs.
 //!
-//! Its errors lose their source when they pass between its processes, but all of them log it first.
-//! A helper therefore collects all logged errors, including those of its child processes, in an
+//! An error passes between its processes as text, which does not say which mount or path failed. The log
+//! does. A helper therefore collects all logged errors, including those of its child processes, in an
 //! unnamed file.
 
 use std::fmt::{self, Write as _};
@@ -10,7 +10,7 @@ use std::io::{self, Read, Seek, Write};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
-use nix::sys::memfd::{MemFdCreateFlag, memfd_create};
+use nix::sys::memfd::{MFdFlags, memfd_create};
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
@@ -26,7 +26,7 @@ pub(super) struct LoggedErrors {
 impl LoggedErrors {
     /// Starts to collect errors, until the process exits.
     pub(super) fn collect() -> io::Result<LoggedErrors> {
-        let fd: OwnedFd = memfd_create(c"causes", MemFdCreateFlag::MFD_CLOEXEC)?;
+        let fd: OwnedFd = memfd_create(c"causes", MFdFlags::MFD_CLOEXEC)?;
         let file = Arc::new(File::from(fd));
         // If another subscriber is set, the causes stay unknown, which has no other effect.
         let _ = tracing::subscriber::set_global_default(ErrorCollector { file: file.clone() });

@@ -92,14 +92,15 @@ fn start_process(
         false => None,
     };
     let program = UserProgram { status: reporter.as_raw_fd(), identity, role };
-    let pid = container_builder(&job.container, paths, program, console.as_ref(), stdio)?
-        .as_tenant()
-        .with_sub_cgroup(nested_cgroup)
-        .with_process(Some(process))
-        .with_detach(true)
-        .as_sibling(true)
-        .build()
-        .map_err(libcontainer_failure)?;
+    let (pid, _foreground_terminal) =
+        container_builder(&job.container, paths, program, console.as_ref(), stdio)?
+            .as_tenant()
+            .with_sub_cgroup(nested_cgroup)
+            .with_process(Some(process))
+            .with_detach(true)
+            .as_sibling(true)
+            .build()
+            .map_err(libcontainer_failure)?;
     let terminal = console.map(ConsoleSocket::terminal).transpose()?;
     drop(reporter);
     wait_for_program(status, &job.command)?;

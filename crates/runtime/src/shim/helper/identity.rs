@@ -14,6 +14,7 @@ use libcontainer::syscall::syscall::create_syscall;
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use nix::unistd::{self, Gid, Uid};
+use rustix::stdio;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -101,11 +102,13 @@ impl PreparedIdentity {
     /// Gives the standard streams to the user, so that it can open /dev/stdout.
     pub(super) fn own_streams(&self) {
         let owner = self.identity.uid + self.user_namespace.map_or(0, |(_, ids)| ids.first);
-        let is_pipe =
-            |fd| nix::sys::stat::fstat(fd).is_ok_and(|it| it.st_mode & libc::S_IFMT == libc::S_IFIFO);
-        for fd in (0..3).filter(|fd| is_pipe(*fd) || unistd::isatty(*fd) == Ok(true)) {
-            // The open descriptors work without this.
-            let _ = unistd::fchown(fd, Some(Uid::from_raw(owner)), None);
+        for fd in [stdio::stdin(), stdio::stdout(), stdio::stderr()] {
+            let is_pipe =
+                nix::sys::stat::fstat(fd).is_ok_and(|it| it.st_mode & libc::S_IFMT == libc::S_IFIFO);
+            if is_pipe || unistd::isatty(fd) == Ok(true) {
+                // The open descriptors work without this.
+                let _ = unistd::fchown(fd, Some(Uid::from_raw(owner)), None);
+            }
         }
     }
 

@@ -26,7 +26,7 @@ pub(super) fn describe(lines: &str) -> String {
 /// The first error number, as `nix` or `std` prints it.
 fn find_errno(text: &str) -> Option<Errno> {
     let known = || (1..=libc::EHWPOISON).map(Errno::from_raw).filter(|errno| *errno != Errno::UnknownErrno);
-    pattern(r"\bE[A-Z0-9]+\b|(?:code:|os error) (\d+)").captures_iter(text).find_map(|found| {
+    pattern(r"\bE[A-Z0-9]+\b|(?:Os \{ code:|os error) (\d+)").captures_iter(text).find_map(|found| {
         let number = found.get(1).and_then(|number| number.as_str().parse::<i32>().ok());
         known().find(|errno| number == Some(*errno as i32) || format!("{errno:?}") == found[0])
     })
@@ -60,7 +60,8 @@ mod tests {
              failed to prepare rootfs\tMount(Syscall(Nix(EROFS)))",
             "failed to chdir\tENOENT",
             "failed to open\tIo(Os { code: 13, kind: PermissionDenied, message: \"Permission denied\" })",
-            "failed to run create container hooks\tHooks(NonZeroExitCode(3))",
+            "failed to run create container hooks\tHooks(NonZeroExitCode(3))\n\
+             failed to initialize container process: hook command exited with non-zero exit code: 3",
             "failed to write to /sys/fs/cgroup/x: Invalid argument (os error 22)",
         ];
         expect![[r#"

@@ -291,13 +291,14 @@ fn run(
     let console =
         if request.spec.tty { Some(ConsoleSocket::listen(paths.bundle.join("tty.sock"))?) } else { None };
     let program = UserProgram { status: reporter.as_raw_fd(), identity, role };
-    let mut container = container_builder(&request.spec.id, paths, program, console.as_ref(), stdio)?
-        .as_init(&paths.bundle)
-        .with_systemd(false)
-        .with_detach(true)
-        .as_sibling(true)
-        .build()
-        .map_err(libcontainer_failure)?;
+    let (mut container, _foreground_terminal) =
+        container_builder(&request.spec.id, paths, program, console.as_ref(), stdio)?
+            .as_init(&paths.bundle)
+            .with_systemd(false)
+            .with_detach(true)
+            .as_sibling(true)
+            .build()
+            .map_err(libcontainer_failure)?;
     let terminal = console.map(ConsoleSocket::terminal).transpose()?;
     container.start().map_err(libcontainer_failure)?;
     drop(reporter);

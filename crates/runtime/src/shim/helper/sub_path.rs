@@ -5,7 +5,7 @@
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Component, Path, PathBuf};
 
@@ -76,7 +76,7 @@ pub(super) fn open(volume: &Path, path: &Path) -> Result<OwnedFd, SubPathError> 
 
 /// Creates a directory with the permissions of the volume.
 fn create_directory(root: &OwnedFd, parent: &OwnedFd, name: &OsStr, prefix: &Path) -> io::Result<OwnedFd> {
-    match mkdirat(Some(parent.as_raw_fd()), name, Mode::S_IRWXU) {
+    match mkdirat(parent, name, Mode::S_IRWXU) {
         Ok(()) => {}
         // Another container created it at the same time, or it is a dangling link.
         Err(Errno::EEXIST) => return openat2(root, prefix, OFlags::PATH, RESOLVE),
@@ -96,6 +96,7 @@ fn create_directory(root: &OwnedFd, parent: &OwnedFd, name: &OsStr, prefix: &Pat
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::fd::AsRawFd;
     use std::os::unix::fs::symlink;
     use xebec_tests::skips::root_or_skip;
 
