@@ -75,16 +75,13 @@ pub(crate) fn open_path(path: &Path) -> io::Result<OwnedFd> {
 /// Stops the mounts at and below a mount point from propagating their changes. They still receive those of
 /// their peers.
 pub(crate) fn make_slave(mount_point: &Path) -> nix::Result<()> {
-    set_propagation(mount_point, MsFlags::MS_SLAVE)
-}
-
-/// Stops the mounts at and below a mount point from propagating and receiving changes.
-pub(crate) fn make_private(mount_point: &Path) -> nix::Result<()> {
-    set_propagation(mount_point, MsFlags::MS_PRIVATE)
-}
-
-fn set_propagation(mount_point: &Path, kind: MsFlags) -> nix::Result<()> {
-    nix::mount::mount(None::<&str>, mount_point, None::<&str>, kind | MsFlags::MS_REC, None::<&str>)
+    nix::mount::mount(
+        None::<&str>,
+        mount_point,
+        None::<&str>,
+        MsFlags::MS_SLAVE | MsFlags::MS_REC,
+        None::<&str>,
+    )
 }
 
 /// `userns_fd` counts only with `MOUNT_ATTR_IDMAP`.

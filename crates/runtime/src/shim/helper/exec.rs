@@ -83,15 +83,14 @@ fn start_process(
     let text = fs::read(paths.bundle.join("config.json")).map_err(io_failure("reading the configuration"))?;
     let configuration: Value =
         serde_json::from_slice(&text).map_err(|error| ShimFailure::Other(error.to_string()))?;
-    let document = oci::exec_process(&configuration, &job.command, job.tty).to_string();
+    let document = oci::exec_process(&configuration, &job.command, job.tty, job.size).to_string();
     write_private(process, document.as_bytes()).map_err(io_failure("writing the process document"))?;
-    let role = ProgramRole::Command { terminal_size: job.size };
     let (status, reporter) = status_pipe()?;
     let console = match job.tty {
         true => Some(ConsoleSocket::listen(paths.bundle.join(format!("tty-{}.sock", job.serial)))?),
         false => None,
     };
-    let program = UserProgram { status: reporter.as_raw_fd(), identity, role };
+    let program = UserProgram { status: reporter.as_raw_fd(), identity, role: ProgramRole::Command };
     let (pid, _foreground_terminal) =
         container_builder(&job.container, paths, program, console.as_ref(), stdio)?
             .as_tenant()

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::devices::DeviceRule;
 use super::volumes::StagedVolumes;
 use crate::shim::protocol::{ShimConfig, StartRequest};
-use crate::{ContainerHook, Mount, MountSource, Resources, app_armor};
+use crate::{ContainerHook, Mount, MountSource, Resources, TerminalSize, app_armor};
 
 /// The period of a CPU quota in microseconds.
 const CPU_PERIOD_US: u64 = 100_000;
@@ -271,14 +271,23 @@ fn host_devices(mounts: &[Mount]) -> Value {
 }
 
 /// Builds the process document of a command from the container's configuration.
-pub(super) fn exec_process(configuration: &Value, command: &[String], tty: bool) -> Value {
+pub(super) fn exec_process(
+    configuration: &Value,
+    command: &[String],
+    tty: bool,
+    size: Option<TerminalSize>,
+) -> Value {
     let mut process = configuration["process"].clone();
-    if let (true, Some(env)) = (tty, process["env"].as_array_mut())
+    if tty
+        && let Some(env) = process["env"].as_array_mut()
         && !env.iter().any(|variable| variable.as_str().is_some_and(|text| text.starts_with("TERM=")))
     {
         env.push(json!("TERM=xterm"));
     }
     process["terminal"] = json!(tty);
+    if tty && let Some(size) = size {
+        process["consoleSize"] = json!({ "height": size.rows, "width": size.columns });
+    }
     process["args"] = json!(command);
     process
 }
@@ -383,7 +392,7 @@ mod tests {
             built["linux"]["namespaces"],
             built["linux"]["cgroupsPath"]
         ));
-        let command = exec_process(&built, &["sh".to_owned()], true);
+        let command = exec_process(&built, &["sh".to_owned()], true, None);
         assert_eq!(
             (&command["apparmorProfile"], &command["args"]),
             (&json!("xebec-default"), &json!(["sh"]))

@@ -16,8 +16,6 @@ use nix::sys::stat::Mode;
 
 use super::identity::PreparedIdentity;
 use super::own_dev::DevVolume;
-use super::terminal::set_size;
-use crate::TerminalSize;
 
 /// Executes the user's program.
 #[derive(Clone)]
@@ -33,7 +31,7 @@ pub(super) struct UserProgram {
 #[derive(Clone)]
 pub(super) enum ProgramRole {
     Main { dev_volume: Option<DevVolume> },
-    Command { terminal_size: Option<TerminalSize> },
+    Command,
 }
 
 impl Executor for UserProgram {
@@ -70,12 +68,8 @@ impl UserProgram {
     }
 
     fn confine(&self) -> Result<(), String> {
-        match &self.role {
-            ProgramRole::Main { dev_volume: Some(volume) } => {
-                volume.mount().map_err(|error| format!("mounting the volume at /dev: {error}"))?;
-            }
-            ProgramRole::Command { terminal_size: Some(size) } => set_size(libc::STDIN_FILENO, *size),
-            _ => {}
+        if let ProgramRole::Main { dev_volume: Some(volume) } = &self.role {
+            volume.mount().map_err(|error| format!("mounting the volume at /dev: {error}"))?;
         }
         self.identity.own_streams();
         self.identity.set_selinux_label()?;

@@ -13,7 +13,7 @@ use super::devices::{self, DeviceRule};
 use super::start::StartJob;
 use super::{io_failure, sub_path};
 use crate::image::RootedDir;
-use crate::mount_api::{FilesystemContext, clone_tree, make_private, make_slave, map_ids, open_path};
+use crate::mount_api::{FilesystemContext, clone_tree, make_slave, map_ids, open_path};
 use crate::selinux::relabel::relabel_tree;
 use crate::shim::overlay::OverlayRoot;
 use crate::shim::paths::ContainerPaths;
@@ -89,8 +89,7 @@ impl VolumeStager<'_> {
             MountSource::Tmpfs { .. } => return Ok(mount.clone()),
             MountSource::Bind(source) => {
                 let is_agents = self.is_taken_from_agent(mount, source);
-                let must_be_private = !mount.propagate && !self.is_private(source) && source.is_dir();
-                if !is_agents && !must_be_private && self.job.user_namespace.is_none() && source.exists() {
+                if !is_agents && self.job.user_namespace.is_none() && source.exists() {
                     return Ok(mount.clone());
                 }
                 let open = || {
@@ -149,9 +148,9 @@ impl VolumeStager<'_> {
         }?;
         let staged = self.attach_for_pod(&tree).map_err(fail)?;
         if !mount.bidirectional {
-            // libcontainer ignores the propagation in a mount's options, and keeps that of the source.
-            let changed = if mount.propagate { make_slave(&staged) } else { make_private(&staged) };
-            changed.map_err(|errno| fail(errno.into()))?;
+            // libcontainer sets the propagation only after it has attached a mount. Below a bidirectional volume,
+            // the host has a copy by then, which must not be a peer of the source.
+            make_slave(&staged).map_err(|errno| fail(errno.into()))?;
         } else if self.job.user_namespace.is_some() {
             return Err(mount_failure(mount, "Bidirectional propagation needs hostUsers: true"));
         } else if !is_shared(&tree).map_err(fail)? {
