@@ -1,12 +1,27 @@
 //! The data types that the parts of a pod share, and accessors for its spec.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use xebec_api::object::Object;
 use xebec_model::{Container, Volume, container, pod, volume};
 
 use super::admission::isolation::PodRejection;
 use super::admission::{field_types, spec_size};
+
+/// The limit for a message that quotes a pod or its output, in its status, a queue or the log.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 2048;
+
+/// What the worker knows about a run when its probes start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct InitialProbeState {
+    /// Its startup probe has succeeded.
+    pub(crate) started: bool,
+    /// It was ready before the agent restarted.
+    pub(crate) ready: bool,
+    /// How long it has been running.
+    pub(crate) age: Duration,
+}
 
 /// The pod as the API wants it on this node.
 #[derive(Clone, Debug)]

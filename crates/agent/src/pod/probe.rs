@@ -4,6 +4,7 @@ mod attempt;
 mod grpc;
 mod http;
 mod schedule;
+mod success;
 mod tls;
 
 use std::collections::BTreeMap;
@@ -15,8 +16,7 @@ use tokio_util::task::AbortOnDropHandle;
 use xebec_model::Container;
 
 pub(crate) use self::attempt::{ProbeTarget, http_get};
-pub(crate) use self::schedule::InitialProbeState;
-use super::model::WorkerMessage;
+use super::model::{InitialProbeState, WorkerMessage};
 
 /// The probe tasks of a pod, by run ID.
 #[derive(Default)]

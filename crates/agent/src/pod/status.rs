@@ -17,9 +17,6 @@ use self::container::{ContainerSummary, container_status, ephemeral_status};
 use self::input::StatusInput;
 pub(crate) use self::merge::merge_if_changed;
 
-/// The limit for a message that quotes a pod or its output, in its status, a queue or the log.
-pub(crate) const MAX_MESSAGE_BYTES: usize = 2048;
-
 /// Builds every field that the agent owns. The conditions have no times yet.
 pub(crate) fn pod_status(input: &StatusInput<'_>) -> PodStatus {
     let pod = input.pod;

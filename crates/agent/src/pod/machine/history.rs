@@ -7,7 +7,6 @@ use jiff::Timestamp;
 use xebec_runtime::{ContainerPhase, Sandbox};
 
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
-use super::pod_drain::PodDrain;
 use super::start_failure::StartFailure;
 use crate::pod::container_run::{all_runs, newest_run};
 
@@ -61,6 +60,17 @@ pub(crate) struct PodHistory {
     pub(crate) awaits_room: bool,
     /// The node's address was checked for this pod.
     pub(super) address_checked: bool,
+}
+
+/// What the drain asks of one pod.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PodDrain {
+    /// Why the pod's containers wait.
+    pub(crate) message: &'static str,
+    /// The pod's stage has come.
+    pub(super) must_stop: bool,
+    /// The latest end of its grace period.
+    pub(super) grace_end: Option<Timestamp>,
 }
 
 /// Consecutive runs that ended too early. A long run before them counts as the first.

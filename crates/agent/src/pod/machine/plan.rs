@@ -8,7 +8,7 @@ use xebec_runtime::ContainerState;
 
 use super::backoff::time_after;
 use super::history::{PodHistory, PreStopState};
-use crate::pod::probe::InitialProbeState;
+use crate::pod::model::InitialProbeState;
 
 /// The agent repeats SIGKILL after this time.
 pub(super) const KILL_RETRY_INTERVAL: Duration = Duration::from_secs(1);

@@ -7,22 +7,11 @@ use xebec_api::object::Object;
 use xebec_model::{container, pod};
 use xebec_runtime::Sandbox;
 
-use super::history::{PodFailure, PodHistory};
+use super::history::{PodDrain, PodFailure, PodHistory};
 use super::lost_sandbox::pod_continues;
 use crate::node::drain_order::{DrainOrder, DrainStage};
 use crate::pod::container_run::{has_running_containers, is_running, parse_run_id};
 use crate::pod::model::find_regular_container;
-
-/// What the drain asks of one pod.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PodDrain {
-    /// Why the pod's containers wait.
-    pub(crate) message: &'static str,
-    /// The pod's stage has come.
-    must_stop: bool,
-    /// The latest end of its grace period.
-    grace_end: Option<Timestamp>,
-}
 
 impl PodHistory {
     /// Whether the drain stops the pod, or has stopped it.

@@ -19,10 +19,8 @@ use crate::node::pressure::NodePressure;
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{is_final_status_stored, reported_running};
 use crate::pod::container_run::{active_run, all_runs, is_outdated, is_running, newest_run, parse_run_id};
-use crate::pod::model::find_image_volume;
+use crate::pod::model::{InitialProbeState, MAX_MESSAGE_BYTES, find_image_volume};
 use crate::pod::priority::{drain_stage, is_critical};
-use crate::pod::probe::InitialProbeState;
-use crate::pod::status::MAX_MESSAGE_BYTES;
 
 /// What the worker sees of its pod and its node.
 pub(crate) struct PodFacts<'a> {

@@ -13,6 +13,7 @@ use xebec_model::{
 };
 use xebec_runtime::Runtime;
 
+use super::success::ProbeSuccess;
 use super::{grpc, http};
 use crate::metrics::pod_counters::PodCounters;
 
@@ -24,13 +25,6 @@ pub(crate) struct ProbeTarget {
     pub(crate) run: String,
     pub(crate) ip: Option<IpAddr>,
     pub(crate) counters: Arc<PodCounters>,
-}
-
-/// A probe that has passed.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum ProbeSuccess {
-    Plain,
-    WithWarning(String),
 }
 
 /// Probes once, within the probe's timeout.

@@ -13,7 +13,7 @@ use url::{Position, Url};
 use xebec_model::messages::probe::bad_status;
 use xebec_model::{HttpGetAction, UriScheme, http_get_action, http_header};
 
-use super::attempt::ProbeSuccess;
+use super::success::ProbeSuccess;
 use super::tls;
 
 const MAX_REDIRECTS: usize = 10;

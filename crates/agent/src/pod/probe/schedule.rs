@@ -10,9 +10,9 @@ use xebec_model::{Container, Probe, container, probe};
 
 use xebec_api::excerpt::shorten;
 
-use super::attempt::{ProbeSuccess, ProbeTarget, seconds, try_once};
-use crate::pod::model::WorkerMessage;
-use crate::pod::status::MAX_MESSAGE_BYTES;
+use super::attempt::{ProbeTarget, seconds, try_once};
+use super::success::ProbeSuccess;
+use crate::pod::model::{InitialProbeState, MAX_MESSAGE_BYTES, WorkerMessage};
 
 /// The first pause between attempts while a container starts. It is short, so that the container is ready
 /// soon after its first success.
@@ -20,17 +20,6 @@ const FIRST_PAUSE: Duration = Duration::from_millis(50);
 
 /// How long a container may take to become ready without a warning.
 const MIN_START_TIME: Duration = Duration::from_secs(5);
-
-/// What the worker knows about a run when its probes start.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct InitialProbeState {
-    /// Its startup probe has succeeded.
-    pub(crate) started: bool,
-    /// It was ready before the agent restarted.
-    pub(crate) ready: bool,
-    /// How long it has been running.
-    pub(crate) age: Duration,
-}
 
 /// Runs the probes of one run, and sends their results to the worker.
 pub(super) async fn run_probes(

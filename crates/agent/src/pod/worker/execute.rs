@@ -21,12 +21,11 @@ use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
-use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage, find_regular_container};
+use crate::pod::model::{BoundPod, DesiredPod, MAX_MESSAGE_BYTES, WorkerMessage, find_regular_container};
 use crate::pod::references::environment::EnvError;
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::static_pods::is_static_uid;
-use crate::pod::status::MAX_MESSAGE_BYTES;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
 
