@@ -1,6 +1,9 @@
 //! The state of engines on a Unix socket. A record is its length in two bytes, which carry its sockets, and JSON. The unsent
 //! bytes of a connection follow its record.
 
+#[cfg(test)]
+mod tests;
+
 use std::io::{self, IoSlice, IoSliceMut, Read as _, Write as _};
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};

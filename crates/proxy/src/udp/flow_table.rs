@@ -20,8 +20,8 @@ pub(super) const LONG_LIVED_IDLE_MS: u64 = 120_000;
 /// A client and its original destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct FlowKey {
-    pub(super) client: SocketAddr,
-    pub(super) destination: SocketAddr,
+    pub(crate) client: SocketAddr,
+    pub(crate) destination: SocketAddr,
 }
 
 /// Flows by key, and by a number that is valid while the flow exists.
