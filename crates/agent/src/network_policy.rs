@@ -29,11 +29,11 @@ use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
 use xebec_model::{namespace, pod};
 use xebec_netlink::NetworkWatch;
 use xebec_network_policy::{MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity};
-use xebec_runtime::Runtime;
+use xebec_runtime::{Runtime, Sandbox};
 
 use self::change_feed::ChangeFeed;
 use self::cluster_policies::ClusterPolicies;
-use self::family_tables::{FamilyTables, PolicyChanges};
+use self::family_tables::{FamilyTables, PolicyChanges, SyncOutcome};
 use self::start_gate::{GateRequests, StartRequest};
 use crate::events::EventRecorder;
 use crate::pod::static_pods::mirrored_uid;
@@ -51,10 +51,16 @@ pub(crate) struct PolicyEnforcer {
     cluster: watch::Receiver<ClusterPolicies>,
     requests: mpsc::Receiver<StartRequest>,
     waiting: Vec<StartRequest>,
-    /// By UID. A pod that is deleted by force keeps its labels for as long as it runs.
-    sandboxes: BTreeMap<String, (Vec<IpAddr>, Arc<PodIdentity>)>,
-    /// The UIDs of the pods that have had a warning that still holds.
+    /// The node's sandboxes by pod UID. They are kept so that a pod that is deleted by force keeps its labels while it runs.
+    sandboxes: BTreeMap<String, LocalSandbox>,
+    /// The UIDs of the pods whose current problem is already reported, so that each gets one event.
     warned: BTreeSet<String>,
+}
+
+/// What the policies need to know about a sandbox of this node.
+struct LocalSandbox {
+    addresses: Vec<IpAddr>,
+    identity: Arc<PodIdentity>,
 }
 
 impl PolicyEnforcer {
@@ -73,26 +79,25 @@ impl PolicyEnforcer {
             policies,
             cluster,
             requests,
-            waiting: Default::default(),
-            sandboxes: Default::default(),
-            warned: Default::default(),
+            waiting: Vec::new(),
+            sandboxes: BTreeMap::new(),
+            warned: BTreeSet::new(),
         }
     }
 
-    /// Never returns.
+    /// Enforces the policies whenever the cluster has any. Never returns.
     pub(crate) async fn run(mut self) {
         drop(self.cluster.wait_for(ClusterPolicies::is_known).await);
         loop {
             self.wait_for_a_policy().await;
             let pods = CacheSelection { fields: PodIdentity::fields(), ..CacheSelection::all(pod::KIND) };
-            let pods = Cache::start_with(self.client.clone(), pods, |it| PodIdentity::from_object(&it)).0;
+            let (pods, _) = Cache::start_with(self.client.clone(), pods, |it| PodIdentity::from_object(&it));
             let namespaces = CacheSelection {
                 fields: NamespaceIdentity::fields(),
                 ..CacheSelection::all(namespace::KIND)
             };
-            let namespaces =
-                Cache::start_with(self.client.clone(), namespaces, |it| NamespaceIdentity::from_object(&it))
-                    .0;
+            let (namespaces, _) =
+                Cache::start_with(self.client.clone(), namespaces, |it| NamespaceIdentity::from_object(&it));
             tokio::join!(pods.synced(), namespaces.synced(), self.own_pods.synced(), self.policies.synced());
             while self.has_policies() {
                 // After a panic, the table stays until a new compiler replaces it.
@@ -107,6 +112,7 @@ impl PolicyEnforcer {
         !self.policies.is_empty() || !self.cluster.borrow().policies().is_empty()
     }
 
+    /// Returns once the cluster has a policy. Until then, it removes the tables and lets all pods start.
     async fn wait_for_a_policy(&mut self) {
         let mut changes = self.policies.changes();
         let mut list_state = self.policies.list_state();
@@ -117,13 +123,13 @@ impl PolicyEnforcer {
                 return;
             }
             if is_synced && !is_removed {
-                let removed = run_blocking(|| IpFamily::BOTH.into_iter().try_for_each(table::remove)).await;
-                is_removed = removed
-                    .inspect_err(|error| tracing::error!(%error, "cannot remove the policy table"))
-                    .is_ok();
+                match run_blocking(|| IpFamily::BOTH.into_iter().try_for_each(table::remove)).await {
+                    Ok(()) => is_removed = true,
+                    Err(error) => tracing::error!(%error, "cannot remove the policy table"),
+                }
             }
             self.waiting.drain(..).for_each(|request| request.answer(None));
-            // Masters of release 0.2.0 show a node no policies.
+            // A forbidden list counts as empty, because masters of release 0.2.0 let no node list policies.
             let may_start_pods = match &*list_state.borrow_and_update() {
                 ListState::Failed(error) if error.reason == Reason::Forbidden => true,
                 _ => self.policies.is_synced(),
@@ -138,21 +144,21 @@ impl PolicyEnforcer {
         }
     }
 
-    /// Writes the whole table, and then its changes. Returns once it has missed some, a pod has a new IP family, or no policy
-    /// is left.
+    /// Writes the whole table, and then updates it in one pass for each batch of changes. Returns when no policy is left, or
+    /// when the table must be rebuilt: a change was missed, or a pod has an IP family without a table.
     async fn follow_changes(&mut self, pods: &Cache<PodIdentity>, namespaces: &Cache<NamespaceIdentity>) {
         let is_known = |namespace: &str| namespaces.get("", namespace).is_some();
         let mut pods = ChangeFeed::new(pods);
         let mut namespaces = ChangeFeed::new(namespaces);
         let mut policies = ChangeFeed::new(&self.policies);
         let mut host = NetworkWatch::start();
-        let mut state = None;
+        let mut last_tables = None;
         let mut must_check = false;
         while self.has_policies() {
-            // In this order, the pass covers all that was known when a request was made.
+            // Requests are taken before changes, so that the pass covers all that was known when a request was made.
             self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
-            // No selector matches a namespace that has not arrived.
-            let early: Vec<_> = self
+            // A pod whose namespace has not arrived waits for a later pass, because no namespace selector matches it yet.
+            let postponed: Vec<_> = self
                 .waiting
                 .extract_if(.., |request| !is_known(&request.namespace))
                 .filter(StartRequest::is_awaited)
@@ -160,11 +166,9 @@ impl PolicyEnforcer {
             let mut own_changes = self.own_pods.changes();
             let mut runtime_events = self.runtime.events();
             let local_pods = self.local_pods().await;
-            let (Some(new_pods), Some(new_namespaces), Some(new_policies)) =
-                (pods.take(), namespaces.take(), policies.take())
-            else {
-                return;
-            };
+            let Some(new_pods) = pods.take() else { return };
+            let Some(new_namespaces) = namespaces.take() else { return };
+            let Some(new_policies) = policies.take() else { return };
             let changes = PolicyChanges {
                 namespaces: new_namespaces,
                 pods: new_pods,
@@ -172,17 +176,17 @@ impl PolicyEnforcer {
                 cluster: self.cluster.borrow_and_update().clone(),
                 local_pods,
             };
-            let mut tables = state.take().unwrap_or_else(|| FamilyTables::for_pods(&changes));
+            let mut tables = last_tables.take().unwrap_or_else(|| FamilyTables::for_pods(&changes));
             if !tables.cover(&changes) {
                 return;
             }
-            let ((rules, outcome), tables) =
+            let (SyncOutcome { rules, failure }, tables) =
                 run_blocking(move || (tables.sync(&changes, must_check), tables)).await;
-            let failure = outcome.err().map(|error| error.to_string());
-            state = Some(tables);
+            let failure = failure.map(|error| error.to_string());
+            last_tables = Some(tables);
             must_check = false;
             self.report(&rules, failure.as_deref());
-            self.waiting = early;
+            self.waiting = postponed;
             if failure.is_some() {
                 tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
@@ -196,33 +200,42 @@ impl PolicyEnforcer {
                 _ = runtime_events.recv() => {}
                 () = host.check_due() => must_check = true,
                 Some(request) = self.requests.recv() => self.waiting.push(request),
-                // The last policy may have gone, or a namespace arrived, during the pass.
+                // These two start the next pass at once if a namespace has arrived, or the last policy has gone, during this one.
                 () = async {}, if self.waiting.iter().any(|request| is_known(&request.namespace)) => {}
                 () = async {}, if !self.has_policies() => {}
             }
         }
     }
 
+    /// The pods that have a sandbox on this node, by address.
     async fn local_pods(&mut self) -> BTreeMap<IpAddr, Arc<PodIdentity>> {
-        // After a failure, the last list stays, and new pods wait.
+        // If the runtime fails, the last list stays in force, and pods that it lacks do not start.
         if let Ok(sandboxes) = self.runtime.list().await {
-            let identities =
-                sandboxes.into_iter().filter(|it| !it.stopped && !it.ips.is_empty()).map(|sandbox| {
-                    let pod = self.own_pods.get(&sandbox.namespace, &sandbox.name);
-                    let pod = pod.filter(|pod| mirrored_uid(pod).unwrap_or(pod.uid()) == sandbox.pod_uid);
-                    let identity = match (pod, self.sandboxes.get(&sandbox.pod_uid)) {
-                        (Some(pod), _) => PodIdentity::from_object(&pod).into(),
-                        (None, Some((_, known))) => known.clone(),
-                        (None, None) => PodIdentity::from_name(&sandbox.namespace, &sandbox.name).into(),
-                    };
-                    (sandbox.pod_uid, (sandbox.ips, identity))
-                });
-            self.sandboxes = identities.collect();
+            let mut current = BTreeMap::new();
+            for sandbox in sandboxes.into_iter().filter(|it| !it.stopped && !it.ips.is_empty()) {
+                let identity = self.identify(&sandbox);
+                current.insert(sandbox.pod_uid, LocalSandbox { addresses: sandbox.ips, identity });
+            }
+            self.sandboxes = current;
         }
-        self.sandboxes
-            .values()
-            .flat_map(|(addresses, pod)| addresses.iter().map(|address| (*address, pod.clone())))
-            .collect()
+        let mut by_address = BTreeMap::new();
+        for LocalSandbox { addresses, identity } in self.sandboxes.values() {
+            by_address.extend(addresses.iter().map(|address| (*address, identity.clone())));
+        }
+        by_address
+    }
+
+    /// The identity of a sandbox's pod: that in the API, or else the last known one, or else one without labels.
+    fn identify(&self, sandbox: &Sandbox) -> Arc<PodIdentity> {
+        if let Some(pod) = self.own_pods.get(&sandbox.namespace, &sandbox.name)
+            && mirrored_uid(&pod).unwrap_or(pod.uid()) == sandbox.pod_uid
+        {
+            return PodIdentity::from_object(&pod).into();
+        }
+        match self.sandboxes.get(&sandbox.pod_uid) {
+            Some(known) => known.identity.clone(),
+            None => PodIdentity::from_name(&sandbox.namespace, &sandbox.name).into(),
+        }
     }
 
     /// Answers the pods that wait, and warns those whose policies are not all in force.
@@ -232,27 +245,30 @@ impl PolicyEnforcer {
         if let Some(error) = failure {
             tracing::error!(error, "cannot enforce the NetworkPolicies; retrying");
         }
-        for request in self.waiting.drain(..).filter(|request| self.sandboxes.contains_key(&request.pod_uid))
-        {
-            let failure = failure.filter(|_| rules_of(&request.namespace).is_some() || has_cluster_policies);
-            request.answer(failure);
+        // A failure concerns only the namespaces to which a policy applies.
+        let failure_in = |namespace: &str| {
+            if has_cluster_policies || rules_of(namespace).is_some() { failure } else { None }
+        };
+        for request in self.waiting.drain(..) {
+            // A request whose sandbox the pass has not seen is dropped, which fails that start.
+            if self.sandboxes.contains_key(&request.pod_uid) {
+                let failure = failure_in(&request.namespace);
+                request.answer(failure);
+            }
         }
         let warned = std::mem::take(&mut self.warned);
         for pod in self.own_pods.list() {
-            let namespace = rules_of(pod.namespace());
-            let failure = failure.filter(|_| namespace.is_some() || has_cluster_policies);
-            let message = match (failure, namespace.and_then(|it| it.first_omitted.as_ref())) {
-                (Some(error), _) => format!("the node cannot update the rules of NetworkPolicies: {error}"),
-                (None, Some(name)) => format!(
+            let message = if let Some(error) = failure_in(pod.namespace()) {
+                format!("the node cannot update the rules of NetworkPolicies: {error}")
+            } else if let Some(name) = rules_of(pod.namespace()).and_then(|it| it.first_omitted.as_ref()) {
+                format!(
                     "NetworkPolicy {name:?} and those after it allow nothing, because the namespace's policies exceed \
                      {MAX_NAMESPACE_SIZE} entries on this node: use fewer selectors, ranges and ports"
-                ),
-                (None, None) => match rules.iter().find_map(|rules| rules.unclear_policy_for(&pod)) {
-                    Some(policy) => {
-                        format!("{policy} has a part that nodes cannot match, such as domainNames: remove it")
-                    }
-                    None => continue,
-                },
+                )
+            } else if let Some(policy) = rules.iter().find_map(|rules| rules.unclear_policy_for(&pod)) {
+                format!("{policy} has a part that nodes cannot match, such as domainNames: remove it")
+            } else {
+                continue;
             };
             self.warned.insert(pod.uid().to_owned());
             if !warned.contains(pod.uid()) {
@@ -266,7 +282,7 @@ async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        // The agent stops.
+        // The task was canceled, which happens only while the agent stops.
         Err(_) => std::future::pending().await,
     }
 }

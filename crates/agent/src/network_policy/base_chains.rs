@@ -27,79 +27,98 @@ use xebec_netlink::policy_routing::PACKET_MARK;
 use xebec_network_policy::PolicyDirection;
 use xebec_runtime::POD_LINK_PREFIX;
 
-use super::policy_chains::tier_chains;
+use super::policy_chains::admin_chain;
 
-/// Before the proxy takes a packet. The node adds no rule of its own to a chain with a negative priority.
+/// The priority at which forged packets are dropped, before the proxy can take them. Both priorities are negative,
+/// so that the node does not take these chains for a host's firewall, to which it would add exceptions.
 const BEFORE_PROXY: i32 = -360;
-/// After connection tracking.
+/// The priority at which connections are judged. It follows connection tracking, so that replies can be told apart.
 const BEFORE_FILTERS: i32 = -10;
 const LINK_LOCAL: IpNet = IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0)), 10);
 
-/// Each chain with its rules.
-pub(super) fn base_chains(family: IpFamily, is_dual_stack: bool) -> [(Chain, Vec<Expressions>); 6] {
-    let chain =
-        |name: &'static str, hook: Hook| Chain { name, kind: "filter", hook, priority: BEFORE_FILTERS };
-    let known = || Expressions::default().established_or_related().accept();
+/// A chain that is attached to a hook of the kernel, with its rules.
+pub(super) struct BaseChain {
+    pub(super) chain: Chain,
+    pub(super) rules: Vec<Expressions>,
+}
+
+pub(super) fn base_chains(family: IpFamily, is_dual_stack: bool) -> [BaseChain; 6] {
+    use PolicyDirection::{Egress, Ingress};
+    let filter = |name, hook, rules| BaseChain {
+        chain: Chain { name, kind: "filter", hook, priority: BEFORE_FILTERS },
+        rules,
+    };
+    let accept_established = || Expressions::default().established_or_related().accept();
+    let judge_all = |direction| judge(Expressions::for_family(family), direction);
+    let mut output_egress = vec![query_for_tunnel(family).drop()];
+    output_egress.extend(judge_from_proxy(family, Egress));
     [
-        (
-            Chain { priority: BEFORE_PROXY, ..chain("from-pods", Hook::Prerouting) },
-            forgeries(family, is_dual_stack),
+        BaseChain {
+            chain: Chain {
+                name: "from-pods",
+                kind: "filter",
+                hook: Hook::Prerouting,
+                priority: BEFORE_PROXY,
+            },
+            rules: drop_forgeries(family, is_dual_stack),
+        },
+        filter("forward-egress", Hook::Forward, vec![accept_established(), judge_all(Egress)]),
+        filter("forward-ingress", Hook::Forward, vec![accept_established(), judge_all(Ingress)]),
+        filter(
+            "input-egress",
+            Hook::Input,
+            vec![accept_for_proxy(), accept_established(), judge_all(Egress)],
         ),
-        (
-            chain("forward-egress", Hook::Forward),
-            vec![known(), judge(Expressions::for_family(family), PolicyDirection::Egress)],
-        ),
-        (
-            chain("forward-ingress", Hook::Forward),
-            vec![known(), judge(Expressions::for_family(family), PolicyDirection::Ingress)],
-        ),
-        (
-            chain("input-egress", Hook::Input),
-            vec![for_proxy(), known(), judge(Expressions::for_family(family), PolicyDirection::Egress)],
-        ),
-        (
-            chain("output-egress", Hook::Output),
-            [vec![query_for_tunnel(family).drop()], from_proxy(family, PolicyDirection::Egress)].concat(),
-        ),
-        (chain("output-ingress", Hook::Output), from_proxy(family, PolicyDirection::Ingress)),
+        filter("output-egress", Hook::Output, output_egress),
+        filter("output-ingress", Hook::Output, judge_from_proxy(family, Ingress)),
     ]
 }
 
-/// The masquerade would let a pod send to another node's tunnel, with any inner address.
-fn forgeries(family: IpFamily, is_dual_stack: bool) -> Vec<Expressions> {
-    // A name without its final NUL matches as a prefix.
+/// The rules that keep a pod from sending under another address than its own, by which policies know it.
+fn drop_forgeries(family: IpFamily, is_dual_stack: bool) -> Vec<Expressions> {
+    // Packets of other interfaces than the pods' pass. A name without its final NUL matches as a prefix.
     let from_others =
         Expressions::default().meta(Meta::InputName, R0).differs(R0, POD_LINK_PREFIX.as_bytes());
+    // A pod may not send outer packets of the tunnel. The masquerade would give them this node's address, so
+    // another node would accept them, whatever source the inner packet claims.
     let mut rules = vec![from_others.accept(), pod_tunnel_packet(family).drop()];
-    rules.extend(is_dual_stack.then(|| Expressions::for_family(family.other()).accept()));
-    // No policy knows a pod by such an address.
-    rules
-        .extend((family == IpFamily::V6).then(|| source(Expressions::for_family(family), LINK_LOCAL).drop()));
-    rules
-        .extend([Expressions::for_family(family).has_reverse_path().accept(), Expressions::default().drop()]);
+    if is_dual_stack {
+        // The other family's table checks its packets.
+        rules.push(Expressions::for_family(family.other()).accept());
+    }
+    if family == IpFamily::V6 {
+        // A pod may not use its link-local address, because no policy knows it by that.
+        rules.push(source(Expressions::for_family(family), LINK_LOCAL).drop());
+    }
+    rules.push(Expressions::for_family(family).has_reverse_path().accept());
+    rules.push(Expressions::default().drop());
     rules
 }
 
-/// So would a Service with a node's tunnel as its endpoint.
+/// Matches the proxy's query about an endpoint on the tunnel's port. Through a Service with such an endpoint, a pod
+/// could have the proxy send forged packets into another node's tunnel.
 fn query_for_tunnel(family: IpFamily) -> Expressions {
     to_port(policy_query(family, UDP), pod_tunnel::PORT)
 }
 
-fn for_proxy() -> Expressions {
+/// Accepts packets on their way to the proxy. They are judged once the proxy has chosen an endpoint.
+fn accept_for_proxy() -> Expressions {
     Expressions::default().has_mark(PACKET_MARK).accept()
 }
 
-fn from_proxy(family: IpFamily, direction: PolicyDirection) -> Vec<Expressions> {
+/// Judges the queries and SYNs that the proxy sends from a client's address. Those from the node's own address pass.
+fn judge_from_proxy(family: IpFamily, direction: PolicyDirection) -> Vec<Expressions> {
     let for_client =
         |rule: Expressions| judge(rule.source_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes()), direction);
     vec![
         for_client(policy_query(family, TCP)),
         for_client(policy_query(family, UDP)),
-        for_proxy(),
+        accept_for_proxy(),
         for_client(tcp_syn(family)),
     ]
 }
 
+/// Sends the packets that `rule` matches through the policies of a direction.
 fn judge(rule: Expressions, direction: PolicyDirection) -> Expressions {
-    rule.jump(&tier_chains(direction)[0])
+    rule.jump(&admin_chain(direction))
 }

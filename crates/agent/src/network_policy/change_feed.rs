@@ -8,7 +8,7 @@ use xebec_client::{Cache, Change};
 
 pub(super) struct ChangeFeed<T> {
     changes: Receiver<Change<T>>,
-    /// `None` once a change was missed.
+    /// The changes that were received and not yet taken. `None` once one was missed.
     batch: Option<Vec<Change<T>>>,
 }
 
@@ -18,6 +18,7 @@ impl<T: PartialEq + Send + Sync + 'static> ChangeFeed<T> {
         Self { changes, batch: Some(cache.list().into_iter().map(Change::Applied).collect()) }
     }
 
+    /// Waits for a change, and keeps it for [`Self::take`]. Cancel safe.
     pub(super) async fn changed(&mut self) {
         match (self.changes.recv().await, &mut self.batch) {
             (Ok(change), Some(batch)) => batch.push(change),
@@ -40,6 +41,7 @@ impl<T: PartialEq + Send + Sync + 'static> ChangeFeed<T> {
     }
 }
 
+/// Replays a batch on `state`.
 pub(super) fn apply<S, T>(
     batch: &[Change<T>],
     state: &mut S,

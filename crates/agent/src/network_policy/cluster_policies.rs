@@ -11,12 +11,13 @@ use xebec_model::{condition, custom_resource_definition, node};
 use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy, NodeIdentity};
 use xebec_service_routes::NodeNetwork;
 
-/// What the node knows of them.
+/// What this node knows of the ClusterNetworkPolicies, and of the nodes that they can select.
 #[derive(Clone, Default)]
 pub(super) enum ClusterPolicies {
     /// No master has answered yet.
     #[default]
     Unknown,
+    /// The cluster lacks their CustomResourceDefinition.
     NotInstalled,
     Listed {
         policies: Vec<Arc<NetworkPolicy>>,
@@ -38,7 +39,7 @@ impl ClusterPolicies {
     }
 }
 
-/// Starts a task that ends with the last receiver.
+/// Starts to follow the policies, in a task that ends when the last receiver is dropped.
 pub(super) fn watch_cluster_policies(client: Client) -> watch::Receiver<ClusterPolicies> {
     let (sender, receiver) = watch::channel(ClusterPolicies::Unknown);
     tokio::spawn(async move {
@@ -55,7 +56,7 @@ async fn follow_definition(client: &Client, known: &watch::Sender<ClusterPolicie
         CacheSelection { field_selector: format!("{}={resource}.{group}", metadata::NAME), ..selection };
     let (definitions, mut changes) =
         Cache::start_with(client.clone(), selection, |it| condition::is_true(&it, "Established"));
-    // Masters of release 0.2.0 show a node no definitions.
+    // A forbidden list counts as empty, because masters of release 0.2.0 let no node list definitions.
     let has_answer = |state: &ListState| {
         matches!(state, ListState::Failed(error) if error.reason == Reason::Forbidden)
             || *state == ListState::Listed
@@ -74,14 +75,13 @@ async fn follow_definition(client: &Client, known: &watch::Sender<ClusterPolicie
 }
 
 async fn follow_policies(client: &Client, known: &watch::Sender<ClusterPolicies>) {
-    let policies = Cache::start_with(
+    let (policies, _) = Cache::start_with(
         client.clone(),
         CacheSelection::all(CLUSTER_POLICIES),
         NetworkPolicy::from_cluster_object,
-    )
-    .0;
+    );
     let nodes = CacheSelection::all(node::KIND).with_fields(&NodeNetwork::FIELDS);
-    let nodes = Cache::start_with(client.clone(), nodes, |it| NodeIdentity::from_object(&it)).0;
+    let (nodes, _) = Cache::start_with(client.clone(), nodes, |it| NodeIdentity::from_object(&it));
     tokio::join!(policies.synced(), nodes.synced());
     loop {
         let mut policy_changes = policies.changes();

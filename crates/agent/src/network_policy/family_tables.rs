@@ -13,7 +13,7 @@ use super::change_feed::apply;
 use super::cluster_policies::ClusterPolicies;
 use super::table::{self, PolicyTable};
 
-/// What one pass takes in.
+/// The input of one pass: the changes since the last pass, and all current cluster policies and local pods.
 pub(super) struct PolicyChanges {
     pub(super) namespaces: Vec<Change<NamespaceIdentity>>,
     pub(super) pods: Vec<Change<PodIdentity>>,
@@ -23,6 +23,7 @@ pub(super) struct PolicyChanges {
 }
 
 impl PolicyChanges {
+    /// The IP families in which the local and the changed pods have addresses.
     fn families(&self) -> impl Iterator<Item = IpFamily> {
         IpFamily::BOTH.into_iter().filter(|family| {
             self.local_pods.keys().any(|address| family.has(*address))
@@ -34,36 +35,49 @@ impl PolicyChanges {
     }
 }
 
+/// The result of one pass.
+#[derive(Default)]
+pub(super) struct SyncOutcome {
+    /// The rules of each family, also if the kernel has refused them.
+    pub(super) rules: Vec<Arc<NodeRules>>,
+    /// The kernel's first refusal.
+    pub(super) failure: Option<NetlinkError>,
+}
+
+struct FamilyTable {
+    compiler: PolicyCompiler,
+    table: PolicyTable,
+}
+
 pub(super) struct FamilyTables {
-    by_family: BTreeMap<IpFamily, (PolicyCompiler, PolicyTable)>,
-    /// The families whose tables an earlier agent may have left.
+    by_family: BTreeMap<IpFamily, FamilyTable>,
+    /// The families without pods whose tables are still to be removed. An earlier agent may have left one.
     unused: Vec<IpFamily>,
 }
 
 impl FamilyTables {
     pub(super) fn for_pods(first: &PolicyChanges) -> Self {
         let used: Vec<IpFamily> = first.families().collect();
-        let start =
-            |family: &IpFamily| (*family, (PolicyCompiler::new(*family), PolicyTable::new(used.len() > 1)));
+        let is_dual_stack = used.len() > 1;
+        let start = |family| FamilyTable {
+            compiler: PolicyCompiler::new(family),
+            table: PolicyTable::new(is_dual_stack),
+        };
         Self {
-            by_family: used.iter().map(start).collect(),
+            by_family: used.iter().map(|&family| (family, start(family))).collect(),
             unused: IpFamily::BOTH.into_iter().filter(|family| !used.contains(family)).collect(),
         }
     }
 
+    /// Whether each IP family in the changes has a table.
     pub(super) fn cover(&self, changes: &PolicyChanges) -> bool {
         changes.families().all(|family| self.by_family.contains_key(&family))
     }
 
-    /// Returns the rules of each family, and whether the kernel took them all.
-    pub(super) fn sync(
-        &mut self,
-        changes: &PolicyChanges,
-        must_check: bool,
-    ) -> (Vec<Arc<NodeRules>>, Result<(), NetlinkError>) {
-        let mut all = Vec::new();
-        let mut outcome = Ok(());
-        for (compiler, table) in self.by_family.values_mut() {
+    /// Compiles the changes, and writes the rules of each family to the kernel.
+    pub(super) fn sync(&mut self, changes: &PolicyChanges, must_check: bool) -> SyncOutcome {
+        let mut outcome = SyncOutcome::default();
+        for FamilyTable { compiler, table } in self.by_family.values_mut() {
             apply(
                 &changes.namespaces,
                 compiler,
@@ -75,10 +89,12 @@ impl FamilyTables {
             compiler.set_cluster_policies(changes.cluster.policies(), changes.cluster.nodes());
             compiler.set_local_pods(changes.local_pods.clone());
             let rules = Arc::new(compiler.compile());
-            outcome = outcome.and(table.sync(&rules, must_check));
-            all.push(rules);
+            if let Err(error) = table.sync(&rules, must_check) {
+                outcome.failure.get_or_insert(error);
+            }
+            outcome.rules.push(rules);
         }
         self.unused.retain(|family| table::remove(*family).is_err());
-        (all, outcome)
+        outcome
     }
 }

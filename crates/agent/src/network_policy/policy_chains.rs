@@ -19,13 +19,20 @@ use xebec_network_policy::{
     RuleAction,
 };
 
-fn word(direction: PolicyDirection) -> &'static str {
+/// A chain that other chains jump to, with its rules.
+pub(super) struct RegularChain {
+    pub(super) name: String,
+    pub(super) rules: Vec<Expressions>,
+}
+
+fn direction_name(direction: PolicyDirection) -> &'static str {
     match direction {
         PolicyDirection::Ingress => "ingress",
         PolicyDirection::Egress => "egress",
     }
 }
 
+/// The map from the address of each isolated pod to the chain of its namespace.
 pub(super) fn isolated_map(direction: PolicyDirection) -> NftSet<'static> {
     match direction {
         PolicyDirection::Ingress => NftSet { name: "isolated-ingress", key: &[Destination] },
@@ -38,14 +45,15 @@ pub(super) fn group_set(id: u64) -> String {
 }
 
 pub(super) fn namespace_chain(namespace: &str, direction: PolicyDirection) -> String {
-    format!("{}/{namespace}", word(direction))
+    format!("{}/{namespace}", direction_name(direction))
 }
 
-/// The kernel takes names of up to 255 bytes.
+/// The name of a policy's chain. The policy's own name is cut, because the kernel takes at most 255 bytes.
 fn policy_chain(id: u64, policy: &NetworkPolicy, direction: PolicyDirection) -> String {
-    format!("{}-{id}/{:.200}", word(direction), policy.name)
+    format!("{}-{id}/{:.200}", direction_name(direction), policy.name)
 }
 
+/// The rules of a namespace's chain, which drop what none of its policies accepts.
 pub(super) fn namespace_rules(
     node: &NodeRules,
     namespace: &NamespaceRules,
@@ -56,24 +64,33 @@ pub(super) fn namespace_rules(
     jumps.chain([Expressions::default().drop()]).collect()
 }
 
-/// The chain at which a connection starts, and that of the later tiers.
-pub(super) fn tier_chains(direction: PolicyDirection) -> [String; 2] {
-    ["admin", "later"].map(|tier| format!("{tier}-{}", word(direction)))
+/// The name of the Admin tier's chain, which sees a connection first.
+pub(super) fn admin_chain(direction: PolicyDirection) -> String {
+    format!("admin-{}", direction_name(direction))
 }
 
-/// The rules of the [`tier_chains`].
-pub(super) fn tier_rules(node: &NodeRules, direction: PolicyDirection) -> [Vec<Expressions>; 2] {
+/// The name of the chain for the tiers after Admin: the NetworkPolicies, and then Baseline.
+pub(super) fn later_chain(direction: PolicyDirection) -> String {
+    format!("later-{}", direction_name(direction))
+}
+
+/// The chains that lead a connection through the tiers.
+pub(super) fn tier_chains(node: &NodeRules, direction: PolicyDirection) -> [RegularChain; 2] {
     let mut admin = Vec::new();
     let mut later = vec![Expressions::for_family(node.family).jump_by_map(isolated_map(direction))];
     for (id, policy) in node.cluster_policies.iter().filter(|(_, policy)| policy.rules(direction).is_some()) {
         let rules = if matches!(policy.tier, PolicyTier::Baseline(_)) { &mut later } else { &mut admin };
         rules.push(jump_for_subjects(node, *id, policy, direction));
     }
-    admin.push(Expressions::default().jump(&tier_chains(direction)[1]));
+    admin.push(Expressions::default().jump(&later_chain(direction)));
     later.push(Expressions::default().accept());
-    [admin, later]
+    [
+        RegularChain { name: admin_chain(direction), rules: admin },
+        RegularChain { name: later_chain(direction), rules: later },
+    ]
 }
 
+/// The rule that sends the packets of the pods that a policy selects to that policy's chain.
 fn jump_for_subjects(
     node: &NodeRules,
     id: u64,
@@ -85,11 +102,7 @@ fn jump_for_subjects(
 }
 
 /// The chains of a policy with their rules, each after those that it jumps to.
-pub(super) fn policy_chains(
-    node: &NodeRules,
-    id: u64,
-    policy: &NetworkPolicy,
-) -> Vec<(String, Vec<Expressions>)> {
+pub(super) fn policy_chains(node: &NodeRules, id: u64, policy: &NetworkPolicy) -> Vec<RegularChain> {
     let mut chains = Vec::new();
     for direction in PolicyDirection::BOTH {
         let Some(rules) = policy.rules(direction) else { continue };
@@ -97,26 +110,22 @@ pub(super) fn policy_chains(
         for (index, rule) in rules.iter().enumerate() {
             let conclude = |matched: Expressions| match (rule.action, policy.tier) {
                 (RuleAction::Deny, _) => matched.drop(),
-                (RuleAction::Pass, PolicyTier::Admin(_)) => matched.jump(&tier_chains(direction)[1]),
+                (RuleAction::Pass, PolicyTier::Admin(_)) => matched.jump(&later_chain(direction)),
                 (RuleAction::Accept | RuleAction::Pass, _) => matched.accept(),
             };
-            let ports_chain = format!("{}-{id}.{index}", word(direction));
-            peers.extend(
-                rule.peers
-                    .iter()
-                    .filter_map(|peer| Some(match_peer(node, peer, direction)?.jump(&ports_chain))),
-            );
-            chains.push((
-                ports_chain,
-                rule.ports.iter().map(|port| conclude(match_port(node, port))).collect(),
-            ));
+            let ports_chain = format!("{}-{id}.{index}", direction_name(direction));
+            for peer in rule.peers.iter().filter_map(|peer| match_peer(node, peer, direction)) {
+                peers.push(peer.jump(&ports_chain));
+            }
+            let ports = rule.ports.iter().map(|port| conclude(match_port(node, port)));
+            chains.push(RegularChain { name: ports_chain, rules: ports.collect() });
         }
-        chains.push((policy_chain(id, policy, direction), peers));
+        chains.push(RegularChain { name: policy_chain(id, policy, direction), rules: peers });
     }
     chains
 }
 
-/// `None` for addresses of the other family.
+/// Matches the other end of a connection. `None` for a range of the other IP family, which this table never sees.
 fn match_peer(node: &NodeRules, peer: &PeerMatch, direction: PolicyDirection) -> Option<Expressions> {
     let rule = Expressions::for_family(node.family);
     let address = [if direction == PolicyDirection::Ingress { Source } else { Destination }];

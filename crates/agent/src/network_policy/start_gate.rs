@@ -1,4 +1,4 @@
-//! Keeps a sandbox without processes until its rules are in the kernel.
+//! Holds back a pod's first container until the rules of its policies are in the kernel.
 //!
 //! Pods and policies arrive by two watches, so a pod can overtake a policy that was created before it. A pod's first
 //! start therefore asks a master which policies the node must have.
@@ -17,7 +17,7 @@ use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy};
 
 use super::cluster_policies::{ClusterPolicies, watch_cluster_policies};
 
-/// After this long, the pod says what it waits for.
+/// How long a start waits for the rules. It then fails and is retried, so that the pod's status shows the cause.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_QUEUED_REQUESTS: usize = 256;
@@ -27,7 +27,7 @@ const MAX_QUEUED_REQUESTS: usize = 256;
 #[error("the pod waits for the rules of its NetworkPolicies: {0}")]
 pub(crate) struct RulesNotReady(String);
 
-/// Asks for a pass that covers a pod's sandbox.
+/// Asks the enforcer to answer once the table has the rules for a pod's sandbox.
 pub(super) struct StartRequest {
     pub(super) namespace: String,
     pub(super) pod_uid: String,
@@ -39,6 +39,7 @@ impl StartRequest {
         !self.answer.is_closed()
     }
 
+    /// Lets the pod start, unless there is a failure.
     pub(super) fn answer(self, failure: Option<&str>) {
         // The pod may have stopped waiting.
         let _ = self.answer.send(failure.map_or(Ok(()), |cause| Err(RulesNotReady(cause.to_owned()))));
@@ -53,7 +54,7 @@ pub(crate) struct GateRequests {
     pub(super) requests: mpsc::Receiver<StartRequest>,
 }
 
-/// The side of the pods' workers.
+/// The side of the gate at which the pods' workers wait.
 #[derive(Clone)]
 pub(crate) struct StartGate {
     client: Client,
@@ -66,18 +67,17 @@ impl StartGate {
     /// Starts to watch the policies.
     pub(crate) fn new(client: &Client) -> (Self, GateRequests) {
         let selection = CacheSelection::all(network_policy::KIND);
-        let policies = Cache::start_with(client.clone(), selection, |it| NetworkPolicy::from_object(&it)).0;
+        let (policies, _) =
+            Cache::start_with(client.clone(), selection, |it| NetworkPolicy::from_object(&it));
         let cluster = watch_cluster_policies(client.clone());
         let (sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
-        (
-            Self {
-                client: client.clone(),
-                policies: policies.clone(),
-                cluster: cluster.clone(),
-                requests: sender,
-            },
-            GateRequests { client: client.clone(), policies, cluster, requests },
-        )
+        let gate = Self {
+            client: client.clone(),
+            policies: policies.clone(),
+            cluster: cluster.clone(),
+            requests: sender,
+        };
+        (gate, GateRequests { client: client.clone(), policies, cluster, requests })
     }
 
     /// Waits for the rules of a pod that has a sandbox. Only a first start needs a master.
@@ -93,7 +93,7 @@ impl StartGate {
             let (answer, answered) = oneshot::channel();
             let request =
                 StartRequest { namespace: pod.namespace().to_owned(), pod_uid: pod.uid().to_owned(), answer };
-            // A request that nobody takes gets no answer.
+            // If the enforcer has stopped, the request is dropped, and waiting for its answer fails.
             let _ = self.requests.send(request).await;
             answered
                 .await
@@ -104,16 +104,19 @@ impl StartGate {
         timeout(WAIT_TIMEOUT, wait).await.map_err(|_| late())?
     }
 
+    /// Whether the node has received the policies of this namespace and those of the cluster.
     async fn has_all_policies(&self, namespace: &str) -> Result<bool, RulesNotReady> {
         let of_cluster = self.cluster.borrow().clone();
         let find_of_cluster =
             |name: &str| of_cluster.policies().iter().find(|policy| policy.name == name).cloned();
         let own =
             self.knows_all(network_policy::KIND.into(), namespace, |name| self.policies.get(namespace, name));
-        Ok(Box::pin(try_join(own, self.knows_all(CLUSTER_POLICIES.into(), "", find_of_cluster))).await?
-            == (true, true))
+        let cluster = self.knows_all(CLUSTER_POLICIES.into(), "", find_of_cluster);
+        let (knows_own, knows_cluster) = Box::pin(try_join(own, cluster)).await?;
+        Ok(knows_own && knows_cluster)
     }
 
+    /// Whether `find` returns each policy that a master lists, in the listed version or a newer one.
     async fn knows_all(
         &self,
         resource: ResourceName,
@@ -127,7 +130,8 @@ impl StartGate {
                     policy.resource_version().parse().is_ok_and(|listed: u64| known.revision >= listed)
                 })
             })),
-            // Masters of release 0.2.0 show a node no policies.
+            // There is nothing to wait for: the kind is not installed, or the master is of release 0.2.0, which lets no
+            // node list policies.
             Err(error) if matches!(error.reason, Reason::Forbidden | Reason::NotFound) => Ok(true),
             Err(error) => Err(RulesNotReady(error.to_string())),
         }

@@ -1,5 +1,5 @@
 //! The nftables table `inet xebec-policy`. One transaction writes the difference between two versions of the rules, so
-//! each packet meets either.
+//! each packet meets either the old rules or the new ones, never a mix.
 
 #[cfg(test)]
 mod tests;
@@ -15,18 +15,25 @@ use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::{NftSet, NftTransaction, find_table, list_rules, policy_table};
 use xebec_network_policy::{NetworkPolicy, NodeRules, PolicyDirection};
 
-use super::base_chains::base_chains;
+use super::base_chains::{BaseChain, base_chains};
 use super::policy_chains::{
-    group_set, isolated_map, namespace_chain, namespace_rules, policy_chains, tier_chains, tier_rules,
+    RegularChain, admin_chain, group_set, isolated_map, later_chain, namespace_chain, namespace_rules,
+    policy_chains, tier_chains,
 };
 
-/// Takes the results of one compiler.
+/// The table of one IP family. All its rules must come from one compiler, whose IDs name the sets and chains.
 #[derive(Default)]
 pub(super) struct PolicyTable {
     /// Whether the other IP family has a table too.
     is_dual_stack: bool,
-    /// The table's handle and content. `None` at the start and after a failure.
-    installed: Option<(u64, Arc<NodeRules>)>,
+    /// What the kernel has. `None` at the start and after a failure, so that the whole table is replaced.
+    installed: Option<InstalledRules>,
+}
+
+struct InstalledRules {
+    /// The kernel's ID of the table, which changes when the table is replaced.
+    handle: u64,
+    rules: Arc<NodeRules>,
 }
 
 impl PolicyTable {
@@ -37,15 +44,17 @@ impl PolicyTable {
     /// Puts the rules in force. `must_check` says that another program may have changed the table.
     pub(super) fn sync(&mut self, rules: &Arc<NodeRules>, must_check: bool) -> Result<(), NetlinkError> {
         let family = rules.family;
-        if let Some((handle, old)) = self.installed.take() {
+        if let Some(InstalledRules { handle, rules: old }) = self.installed.take() {
             let mut transaction = NftTransaction::new(policy_table(family));
             write_changes(&mut transaction, &old, rules);
-            match transaction
-                .commit()
-                .and_then(|()| Ok(!must_check || is_intact(handle, family, self.is_dual_stack)?))
-            {
+            let is_current = match transaction.commit() {
+                Ok(()) if must_check => is_intact(handle, family, self.is_dual_stack),
+                Ok(()) => Ok(true),
+                Err(error) => Err(error),
+            };
+            match is_current {
                 Ok(true) => {
-                    self.installed = Some((handle, rules.clone()));
+                    self.installed = Some(InstalledRules { handle, rules: rules.clone() });
                     return Ok(());
                 }
                 Ok(false) => tracing::warn!("another program changed the policy table; restoring it"),
@@ -53,7 +62,8 @@ impl PolicyTable {
             }
         }
         replace(rules, self.is_dual_stack)?;
-        self.installed = find_table(policy_table(family))?.map(|table| (table.handle, rules.clone()));
+        self.installed = find_table(policy_table(family))?
+            .map(|table| InstalledRules { handle: table.handle, rules: rules.clone() });
         Ok(())
     }
 }
@@ -67,12 +77,17 @@ pub fn install_policy_table(rules: &NodeRules) -> Result<(), NetlinkError> {
 }
 
 pub(super) fn remove(family: IpFamily) -> Result<(), NetlinkError> {
-    find_table(policy_table(family))?.map_or(Ok(()), |_| policy_table(family).delete())
+    let table = policy_table(family);
+    if find_table(table)?.is_some() {
+        table.delete()?;
+    }
+    Ok(())
 }
 
-/// A firewall's restart deletes the table, flushes it, or loads an outdated copy, which has another handle.
+/// Whether the table is still the one that this agent wrote. A firewall that restarts may delete it, flush it, or
+/// load an outdated copy, which has another handle.
 fn is_intact(handle: u64, family: IpFamily, is_dual_stack: bool) -> Result<bool, NetlinkError> {
-    for (chain, rules) in base_chains(family, is_dual_stack) {
+    for BaseChain { chain, rules } in base_chains(family, is_dual_stack) {
         if list_rules(policy_table(family), Some(chain.name))?.len() != rules.len() {
             return Ok(false);
         }
@@ -86,34 +101,39 @@ fn replace(rules: &NodeRules, is_dual_stack: bool) -> Result<(), NetlinkError> {
     transaction.replace_table(&[]);
     for direction in PolicyDirection::BOTH {
         transaction.add_jump_map(isolated_map(direction), family);
-        tier_chains(direction).iter().for_each(|chain| transaction.add_chain(chain));
+        transaction.add_chain(&admin_chain(direction));
+        transaction.add_chain(&later_chain(direction));
     }
+    // `write_changes` fills the chains of the tiers only if there are cluster policies.
     if rules.cluster_policies.is_empty() {
         write_tiers(&mut transaction, rules);
     }
     write_changes(&mut transaction, &NodeRules::default(), rules);
-    for (chain, rules) in base_chains(family, is_dual_stack) {
+    for BaseChain { chain, rules } in base_chains(family, is_dual_stack) {
         transaction.add_base_chain(&chain);
         append_rules(&mut transaction, chain.name, rules);
     }
     transaction.commit()
 }
 
-/// Everything is added before its first use, and deleted after its last.
+/// Writes the difference between two versions. Each set and chain is added before its first use and deleted after its
+/// last, because the kernel refuses a dangling reference.
 fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &NodeRules) {
     write_groups(transaction, old, new);
-    for (chain, rules) in policies_only_in(new, old).flat_map(|(id, policy)| policy_chains(new, id, policy)) {
-        transaction.add_chain(&chain);
-        append_rules(transaction, &chain, rules);
+    for (id, policy) in policies_only_in(new, old) {
+        for RegularChain { name, rules } in policy_chains(new, id, policy) {
+            transaction.add_chain(&name);
+            append_rules(transaction, &name, rules);
+        }
     }
     write_namespaces(transaction, old, new);
     if old.cluster_policies != new.cluster_policies {
         write_tiers(transaction, new);
     }
-    for (_, direction, address) in isolated_only_in(old, new) {
+    for IsolatedAddress { direction, address, .. } in isolated_only_in(old, new) {
         transaction.delete_elements(isolated_map(direction).name, &[octets(address)]);
     }
-    for (namespace, direction, address) in isolated_only_in(new, old) {
+    for IsolatedAddress { namespace, direction, address } in isolated_only_in(new, old) {
         transaction.add_jump(
             isolated_map(direction).name,
             &octets(address),
@@ -126,7 +146,9 @@ fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &No
         }
     }
     for (id, policy) in policies_only_in(old, new) {
-        policy_chains(old, id, policy).iter().rev().for_each(|(chain, _)| transaction.delete_chain(chain));
+        for chain in policy_chains(old, id, policy).iter().rev() {
+            transaction.delete_chain(&chain.name);
+        }
     }
     for (_, unused) in old.groups.iter().filter(|(group, _)| !new.groups.contains_key(group)) {
         transaction.delete_set(&group_set(unused.id));
@@ -148,9 +170,14 @@ fn write_groups(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &Nod
         if before.is_none() {
             transaction.add_set(set, new.family);
         }
-        let key = |member: &SocketAddr| match group.has_ports() {
-            true => [&octets(member.ip())[..], &member.port().to_be_bytes(), &[0; 2]].concat(),
-            false => octets(member.ip()),
+        let key = |member: &SocketAddr| {
+            let mut key = octets(member.ip());
+            if group.has_ports() {
+                // The kernel pads each part of a key to four bytes.
+                key.extend(member.port().to_be_bytes());
+                key.extend([0; 2]);
+            }
+            key
         };
         let before = before.map_or(&none, |before| &before.members);
         transaction.delete_elements(&name, &Vec::from_iter(before.difference(&now.members).map(key)));
@@ -159,11 +186,11 @@ fn write_groups(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &Nod
 }
 
 fn write_tiers(transaction: &mut NftTransaction<'_>, node: &NodeRules) {
-    for (chain, rules) in
-        PolicyDirection::BOTH.into_iter().flat_map(|it| tier_chains(it).into_iter().zip(tier_rules(node, it)))
-    {
-        transaction.flush_chain(&chain);
-        append_rules(transaction, &chain, rules);
+    for direction in PolicyDirection::BOTH {
+        for RegularChain { name, rules } in tier_chains(node, direction) {
+            transaction.flush_chain(&name);
+            append_rules(transaction, &name, rules);
+        }
     }
 }
 
@@ -188,6 +215,7 @@ fn append_rules(transaction: &mut NftTransaction<'_>, chain: &str, rules: Vec<Ex
     rules.into_iter().for_each(|rule| transaction.append_rule(chain, &rule.into_attributes()));
 }
 
+/// The policies that `one` has and `other` lacks, by ID.
 fn policies_only_in<'a>(
     one: &'a NodeRules,
     other: &'a NodeRules,
@@ -205,15 +233,26 @@ fn policies_only_in<'a>(
     of_cluster.map(|(id, policy)| (*id, &**policy)).chain(of_namespaces)
 }
 
-fn isolated_only_in<'a>(
-    one: &'a NodeRules,
-    other: &'a NodeRules,
-) -> impl Iterator<Item = (&'a str, PolicyDirection, IpAddr)> {
-    one.namespaces.iter().flat_map(|(name, namespace)| {
-        let other = other.namespaces.get(name).map(|it| &it.isolated);
-        let changed = (other != Some(&namespace.isolated)).then_some(namespace.isolated.iter());
-        let missing =
-            changed.into_iter().flatten().filter(move |pod| other.is_none_or(|it| !it.contains(pod)));
-        missing.map(|(direction, address)| (name.as_str(), *direction, *address))
-    })
+/// An element of an [`isolated_map`].
+struct IsolatedAddress<'a> {
+    namespace: &'a str,
+    direction: PolicyDirection,
+    address: IpAddr,
+}
+
+/// The addresses that `one` isolates and `other` does not.
+fn isolated_only_in<'a>(one: &'a NodeRules, other: &NodeRules) -> Vec<IsolatedAddress<'a>> {
+    let mut missing = Vec::new();
+    for (namespace, rules) in &one.namespaces {
+        let known = other.namespaces.get(namespace).map(|it| &it.isolated);
+        if known == Some(&rules.isolated) {
+            continue;
+        }
+        for &(direction, address) in
+            rules.isolated.iter().filter(|pod| known.is_none_or(|it| !it.contains(pod)))
+        {
+            missing.push(IsolatedAddress { namespace, direction, address });
+        }
+    }
+    missing
 }

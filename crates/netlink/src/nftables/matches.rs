@@ -25,18 +25,19 @@ pub fn to_port(rule: Expressions, port: u16) -> Expressions {
 
 /// Matches the first packet of a TCP connection.
 pub fn tcp_syn(family: IpFamily) -> Expressions {
-    let syn = 0x02;
-    let ack = 0x10;
+    const SYN: u8 = 0x02;
+    const ACK: u8 = 0x10;
     let flags = transport(family, TCP).payload(Header::Transport, 13, 1, R0);
-    flags.bitwise(R0, [syn | ack], [0]).equals(R0, &[syn])
+    flags.bitwise(R0, [SYN | ACK], [0]).equals(R0, &[SYN])
 }
 
-/// Matches the packets by which the proxy asks whether policies allow a connection. Their source port is 0.
+/// Matches the packets by which the proxy asks whether policies allow a connection. Their source port is 0,
+/// which no real connection has.
 pub fn policy_query(family: IpFamily, protocol: u8) -> Expressions {
     transport(family, protocol).has_mark(PACKET_MARK).payload(Header::Transport, 0, 2, R0).equals(R0, &[0; 2])
 }
 
-/// Matches if an ordinary socket listens there or has the connection.
+/// Matches packets for a listening or connected socket of the host. Unlike the proxy's, those are not transparent.
 pub fn has_host_socket(rule: Expressions) -> Expressions {
     rule.socket_is_transparent(R0).equals(R0, &[0])
 }

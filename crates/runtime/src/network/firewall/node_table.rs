@@ -50,7 +50,7 @@ use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME, WIREGUARD_NAME};
 const FROM_NODES: NftSet = NftSet { name: "nodes", key: &[Source] };
 const TO_NODES: NftSet = NftSet { key: &[Destination], ..FROM_NODES };
 
-/// After defragmentation, and before connection tracking and every usual chain.
+/// The priority of the filter chains: after defragmentation, and before connection tracking and every usual chain.
 const EARLY: i32 = -350;
 const PREROUTING: Chain =
     Chain { name: "prerouting", kind: "filter", hook: Hook::Prerouting, priority: EARLY };
@@ -118,23 +118,20 @@ pub(super) fn sync(
 fn rules(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     let family = settings.family;
     let mut rules = vec![(INPUT, pod_tunnel_packet(family).lookup_absent(FROM_NODES).drop())];
-    rules.extend(
-        settings
-            .pods
-            .map(|pods| (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade())),
-    );
+    if let Some(pods) = settings.pods {
+        rules.push((POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()));
+    }
     if settings.manage_firewall {
-        let of_pods = settings.pods.into_iter().flat_map(|pods| pod_traffic(settings, pods));
-        rules.extend(
-            node_traffic(settings)
-                .into_iter()
-                .chain(of_pods)
-                .map(|(chain, rule)| (chain, rule.add_mark(ACCEPT_MARK))),
-        );
+        let mut accepted = node_traffic(settings);
+        if let Some(pods) = settings.pods {
+            accepted.extend(pod_traffic(settings, pods));
+        }
+        rules.extend(accepted.into_iter().map(|(chain, rule)| (chain, rule.add_mark(ACCEPT_MARK))));
     }
     rules
 }
 
+/// Matches the traffic between nodes that the host's firewall must let through.
 fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     let family = settings.family;
     let mut matches = vec![
@@ -148,7 +145,7 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
             (OUTPUT, source_port.equals(R0, &WIREGUARD_PORT.to_be_bytes())),
         ]);
     }
-    // A pod that connects to another node's address arrives masqueraded.
+    // The metrics ports are open to other nodes, because a pod that scrapes them from there has its node's address.
     for port in &settings.metrics_ports {
         matches.push((
             PREROUTING,
@@ -158,6 +155,7 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     matches
 }
 
+/// Matches the traffic of pods and of the proxy that the host's firewall must let through.
 fn pod_traffic(settings: &TableSettings, pods: IpNet) -> Vec<(Chain, Expressions)> {
     let any = || Expressions::for_family(settings.family);
     let to_pods = || destination(any(), pods);
@@ -176,7 +174,7 @@ fn pod_traffic(settings: &TableSettings, pods: IpNet) -> Vec<(Chain, Expressions
     if settings.has_direct_routes {
         let by_source =
             [source(to_local_address(any()), pods), source(to_pods(), pods), to_pods().lookup(FROM_NODES)];
-        // On another interface, such as a public one, these addresses are forged.
+        // These sources count only on the interface that leads to them. On another, such as a public one, they are forged.
         matches.extend(by_source.map(|rule| (PREROUTING, rule.has_reverse_path())));
     }
     matches
