@@ -15,7 +15,18 @@ use lru::LruCache;
 const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(1 << 16).expect("the limit is not zero");
 
 /// A client's address and the name of the Service port.
-pub(crate) type AffinityKey = (IpAddr, Arc<str>);
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct AffinityKey {
+    pub(crate) client: IpAddr,
+    pub(crate) service_port: Arc<str>,
+}
+
+/// A client with the endpoint that it used last, and when.
+pub(crate) struct AffinityEntry {
+    pub(crate) key: AffinityKey,
+    pub(crate) endpoint: SocketAddr,
+    pub(crate) at_ms: u64,
+}
 
 /// The endpoint of each client, with LRU eviction.
 pub(crate) struct AffinityTable {
@@ -49,8 +60,12 @@ impl AffinityTable {
     }
 
     /// Each client with its endpoint and its time, the least recent first.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = (AffinityKey, SocketAddr, u64)> {
-        self.assignments.iter().rev().map(|(client, it)| (client.clone(), it.endpoint, it.at_ms))
+    pub(crate) fn entries(&self) -> impl Iterator<Item = AffinityEntry> {
+        self.assignments.iter().rev().map(|(key, it)| AffinityEntry {
+            key: key.clone(),
+            endpoint: it.endpoint,
+            at_ms: it.at_ms,
+        })
     }
 
     /// Records that the client uses this endpoint now.
@@ -64,7 +79,7 @@ mod tests {
     use super::*;
 
     fn client(number: u32) -> AffinityKey {
-        (IpAddr::from(number.to_be_bytes()), "default/web:".into())
+        AffinityKey { client: number.to_be_bytes().into(), service_port: "default/web:".into() }
     }
 
     #[test]
@@ -82,7 +97,7 @@ mod tests {
             Some(endpoint),
             "the timeout restarted"
         );
-        let other_service = (IpAddr::from([0, 0, 0, 1]), "default/other:".into());
+        let other_service = AffinityKey { service_port: "default/other:".into(), ..client(1) };
         assert_eq!(affinities.endpoint_for(&other_service, timeout, 3999), None, "affinity is per Service");
     }
 

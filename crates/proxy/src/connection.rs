@@ -8,24 +8,34 @@ use std::os::fd::OwnedFd;
 use tokio::net::TcpStream;
 use xebec_service_routes::Endpoint;
 
-use crate::relay::UnsentBytes;
+use crate::relay::{BothDirections, UnsentBytes};
 use crate::routes::{BackendConnection, Routes};
 
 pub(crate) struct ProxiedConnection {
     pub(crate) client: TcpStream,
     pub(crate) peer: SocketAddr,
     /// `None` until an endpoint has accepted.
-    pub(crate) upstream: Option<(TcpStream, BackendConnection)>,
-    /// For the endpoint, and for the client.
-    pub(crate) unsent: [UnsentBytes; 2],
+    pub(crate) upstream: Option<Upstream>,
+    pub(crate) unsent: BothDirections<UnsentBytes>,
+}
+
+/// The proxy's connection to an endpoint.
+pub(crate) struct Upstream<S = TcpStream> {
+    pub(crate) stream: S,
+    pub(crate) backend: BackendConnection,
 }
 
 /// A connection that belongs to no thread.
 pub(crate) struct DetachedConnection {
     pub(crate) client: OwnedFd,
     pub(crate) peer: SocketAddr,
-    pub(crate) upstream: Option<(OwnedFd, Endpoint)>,
-    pub(crate) unsent: [Vec<u8>; 2],
+    pub(crate) upstream: Option<DetachedUpstream>,
+    pub(crate) unsent: BothDirections<Vec<u8>>,
+}
+
+pub(crate) struct DetachedUpstream {
+    pub(crate) socket: OwnedFd,
+    pub(crate) endpoint: Endpoint,
 }
 
 impl ProxiedConnection {
@@ -34,15 +44,17 @@ impl ProxiedConnection {
     }
 
     pub(crate) fn detach(self) -> io::Result<DetachedConnection> {
-        let upstream = self
-            .upstream
-            .map(|(stream, backend)| io::Result::Ok((stream.into_std()?.into(), backend.endpoint)));
-        let [to_endpoint, to_client] = self.unsent.map(UnsentBytes::into_vec);
+        let upstream = self.upstream.map(|Upstream { stream, backend }| {
+            io::Result::Ok(DetachedUpstream { socket: stream.into_std()?.into(), endpoint: backend.endpoint })
+        });
         Ok(DetachedConnection {
             client: self.client.into_std()?.into(),
             peer: self.peer,
             upstream: upstream.transpose()?,
-            unsent: [to_endpoint?, to_client?],
+            unsent: BothDirections {
+                for_endpoint: self.unsent.for_endpoint.into_vec()?,
+                for_client: self.unsent.for_client.into_vec()?,
+            },
         })
     }
 }
@@ -50,14 +62,18 @@ impl ProxiedConnection {
 impl DetachedConnection {
     /// Gives the connection to the current runtime.
     pub(crate) fn attach(self, routes: &Routes) -> io::Result<ProxiedConnection> {
-        let upstream = self.upstream.map(|(socket, endpoint)| {
-            io::Result::Ok((TcpStream::from_std(socket.into())?, routes.backend(endpoint).track_connection()))
+        let upstream = self.upstream.map(|DetachedUpstream { socket, endpoint }| {
+            let stream = TcpStream::from_std(socket.into())?;
+            io::Result::Ok(Upstream { stream, backend: routes.backend(endpoint).track_connection() })
         });
         Ok(ProxiedConnection {
             client: TcpStream::from_std(self.client.into())?,
             peer: self.peer,
             upstream: upstream.transpose()?,
-            unsent: self.unsent.map(UnsentBytes::from),
+            unsent: BothDirections {
+                for_endpoint: self.unsent.for_endpoint.into(),
+                for_client: self.unsent.for_client.into(),
+            },
         })
     }
 }

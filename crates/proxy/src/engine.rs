@@ -105,8 +105,8 @@ impl Engine {
         let raw_sender = open_raw_sender(family);
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone()));
         forwarder.set_routes(Arc::new(routes));
-        for (client, endpoint, at_ms) in take(&mut state.affinities) {
-            forwarder.affinities().assign(client, endpoint, at_ms);
+        for entry in take(&mut state.affinities) {
+            forwarder.affinities().assign(entry.key, entry.endpoint, entry.at_ms);
         }
         let listeners = state.tcp_listeners.iter().map(TcpListener::try_clone).collect::<Result<_, _>>()?;
         let for_workers = forwarder.clone();

@@ -19,13 +19,13 @@ use tokio::net::TcpStream;
 use xebec_service_routes::Protocol;
 
 use self::congestion_control::CongestionControl;
-use crate::affinity::AffinityTable;
-use crate::connection::{DetachedConnection, ProxiedConnection};
-use crate::handshake::{HeldHandshake, HeldHandshakes};
+use crate::affinity::{AffinityKey, AffinityTable};
+use crate::connection::{DetachedConnection, ProxiedConnection, Upstream};
+use crate::handshake::{ConnectionKey, HeldHandshake, HeldHandshakes};
 use crate::health_check;
 use crate::pipe_pool::PipePool;
 use crate::raw_packets::RawSender;
-use crate::relay::{UnsentBytes, dead_peer, relay};
+use crate::relay::{BothDirections, UnsentBytes, dead_peer, relay};
 use crate::routes::{Backend, BackendConnection, BackendState, ClientOrigin, Route, Routes};
 
 /// The maximum number of endpoints to try for one connection or flow.
@@ -95,13 +95,16 @@ impl Forwarder {
         let Ok(destination) = client.local_addr() else { return };
         if upstream.is_none() {
             self.congestion_control.set_for_client(client, self.routes().is_local_pod(peer.ip()));
-            let held = self.handshakes.take((*peer, destination)).map(HeldHandshake::upstream);
+            let held = self
+                .handshakes
+                .take(ConnectionKey { client: *peer, destination })
+                .map(HeldHandshake::upstream);
             *upstream = match OptionFuture::from(held).await {
                 Some(Ok(outcome)) => outcome,
                 Some(Err(_)) | None => self.connect(peer.ip(), destination).await,
             };
         }
-        let Some((upstream, backend)) = upstream else {
+        let Some(Upstream { stream: upstream, backend }) = upstream else {
             if let Some(report) = self.routes().health_report(destination) {
                 return Box::pin(health_check::answer(client, &report)).await;
             }
@@ -119,7 +122,7 @@ impl Forwarder {
         &self,
         client: &mut TcpStream,
         upstream: &mut TcpStream,
-        unsent: &mut [UnsentBytes; 2],
+        unsent: &mut BothDirections<UnsentBytes>,
         backend: &BackendConnection,
     ) -> io::Result<()> {
         loop {
@@ -146,11 +149,7 @@ impl Forwarder {
     }
 
     /// Connects to an endpoint for a client.
-    pub(crate) async fn connect(
-        &self,
-        client: IpAddr,
-        destination: SocketAddr,
-    ) -> Option<(TcpStream, BackendConnection)> {
+    pub(crate) async fn connect(&self, client: IpAddr, destination: SocketAddr) -> Option<Upstream> {
         let origin = self.origin(client, destination);
         let mut tried = Vec::new();
         let mut failed = Vec::<Arc<Backend>>::new();
@@ -175,13 +174,16 @@ impl Forwarder {
             drop(relay_guard);
             match connected {
                 Ok(Ok(stream)) => {
-                    // If no endpoint answers, a policy may keep out this client alone. That must not move other clients.
+                    // Endpoints that failed become suspect only once another has accepted. If all fail, the cause may be a
+                    // policy against this client, which must not steer other clients away from them.
                     failed.iter().for_each(|backend| self.mark_suspect(backend));
-                    return Some((stream, backend));
+                    return Some(Upstream { stream, backend });
                 }
                 Ok(Err(error)) => {
                     tracing::debug!(%destination, endpoint = %backend.endpoint.address, %error, "cannot connect");
-                    failed.extend((error.kind() != ErrorKind::PermissionDenied).then_some(picked));
+                    if error.kind() != ErrorKind::PermissionDenied {
+                        failed.push(picked);
+                    }
                 }
                 Err(Aborted) => {
                     tracing::debug!(%destination, endpoint = %backend.endpoint.address, "the endpoint changed while connecting");
@@ -204,7 +206,7 @@ impl Forwarder {
         let Some(timeout) = route.affinity else {
             return route.pick(None, tried, now_ms, &mut draw).cloned();
         };
-        let client = (client, Arc::clone(&route.name));
+        let client = AffinityKey { client, service_port: Arc::clone(&route.name) };
         let mut affinities = self.affinities();
         let preferred = affinities.endpoint_for(&client, timeout, now_ms);
         let backend = route.pick(preferred, tried, now_ms, &mut draw).cloned()?;
@@ -212,7 +214,7 @@ impl Forwarder {
         Some(backend)
     }
 
-    /// Whether the policies that this node enforces allow a connection. No policy keeps a pod from itself.
+    /// Whether the policies that this node enforces allow a connection. A pod may always reach itself.
     pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
         client == endpoint.ip()
             || client.is_loopback()
@@ -240,9 +242,10 @@ impl Forwarder {
             return SourceAddress::TrackedNode;
         }
         let replies_return = backend.endpoint.local || self.routes().is_local_pod(client);
-        match replies_return && endpoint != client && !client.is_loopback() {
-            true => SourceAddress::Client(client),
-            false => SourceAddress::Node,
+        if replies_return && endpoint != client && !client.is_loopback() {
+            SourceAddress::Client(client)
+        } else {
+            SourceAddress::Node
         }
     }
 

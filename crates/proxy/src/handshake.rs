@@ -20,37 +20,40 @@ use tokio::sync::oneshot::error::RecvError;
 use tokio::sync::{Semaphore, oneshot};
 use xebec_netlink::PacketLog;
 
+use crate::connection::Upstream;
 use crate::forward::Forwarder;
 use crate::raw_packets::{RawSender, SynPacket};
-use crate::routes::BackendConnection;
 
-/// Further clients are accepted at once.
+/// The most handshakes that are held at a time. Further clients are accepted at once.
 const MAX_HELD: usize = 1024;
 /// How long an endpoint's connection waits for the rest of the client's handshake.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(3);
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 /// The client, and the address that it connects to.
-type ConnectionKey = (SocketAddr, SocketAddr);
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct ConnectionKey {
+    pub(crate) client: SocketAddr,
+    pub(crate) destination: SocketAddr,
+}
 
 /// The connections to endpoints whose clients are not accepted yet.
 #[derive(Default)]
 pub(crate) struct HeldHandshakes(Mutex<HashMap<ConnectionKey, HeldHandshake>>);
 
 pub(crate) struct HeldHandshake {
-    /// A stream of `std`, because any worker may accept the client.
-    upstream: oneshot::Receiver<Option<(std::net::TcpStream, BackendConnection)>>,
-    /// Dropping it ends the task that has connected.
+    /// The connection to the endpoint. It is a stream of `std`, because any worker may accept the client.
+    upstream: oneshot::Receiver<Option<Upstream<std::net::TcpStream>>>,
+    /// Keeps [`hold`] waiting for the client, until it is dropped.
     _waiting: oneshot::Sender<()>,
 }
 
 impl HeldHandshake {
-    /// `None` if no endpoint has accepted. Fails if the worker that was connecting has stopped for a successor.
-    pub(crate) async fn upstream(self) -> Result<Option<(TcpStream, BackendConnection)>, RecvError> {
-        Ok(self
-            .upstream
-            .await?
-            .and_then(|(stream, backend)| Some((TcpStream::from_std(stream).ok()?, backend))))
+    /// Waits for the connection to an endpoint. `None` if none has accepted.
+    /// Fails if the worker that was connecting has stopped for a successor.
+    pub(crate) async fn upstream(self) -> Result<Option<Upstream>, RecvError> {
+        let Some(Upstream { stream, backend }) = self.upstream.await? else { return Ok(None) };
+        Ok(TcpStream::from_std(stream).ok().map(|stream| Upstream { stream, backend }))
     }
 }
 
@@ -88,7 +91,7 @@ pub(crate) async fn run(log: PacketLog, sender: Arc<RawSender>, forwarder: Arc<F
     }
 }
 
-/// Dropping it passes the SYN on to the listener, also when the workers stop for a successor.
+/// A SYN that is held. Dropping it passes the packet on to the listener, also when the workers stop for a successor.
 struct UnansweredSyn {
     packet: Option<SynPacket>,
     sender: Arc<RawSender>,
@@ -96,42 +99,54 @@ struct UnansweredSyn {
 
 impl Drop for UnansweredSyn {
     fn drop(&mut self) {
-        self.packet.iter().for_each(|packet| log_failure(self.sender.pass_on(packet)));
+        if let Some(packet) = &self.packet {
+            log_failure(self.sender.pass_on(packet));
+        }
     }
 }
 
+/// Connects to an endpoint, and then passes the SYN on or refuses it.
 async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
     let Some(SynPacket { client, destination, .. }) = syn.packet else { return };
     if forwarder.routes().health_report(destination).is_some() {
         return;
     }
     let held = &forwarder.handshakes;
-    let key = (client, destination);
+    let key = ConnectionKey { client, destination };
     let (connected, upstream) = oneshot::channel();
     let (_waiting, taken) = oneshot::channel();
     match held.lock().entry(key) {
-        // The client has repeated its SYN.
-        Entry::Occupied(_) => return syn.packet = None,
+        Entry::Occupied(_) => {
+            // This SYN repeats one that is still held, so it is discarded.
+            syn.packet = None;
+            return;
+        }
         Entry::Vacant(entry) => entry.insert(HeldHandshake { upstream, _waiting }),
     };
     let upstream = forwarder.connect(client.ip(), destination).await;
-    let upstream = upstream.and_then(|(stream, backend)| Some((stream.into_std().ok()?, backend)));
+    let upstream = upstream
+        .and_then(|Upstream { stream, backend }| Some(Upstream { stream: stream.into_std().ok()?, backend }));
     let is_refused = upstream.is_none();
-    // It fails only while the workers stop.
+    // Sending fails only while the workers stop.
     let _ = connected.send(upstream);
     if is_refused {
         held.take(key);
-        return syn.packet.take().iter().for_each(|packet| log_failure(syn.sender.refuse(packet)));
+        if let Some(packet) = syn.packet.take() {
+            log_failure(syn.sender.refuse(&packet));
+        }
+        return;
     }
-    // A repeated SYN may have passed meanwhile.
-    syn.packet.take_if(|_| !held.lock().contains_key(&key));
+    if !held.lock().contains_key(&key) {
+        // The client is accepted already, because a repetition of its SYN has passed meanwhile.
+        syn.packet = None;
+    }
     drop(syn);
     if tokio::time::timeout(ACCEPT_TIMEOUT, taken).await.is_err() {
         held.take(key);
     }
 }
 
-/// The client repeats its SYN.
+/// Logs an answer that could not be sent. It needs no retry, because the client repeats its SYN.
 fn log_failure(sent: std::io::Result<()>) {
     if let Err(error) = sent {
         tracing::debug!(%error, "cannot answer a handshake");

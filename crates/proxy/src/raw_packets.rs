@@ -86,8 +86,8 @@ impl RawSender {
         send(&self.to_clients, &packet, client)
     }
 
-    /// Asks the node's policy table about a connection. The table drops the packet if policies forbid it, which fails
-    /// the call. Otherwise the proxy's own table drops it on arrival.
+    /// Whether the node's policy table allows a connection. The query is a packet from the client's address and port 0.
+    /// If a policy forbids it, that table drops it, and sending fails. Otherwise the proxy's own table drops it later.
     pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
         let source = SocketAddr::new(client, 0);
         let query = match protocol {
@@ -115,7 +115,7 @@ fn ip_header(source: SocketAddr, destination: SocketAddr) -> PacketBuilderStep<I
     }
 }
 
-/// Computes the checksum, which a local sender leaves unfinished.
+/// Builds a TCP packet without payload. It gets a new checksum, which a local sender leaves unfinished.
 fn tcp_packet(source: SocketAddr, destination: SocketAddr, header: TcpHeader) -> Vec<u8> {
     let mut packet = Vec::new();
     ip_header(source, destination).tcp_header(header).write(&mut packet, &[]).expect("it has no payload");
@@ -132,6 +132,6 @@ fn udp_packet(source: SocketAddr, destination: SocketAddr) -> Vec<u8> {
 }
 
 fn send(socket: &Socket, packet: &[u8], to: SocketAddr) -> io::Result<()> {
-    // IPv6 would take a port for the protocol.
+    // The port is 0, because a raw IPv6 socket reads that field as a protocol number.
     socket.send_to(packet, &SocketAddr::new(to.ip(), 0).into()).map(drop)
 }

@@ -35,6 +35,13 @@ const SPLICE_FLAGS: SpliceFFlags = SpliceFFlags::SPLICE_F_MOVE.union(SpliceFFlag
 /// How long the last bytes of a side that has reset may wait for the other.
 const LAST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// A value for each direction of a connection.
+#[derive(Default)]
+pub(crate) struct BothDirections<T> {
+    pub(crate) for_endpoint: T,
+    pub(crate) for_client: T,
+}
+
 /// Relays until both sides have closed their direction. The end of one direction is forwarded as a
 /// half-close and leaves the other open. Cancel safe: a later call goes on with the same `unsent`.
 ///
@@ -43,12 +50,12 @@ const LAST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) async fn relay(
     client: &mut TcpStream,
     endpoint: &mut TcpStream,
-    unsent: &mut [UnsentBytes; 2],
+    unsent: &mut BothDirections<UnsentBytes>,
     pipes: &PipePool,
 ) -> io::Result<()> {
     let (from_client, to_client) = client.split();
     let (from_endpoint, to_endpoint) = endpoint.split();
-    let [for_endpoint, for_client] = unsent;
+    let BothDirections { for_endpoint, for_client } = unsent;
     let ended = AtomicBool::new(false);
     let counters = Default::default();
     let [uploaded, downloaded] = UnansweredBytes::for_both_directions(&counters);

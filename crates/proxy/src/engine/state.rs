@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use xebec_announcer::AddressLeases;
 use xebec_api::ip::IpFamily;
 
-use crate::affinity::AffinityKey;
+use crate::affinity::AffinityEntry;
 use crate::connection::DetachedConnection;
 use crate::udp::{self, DetachedFlow};
 use crate::workers::open_listeners;
@@ -23,7 +23,7 @@ pub(crate) struct EngineState {
     pub(crate) syn_log: Option<OwnedFd>,
     pub(crate) connections: Vec<DetachedConnection>,
     pub(crate) flows: Vec<DetachedFlow>,
-    pub(crate) affinities: Vec<(AffinityKey, SocketAddr, u64)>,
+    pub(crate) affinities: Vec<AffinityEntry>,
     pub(crate) leases: AddressLeases,
     pub(crate) has_changed_port_reuse: bool,
 }
@@ -35,9 +35,9 @@ impl EngineState {
             udp_listener,
             tcp_listeners,
             syn_log: None,
-            connections: Default::default(),
-            flows: Default::default(),
-            affinities: Default::default(),
+            connections: Vec::new(),
+            flows: Vec::new(),
+            affinities: Vec::new(),
             leases: AddressLeases::new(),
             has_changed_port_reuse: false,
         }

@@ -39,8 +39,9 @@ pub(super) fn connect_timeout(remaining_attempts: usize) -> Duration {
     if remaining_attempts == 0 { LAST_CONNECT_TIMEOUT } else { CONNECT_TIMEOUT }
 }
 
-/// Connects within `connect_timeout`. A client's address gets a random port, and the kernel applies policies
-/// to it. The node's address hides the client from them, so it is used only if `is_allowed` says so.
+/// Connects within `connect_timeout`. A connection from the client's address gets a random port, and the kernel
+/// applies the client's policies to it. The kernel cannot do that for one from the node's address, so `is_allowed` is
+/// asked first.
 pub(super) async fn connect(
     backend: &Backend,
     source: SourceAddress,

@@ -9,6 +9,7 @@ use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::net::{
@@ -18,10 +19,11 @@ use rustix::net::{
 use serde::{Deserialize, Serialize};
 use xebec_service_routes::Endpoint;
 
-use crate::affinity::AffinityKey;
-use crate::connection::DetachedConnection;
+use crate::affinity::{AffinityEntry, AffinityKey};
+use crate::connection::{DetachedConnection, DetachedUpstream};
 use crate::engine::EngineState;
 use crate::pipe_pool::PIPE_BYTES;
+use crate::relay::BothDirections;
 use crate::udp::{DetachedFlow, FlowKey};
 
 const CONTROL_BYTES: usize = rustix::cmsg_space!(ScmRights(2));
@@ -37,13 +39,14 @@ enum HandoverRecord {
     End,
 }
 
+/// The tuples and arrays are part of the format: JSON has them as lists.
 #[derive(Serialize, Deserialize)]
 enum EnginePart {
     TcpListener,
     SynLog,
     Connection { peer: SocketAddr, endpoint: Option<Endpoint>, unsent: [usize; 2] },
     Flow { key: FlowKey, endpoint: Endpoint, is_long_lived: bool },
-    Affinity((AffinityKey, SocketAddr, u64)),
+    Affinity(((IpAddr, Arc<str>), SocketAddr, u64)),
     Lease(IpAddr, Duration),
 }
 
@@ -64,18 +67,18 @@ pub(super) fn write(stream: &UnixStream, engines: &[EngineState]) -> io::Result<
             .try_for_each(|socket| part(EnginePart::TcpListener, &[socket.as_fd()]))?;
         engine.syn_log.iter().try_for_each(|socket| part(EnginePart::SynLog, &[socket.as_fd()]))?;
         engine.leases.iter().try_for_each(|(address, at)| part(EnginePart::Lease(*address, *at), &[]))?;
-        engine.affinities.iter().try_for_each(|entry| part(EnginePart::Affinity(entry.clone()), &[]))?;
+        for &AffinityEntry { ref key, endpoint, at_ms } in &engine.affinities {
+            part(EnginePart::Affinity(((key.client, key.service_port.clone()), endpoint, at_ms)), &[])?;
+        }
         for &DetachedFlow { key, endpoint, is_long_lived, ref socket } in &engine.flows {
             part(EnginePart::Flow { key, endpoint, is_long_lived }, &[socket.as_fd()])?;
         }
         for DetachedConnection { client, peer, upstream, unsent } in &engine.connections {
-            let (upstream, endpoint) =
-                upstream.as_ref().map(|(socket, endpoint)| (socket.as_fd(), *endpoint)).unzip();
-            let sockets = Vec::from_iter(std::iter::once(client.as_fd()).chain(upstream));
-            part(
-                EnginePart::Connection { peer: *peer, endpoint, unsent: unsent.each_ref().map(Vec::len) },
-                &sockets,
-            )?;
+            let endpoint = upstream.as_ref().map(|it| it.endpoint);
+            let mut sockets = vec![client.as_fd()];
+            sockets.extend(upstream.as_ref().map(|it| it.socket.as_fd()));
+            let unsent = [&unsent.for_endpoint, &unsent.for_client];
+            part(EnginePart::Connection { peer: *peer, endpoint, unsent: unsent.map(Vec::len) }, &sockets)?;
             unsent.iter().try_for_each(|bytes| (&*stream).write_all(bytes))?;
         }
     }
@@ -104,16 +107,25 @@ pub(super) fn read(stream: &UnixStream) -> io::Result<Vec<EngineState>> {
             EnginePart::TcpListener => engine.tcp_listeners.push(socket()?.into()),
             EnginePart::SynLog => engine.syn_log = Some(socket()?),
             EnginePart::Lease(address, claimed_at) => engine.leases.extend([(address, claimed_at)]),
-            EnginePart::Affinity(entry) => engine.affinities.push(entry),
+            EnginePart::Affinity(((client, service_port), endpoint, at_ms)) => {
+                let key = AffinityKey { client, service_port };
+                engine.affinities.push(AffinityEntry { key, endpoint, at_ms });
+            }
             EnginePart::Flow { key, endpoint, is_long_lived } => {
                 engine.flows.push(DetachedFlow { key, endpoint, is_long_lived, socket: socket()? })
             }
-            EnginePart::Connection { peer, endpoint, unsent } => {
+            EnginePart::Connection { peer, endpoint, unsent: [for_endpoint, for_client] } => {
                 engine.connections.push(DetachedConnection {
                     peer,
                     client: socket()?,
-                    upstream: endpoint.map(|_| socket()).transpose()?.zip(endpoint),
-                    unsent: [read_bytes(stream, unsent[0])?, read_bytes(stream, unsent[1])?],
+                    upstream: match endpoint {
+                        Some(endpoint) => Some(DetachedUpstream { socket: socket()?, endpoint }),
+                        None => None,
+                    },
+                    unsent: BothDirections {
+                        for_endpoint: read_bytes(stream, for_endpoint)?,
+                        for_client: read_bytes(stream, for_client)?,
+                    },
                 })
             }
         }

@@ -35,7 +35,8 @@
 //! ```
 //!
 //! Why the rules are as they are:
-//! - **Port 0** is the source of the proxy's queries to the policy table, which have had their answer.
+//! - **Port 0** is the source of the proxy's queries to the policy table. A query that arrives here was allowed,
+//!   and is dropped so that it reaches no endpoint.
 //! - **Open connections.** `tproxy` finds them by itself. The rules on transparent sockets cover
 //!   the rest: connections whose Service was deleted, replies of endpoints to a client's own
 //!   address, and ICMP errors. The UDP rule comes late, because the sockets that reply from a

@@ -33,8 +33,8 @@ fn sample_engines() -> [EngineState; 2] {
         connections: vec![DetachedConnection {
             client: named_socket("client-1"),
             peer: address("10.42.0.9:5002"),
-            upstream: Some((named_socket("upstream"), web)),
-            unsent: [b"request".to_vec(), b"reply".to_vec()],
+            upstream: Some(DetachedUpstream { socket: named_socket("upstream"), endpoint: web }),
+            unsent: BothDirections { for_endpoint: b"request".to_vec(), for_client: b"reply".to_vec() },
         }],
         flows: vec![DetachedFlow {
             key: FlowKey { client: address("10.42.0.9:5001"), destination: address("10.43.0.10:53") },
@@ -42,7 +42,11 @@ fn sample_engines() -> [EngineState; 2] {
             is_long_lived: true,
             socket: named_socket("flow"),
         }],
-        affinities: vec![(([10, 42, 0, 9].into(), "shop/web:http".into()), web.address, 6789)],
+        affinities: vec![AffinityEntry {
+            key: AffinityKey { client: [10, 42, 0, 9].into(), service_port: "shop/web:http".into() },
+            endpoint: web.address,
+            at_ms: 6789,
+        }],
         leases: [([192, 0, 2, 7].into(), Duration::new(12, 345))].into(),
         has_changed_port_reuse: true,
     };
