@@ -141,7 +141,7 @@ impl DatagramBatch {
             .map(|((length, _), buffer)| [IoSlice::new(&buffer[..*length])])
             .collect();
         let destinations: Vec<Option<SockaddrIn>> =
-            received.iter().map(|(_, sender)| sender.filter(|_| unconnected)).collect();
+            received.iter().map(|(_, sender)| if unconnected { *sender } else { None }).collect();
         let mut headers = MultiHeaders::<SockaddrIn>::preallocate(received.len(), None);
         match sendmmsg(socket.as_raw_fd(), &mut headers, &slices, destinations, [], flags) {
             Ok(_) | Err(nix::Error::EAGAIN | nix::Error::ECONNREFUSED) => Ok(received.len()),

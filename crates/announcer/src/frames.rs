@@ -40,7 +40,7 @@ impl NeighborMessage {
                 let is_request = arp.operation().0 == u16::from(ARP_REQUEST);
                 (
                     from_octets(arp.sender_protocol_addr())?,
-                    from_octets(arp.target_protocol_addr()).filter(|_| is_request),
+                    if is_request { from_octets(arp.target_protocol_addr()) } else { None },
                 )
             }
             (NetSlice::Ipv6(ip), Some(TransportSlice::Icmpv6(icmp)))

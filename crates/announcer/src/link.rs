@@ -134,14 +134,11 @@ impl LinkElections {
         }
         let address = message.asked?;
         let state = &mut self.candidacies.get_mut(&address)?.state;
-        match message.claimed.is_unspecified() {
-            true => Some(frames::broadcast(
-                state.hear(Broadcast::Probe, is_stronger(address), now)?,
-                self.mac,
-                address,
-            )),
-            false => message.answer(self.mac).filter(|_| state.holds(now)),
+        if message.claimed.is_unspecified() {
+            let answer = state.hear(Broadcast::Probe, is_stronger(address), now)?;
+            return Some(frames::broadcast(answer, self.mac, address));
         }
+        if state.holds(now) { message.answer(self.mac) } else { None }
     }
 }
 

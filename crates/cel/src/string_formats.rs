@@ -50,7 +50,7 @@ pub fn parse_date_time(text: &str) -> Option<DateTime> {
     let (time, excess) = time.split_at_checked(time.len().min("00:00:00.000000000".len()))?;
     let offset = if zone.eq_ignore_ascii_case("z") { SignedDuration::ZERO } else { parse_offset(zone)? };
     let local = parse_date(date)?.date().to_datetime(time.parse().ok()?);
-    local.checked_sub(offset).ok().filter(|_| excess.bytes().all(|digit| digit.is_ascii_digit()))
+    if excess.bytes().all(|digit| digit.is_ascii_digit()) { local.checked_sub(offset).ok() } else { None }
 }
 
 /// An offset from UTC, such as `-02:30`.

@@ -188,5 +188,8 @@ pub(crate) fn unescape(name: &str) -> Cow<'_, str> {
     }
     plain.push_str(rest);
     let keyword = name.strip_prefix("__").and_then(|name| name.strip_suffix("__"));
-    keyword.filter(|_| plain == name).map_or(plain.into(), Cow::Borrowed)
+    match keyword {
+        Some(keyword) if plain == name => Cow::Borrowed(keyword),
+        _ => plain.into(),
+    }
 }

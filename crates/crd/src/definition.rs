@@ -128,7 +128,9 @@ impl SchemaChecker {
             ),
             (ITEMS, &node.items, items.repeated(json_schema::max_size(schema, MAX_ITEMS))),
         ] {
-            if let Some(child) = child.as_ref().filter(|_| keyword.get(schema).is_object()) {
+            if keyword.get(schema).is_object()
+                && let Some(child) = child.as_ref()
+            {
                 self.visit(
                     JsonSchema::from_json(keyword.get(schema)),
                     child,

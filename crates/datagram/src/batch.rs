@@ -150,7 +150,7 @@ fn segment_size(payloads: &[IoSlice<'_>]) -> Option<u16> {
     let size = first.len();
     let is_uniform = middle.iter().all(|payload| payload.len() == size) && (1..=size).contains(&last.len());
     let fits = size <= MAX_SEGMENT_BYTES && size * payloads.len() <= MAX_SEGMENTED_BYTES;
-    u16::try_from(size).ok().filter(|_| is_uniform && fits)
+    if is_uniform && fits { u16::try_from(size).ok() } else { None }
 }
 
 /// Whether the device, the route or the kernel lacks segmentation, so that separate datagrams may

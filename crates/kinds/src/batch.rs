@@ -21,8 +21,11 @@ pub const SCHEDULED_SINCE: &str = "xebec.io/scheduled-since";
 /// controller stored it.
 #[must_use]
 pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
-    let created =
-        object::metadata::CREATION_TIMESTAMP.find(cron_job).filter(|_| cron_job::STATUS.is_set(cron_job));
+    let created = if cron_job::STATUS.is_set(cron_job) {
+        object::metadata::CREATION_TIMESTAMP.find(cron_job)
+    } else {
+        None
+    };
     let last_run = cron_job::status::LAST_SCHEDULE_TIME.find(cron_job);
     last_run.or(created).max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
 }

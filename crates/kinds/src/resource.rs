@@ -187,8 +187,10 @@ impl Resource {
     /// The kind's type in the schema table. Custom kinds and metrics have none.
     #[must_use]
     pub fn schema(&self) -> Option<&'static TypeSchema> {
+        if self.custom.is_some() {
+            return None;
+        }
         schema_table::for_group_kind(self.group(), self.version(), self.kind())
-            .filter(|_| self.custom.is_none())
     }
 
     /// Brings an object into the [normal form](normal_form).

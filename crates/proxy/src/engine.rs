@@ -114,7 +114,8 @@ impl Engine {
         let workers =
             tokio::task::spawn_blocking(move || Workers::start(listeners, for_workers, limit, connections))
                 .await??;
-        state.syn_log = state.syn_log.or_else(|| open_syn_log(family)).filter(|_| raw_sender.is_some());
+        state.syn_log =
+            if raw_sender.is_some() { state.syn_log.or_else(|| open_syn_log(family)) } else { None };
         if let Some((log, sender)) = state.syn_log.as_ref().zip(raw_sender) {
             let _on_worker = workers.enter_first();
             tokio::spawn(handshake::run(PacketLog::new(log.try_clone()?)?, sender, forwarder.clone()));

@@ -80,7 +80,10 @@ impl Pipe {
 
 impl Drop for Pipe {
     fn drop(&mut self) {
-        let Some(ends) = self.ends.take().filter(|_| self.pending == 0) else { return };
+        if self.pending != 0 {
+            return;
+        }
+        let Some(ends) = self.ends.take() else { return };
         let mut idle = self.pool.idle.lock().unwrap_or_else(PoisonError::into_inner);
         if idle.len() < MAX_IDLE_PIPES {
             idle.push(ends);

@@ -67,7 +67,7 @@ impl ExternalRoute {
             self.sources.is_empty() || self.sources.iter().any(|network| network.contains(&origin.address));
         let inside = origin.inside || nodes.contains(&origin.address);
         let route = if inside { &self.inside } else { &self.outside };
-        route.as_ref().filter(|_| is_allowed)
+        if is_allowed { route.as_ref() } else { None }
     }
 }
 
@@ -187,10 +187,10 @@ impl Routes {
 
     /// The answer of a `healthCheckNodePort`.
     pub(crate) fn health_report(&self, destination: SocketAddr) -> Option<HealthReport> {
-        self.health_checks
-            .get(&destination.port())
-            .filter(|_| !self.serves(Protocol::Tcp, destination))
-            .cloned()
+        if self.serves(Protocol::Tcp, destination) {
+            return None;
+        }
+        self.health_checks.get(&destination.port()).cloned()
     }
 
     /// Finds the route of a client by its original destination.

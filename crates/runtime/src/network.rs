@@ -114,9 +114,11 @@ impl PodNetwork {
         let host = HostState::read().await?;
         warnings.extend(overlap::warnings(&host, cluster));
         let mut plan = host.plan(network, &own, &peers.routed).await;
-        plan.closed.extend(
-            cluster.filter(|_| network.wireguard.is_some()).into_iter().flat_map(|cluster| cluster.ranges()),
-        );
+        if network.wireguard.is_some()
+            && let Some(cluster) = cluster
+        {
+            plan.closed.extend(cluster.ranges());
+        }
         self.mtu.store(plan.mtu, Ordering::Relaxed);
         for family in IpFamily::BOTH {
             self.lock(family)

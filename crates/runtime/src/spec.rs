@@ -63,7 +63,10 @@ pub struct SandboxSpec {
 impl SandboxSpec {
     /// The name that `hostname` prints in the pod.
     pub(crate) fn kernel_hostname(&self) -> &str {
-        self.fqdn.as_deref().filter(|_| self.hostname_as_fqdn).unwrap_or(&self.hostname)
+        match &self.fqdn {
+            Some(fqdn) if self.hostname_as_fqdn => fqdn,
+            _ => &self.hostname,
+        }
     }
 }
 

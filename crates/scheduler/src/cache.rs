@@ -110,7 +110,10 @@ impl SchedulingCache {
 
     fn apply_pod(&mut self, object: &Object, deleted: bool) {
         let key = NamespacedName::new(object.namespace(), object.name());
-        if let Some(node) = node_name(object).filter(|_| !deleted && !is_terminal(object)) {
+        if !deleted
+            && !is_terminal(object)
+            && let Some(node) = node_name(object)
+        {
             return self.replace(node, Arc::new(PodInfo::from_object(object).into_bound()));
         }
         let keeps_room = |placed: &PlacedPod| placed.pod.uid == object.uid() && is_pending(object);

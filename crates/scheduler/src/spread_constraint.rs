@@ -91,7 +91,7 @@ impl SpreadConstraint {
         let is_included = self.has_labels(node)
             && self.affinity.as_ref().is_none_or(|affinity| affinity.matches(&node.name, &node.labels))
             && self.tolerations.as_ref().is_none_or(|tolerations| is_tolerated(tolerations, node));
-        node.labels.get(&self.topology_key).filter(|_| is_included).map(String::as_str)
+        if is_included { node.labels.get(&self.topology_key).map(String::as_str) } else { None }
     }
 
     /// Whether a pod matches and is not terminating.

@@ -100,7 +100,7 @@ fn property(definition: &TypeSchema, field: &FieldSchema) -> Value {
     for (key, value) in [
         ("description", descriptions::for_field(definition, field).map(Value::from)),
         ("default", default),
-        ("enum", (!values.is_empty()).then(|| values.into()).filter(|_| !is_collection(&field.shape))),
+        ("enum", (!values.is_empty() && !is_collection(&field.shape)).then(|| values.into())),
         ("x-kubernetes-patch-merge-key", non_empty(field.merge_key)),
         ("x-kubernetes-patch-strategy", non_empty(field.patch_strategy)),
         ("x-kubernetes-map-type", field.atomic.then(|| "atomic".into())),

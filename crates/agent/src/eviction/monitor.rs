@@ -94,9 +94,10 @@ impl WatchedThreshold {
         let EvictionThreshold { signal, min_available, reclaim, grace_period } = self.threshold;
         let ResourceLevel { available, capacity } = *resources.get(&signal)?;
         let threshold = min_available.for_capacity(capacity);
-        let extra = reclaim
-            .filter(|_| self.is_grace_over(now))
-            .map_or(0, |extra| extra.for_capacity(capacity).value());
+        let extra = match reclaim {
+            Some(extra) if self.is_grace_over(now) => extra.for_capacity(capacity).value(),
+            _ => 0,
+        };
         let is_short = i128::from(available) < threshold.value() + extra;
         let remaining = i64::try_from(available).unwrap_or(i64::MAX);
         let available =

@@ -74,7 +74,7 @@ impl<'a> PodGuard<'a> {
             self.record.pods = pods.iter().map(|pod| pod.uid().to_owned()).collect();
         }
         let is_saved = self.save();
-        if let Some(pods) = pods.filter(|_| is_saved) {
+        if is_saved && let Some(pods) = pods {
             self.node.permits.send_replace(permit_for(pods));
         }
         Ok(is_saved)

@@ -117,7 +117,7 @@ impl AccessReviewer {
             }
         });
         let accepted = accepted.await.map_err(|error| review_failure("review of the certificate", &error))?;
-        Ok(certificate_user(der).filter(|_| accepted))
+        Ok(if accepted { certificate_user(der) } else { None })
     }
 
     async fn cached(

@@ -255,9 +255,10 @@ fn conditions(
     unready: Option<NodeCondition<'_>>,
     now: &str,
 ) -> Vec<Value> {
-    let agent_owned = pressure
-        .conditions()
-        .map(|condition| unready.filter(|_| condition.0 == "Ready").unwrap_or(condition));
+    let agent_owned = pressure.conditions().map(|condition| match unready {
+        Some(unready) if condition.0 == "Ready" => unready,
+        _ => condition,
+    });
     let old = node::status::CONDITIONS.get(stored);
     let others =
         old.clone().filter(|it| !agent_owned.iter().any(|(kind, ..)| condition::TYPE.get(it) == *kind));

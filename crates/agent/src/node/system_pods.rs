@@ -75,7 +75,7 @@ fn plan_step<'a>(node: &Object, pods: &'a [Object], image: &str, digest: &str) -
     let takes_pods = node::spec::TAINTS.get(node).is_empty() && !node::spec::UNSCHEDULABLE.get(node);
     let is_daemon_set = |owner| owner_reference::KIND.get(owner) == "DaemonSet";
     let daemon = outdated.iter().find(|pod| object::metadata::OWNER_REFERENCES.get(pod).any(is_daemon_set));
-    let next = daemon.or(outdated.first().filter(|_| takes_pods));
+    let next = if takes_pods { daemon.or(outdated.first()) } else { daemon };
     next.map_or(UpgradeStep::Wait, |pod| UpgradeStep::Delete(pod.name()))
 }
 

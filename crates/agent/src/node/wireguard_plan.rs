@@ -77,8 +77,8 @@ pub(super) fn plan_wireguard(
             continue;
         }
         ranges.extend(&other.ranges);
-        let via = relay.filter(|_| needs_relay).unwrap_or(other);
-        let address = internal_ips(via.object).next().filter(|_| here.is_some() || there.is_none());
+        let via = if needs_relay { relay.unwrap_or(other) } else { other };
+        let address = if here.is_some() || there.is_none() { internal_ips(via.object).next() } else { None };
         let peer = WireGuardPeer {
             endpoint: address.map(|address| SocketAddr::new(address, WIREGUARD_PORT)),
             ranges: Vec::new(),

@@ -38,9 +38,12 @@ pub(super) fn target_run(
     name: &str,
 ) -> Result<Option<String>, String> {
     let sees_all = pod::spec::HOST_PID.get(pod) || pod::spec::SHARE_PROCESS_NAMESPACE.get(pod);
+    if sees_all {
+        return Ok(None);
+    }
     let target =
         find_ephemeral(pod, name).and_then(|container| container::TARGET_CONTAINER_NAME.non_empty(container));
-    let Some(target) = target.filter(|_| !sees_all) else {
+    let Some(target) = target else {
         return Ok(None);
     };
     match active_run(sandbox, target) {

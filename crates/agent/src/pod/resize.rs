@@ -84,7 +84,7 @@ impl PodSizing {
     pub(crate) fn adopt(&mut self, bound: &BoundPod, sandbox: &Sandbox) {
         let has_changed = bound.object.generation() > 1;
         if self.actual.is_none() {
-            let reported = PodTotals::from_status(&bound.object).filter(|_| has_changed);
+            let reported = if has_changed { PodTotals::from_status(&bound.object) } else { None };
             self.actual = Some(reported.unwrap_or_else(|| PodTotals::from_spec(&bound.object)));
             self.is_unverified = has_changed;
         }

@@ -236,12 +236,11 @@ impl PodWorker {
     }
 
     fn publish_logs(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+        let Some(bound) = bound else { return };
         // Without a sandbox, only a folder that has its name already needs care.
-        let Some(bound) =
-            bound.filter(|_| sandbox.is_some() || self.node.data_dir.pod_logs(&self.uid).is_symlink())
-        else {
+        if sandbox.is_none() && !self.node.data_dir.pod_logs(&self.uid).is_symlink() {
             return;
-        };
+        }
         let runs = all_runs(sandbox).map(|(_, run)| run.id.as_str());
         if let Err(error) = KubeletLogLayout::new(&self.node.data_dir).publish(&bound.object, runs) {
             tracing::warn!(%error, "cannot name the pod's logs for log shippers; will retry");

@@ -58,8 +58,10 @@ fn relayed_path(method: &str) -> Result<PathAndQuery, Status> {
     let is_name = |name: &str| name.bytes().all(|letter| letter.is_ascii_alphanumeric());
     let is_relayed =
         method.strip_prefix("/csi.v1.Controller/").is_some_and(is_name) || QUERIES.contains(&method);
-    let path = method.parse().ok().filter(|_| is_relayed);
-    path.ok_or_else(|| Status::invalid_argument(format!("{method:?} is no method of a CSI controller")))
+    match method.parse() {
+        Ok(path) if is_relayed => Ok(path),
+        _ => Err(Status::invalid_argument(format!("{method:?} is no method of a CSI controller"))),
+    }
 }
 
 /// The codec of messages that stay encoded.

@@ -87,7 +87,10 @@ fn is_scheme(text: &str) -> bool {
 }
 
 fn split_host(host: &str) -> Option<(&str, &str)> {
-    let (name, port) = host.rsplit_once(':').filter(|_| !host.ends_with(']')).unwrap_or((host, ""));
+    let (name, port) = match host.rsplit_once(':') {
+        Some(parts) if !host.ends_with(']') => parts,
+        _ => (host, ""),
+    };
     let name = name.strip_prefix('[').map_or(Some(name), |address| address.strip_suffix(']'))?;
     port.bytes().all(|digit| digit.is_ascii_digit()).then_some((name, port))
 }

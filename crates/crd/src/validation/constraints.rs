@@ -162,7 +162,9 @@ fn compare(number: &Number, limit: &Number) -> Option<Ordering> {
 
 fn is_multiple(number: &Number, factor: &Number) -> Option<bool> {
     let factor = factor.as_f64()?;
-    if let Some(number) = number.as_i64().filter(|_| factor.fract() == 0.0) {
+    if factor.fract() == 0.0
+        && let Some(number) = number.as_i64()
+    {
         return Some(number.checked_rem(factor as i64) == Some(0));
     }
     let quotient = number.as_f64()? / factor;

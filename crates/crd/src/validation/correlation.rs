@@ -49,8 +49,10 @@ impl<'a> CorrelatedValue<'a> {
     ) -> Result<Children<'a>, EvalError> {
         let keys = self.node.list_keys.as_deref().unwrap_or_default();
         let mut old_items = HashMap::new();
-        for old in self.old.filter(|_| !keys.is_empty()).into_iter().flat_map(array) {
-            old_items.entry(identity(old, keys, budget)?).or_insert(old);
+        if !keys.is_empty() {
+            for old in self.old.into_iter().flat_map(array) {
+                old_items.entry(identity(old, keys, budget)?).or_insert(old);
+            }
         }
         let children = items.iter().enumerate().map(|(index, value)| {
             let old = if old_items.is_empty() {
@@ -79,5 +81,8 @@ pub(super) fn identity(item: &Value, keys: &[String], budget: &mut CostBudget) -
 
 /// The JSON of a value. The number `1.0` is `1`.
 pub(super) fn canonical_json(value: &Value) -> String {
-    value.as_f64().filter(|_| value.is_f64()).map_or_else(|| value.to_string(), |number| number.to_string())
+    match value.as_f64() {
+        Some(number) if value.is_f64() => number.to_string(),
+        _ => value.to_string(),
+    }
 }

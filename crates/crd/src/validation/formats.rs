@@ -45,7 +45,7 @@ fn is_hex(text: &str, lengths: &[usize]) -> bool {
 }
 
 fn parse_octet(text: &str) -> Option<u8> {
-    text.parse().ok().filter(|_| !text.starts_with('+'))
+    if text.starts_with('+') { None } else { text.parse().ok() }
 }
 
 /// Unlike the standard library, Kubernetes allows leading zeros.

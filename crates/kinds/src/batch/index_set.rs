@@ -13,8 +13,11 @@ pub struct IndexSet {
 impl IndexSet {
     /// Parses increasing indexes below `completions`.
     pub(crate) fn parse(text: &str, completions: i64) -> Result<Self, String> {
+        if text.is_empty() {
+            return Ok(Self::default());
+        }
         let mut ranges: Vec<Range<i64>> = Vec::new();
-        for part in text.split(',').filter(|_| !text.is_empty()) {
+        for part in text.split(',') {
             let range = parse_range(part)?;
             if range.end > completions {
                 return Err(format!("too large index: \"{}\"", range.end - 1));

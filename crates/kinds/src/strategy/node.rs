@@ -104,7 +104,7 @@ fn gains_family(new: &Value, old: &Value) -> bool {
 
 /// Validates that an IP range is in canonical form.
 fn canonical_cidr(text: &str) -> name::RuleResult {
-    let range = parse_range(text).filter(|_| !text.contains('+'));
+    let range = if text.contains('+') { None } else { parse_range(text) };
     let range = range.ok_or("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")?;
     if range != range.trunc() {
         return Err("must not have bits set beyond the prefix length".to_owned());

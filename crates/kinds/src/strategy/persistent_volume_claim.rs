@@ -157,7 +157,7 @@ fn immutable_part(claim: &Object, old: &Object) -> PersistentVolumeClaimSpec {
 /// Drivers read either `dataSource` or `dataSourceRef`, so a claim with one gets the other too.
 fn mirror_data_source(claim: &mut Object) {
     let local_reference =
-        spec::DATA_SOURCE_REF.json(claim).filter(|_| !spec::data_source_ref::NAMESPACE.is_set(claim));
+        if spec::data_source_ref::NAMESPACE.is_set(claim) { None } else { spec::DATA_SOURCE_REF.json(claim) };
     if let Some(source) = spec::DATA_SOURCE.json(claim).or(local_reference).cloned() {
         spec::DATA_SOURCE.set_default(claim, source.clone());
         spec::DATA_SOURCE_REF.set_default(claim, source);

@@ -43,8 +43,8 @@ impl ImageArchive {
             if entry.header().entry_type().is_file() {
                 let name = normal_name(&entry.path()?);
                 files.insert(name, (entry.raw_file_position(), entry.size()));
-            } else if let Some(target) =
-                entry.link_name()?.filter(|_| entry.header().entry_type().is_symlink())
+            } else if entry.header().entry_type().is_symlink()
+                && let Some(target) = entry.link_name()?
             {
                 let path = entry.path()?;
                 links.push((normal_name(&path), normal_name(&path.with_file_name(target.as_os_str()))));

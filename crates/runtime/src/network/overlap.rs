@@ -78,11 +78,10 @@ fn describe_overlaps(pods: &[IpNet], services: &[IpNet], host: &[HostNetwork]) -
     let mut free = private_networks().filter(|range| !taken.iter().any(|other| overlaps(*range, *other)));
     let describe = |(key, cluster): (&str, IpNet)| {
         let HostNetwork { range, interface, .. } = find_overlap(cluster, host)?;
-        let example = free
-            .next()
-            .filter(|_| cluster.addr().is_ipv4())
-            .map(|range| format!(", such as \"{range}\""))
-            .unwrap_or_default();
+        let example = match free.next() {
+            Some(range) if cluster.addr().is_ipv4() => format!(", such as \"{range}\""),
+            _ => String::new(),
+        };
         Some(format!(
             "{key} = \"{cluster}\" overlaps this host's network {range} on {interface}: \
              create the cluster with a free network{example}"

@@ -85,11 +85,10 @@ impl WireGuardDevice {
         };
         let is_same_device =
             |(index, _): &(u32, WireGuardNetwork)| present.is_some_and(|(present, _)| present == *index);
-        let last = self
-            .configured
-            .take()
-            .filter(is_same_device)
-            .filter(|_| self.worker.as_ref().is_none_or(TunWorker::is_running));
+        if self.worker.as_ref().is_some_and(|worker| !worker.is_running()) {
+            self.configured = None;
+        }
+        let last = self.configured.take().filter(is_same_device);
         let index = match &last {
             Some((index, _)) => *index,
             None => self.open(host).await?,

@@ -36,7 +36,7 @@ impl ShimServer {
     /// Like [`Self::attached_to`], if the connection may write to the container's stdin.
     pub(super) fn stdin_target(&mut self, connection: u64) -> Option<&mut ShimContainer> {
         let attached = self.connections.get(&connection)?.attached?;
-        self.attached_to(connection).filter(|_| attached.stdin)
+        if attached.stdin { self.attached_to(connection) } else { None }
     }
 
     /// Handles the end of a client's input. If stdin stays open for later clients, the client is
@@ -71,7 +71,10 @@ impl ShimServer {
         let Some(container) = self.containers.iter_mut().find(|it| it.serial == serial) else { return 0 };
         let mut buffer = [0; 64 << 10];
         let read = container.pump(stream, &mut buffer);
-        for id in container.attached.iter().filter(|_| read > 0) {
+        if read == 0 {
+            return 0;
+        }
+        for id in &container.attached {
             if let Some(connection) = self.connections.get_mut(id) {
                 connection.send(FrameKind::for_output(stream), &buffer[..read]);
             }

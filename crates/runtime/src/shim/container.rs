@@ -55,7 +55,7 @@ impl ShimContainer {
     /// Signals the main process if it runs. The stop signal replaces SIGTERM.
     #[allow(unsafe_code, reason = "nix cannot send real-time signals")]
     pub(super) fn signal(&self, signal: i32) {
-        let signal = self.stop_signal.filter(|_| signal == libc::SIGTERM).unwrap_or(signal);
+        let signal = if signal == libc::SIGTERM { self.stop_signal.unwrap_or(signal) } else { signal };
         if self.is_running() {
             // SAFETY: a call without pointers. The process is a child that was not reaped, so its id cannot
             // have been reused. It may have exited already.

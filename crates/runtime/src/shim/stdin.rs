@@ -47,7 +47,7 @@ impl StdinWriter {
 
     /// The descriptor to poll before the next [`StdinWriter::flush`]. `None` if no data is pending.
     pub(super) fn waiting(&self) -> Option<BorrowedFd<'_>> {
-        self.file.as_ref().filter(|_| !self.buffer.is_empty()).map(AsFd::as_fd)
+        if self.buffer.is_empty() { None } else { self.file.as_ref().map(AsFd::as_fd) }
     }
 
     /// Writes as much pending data as possible.

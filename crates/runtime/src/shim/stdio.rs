@@ -46,7 +46,7 @@ impl ProcessStreams {
 
     /// Uses the master end of a terminal. If that cannot be made non-blocking, the process runs without streams.
     pub(super) fn from_terminal(terminal: OwnedFd, has_stdin: bool) -> ProcessStreams {
-        let input = terminal.try_clone().ok().filter(|_| has_stdin).and_then(|fd| nonblocking(fd).ok());
+        let input = if has_stdin { terminal.try_clone().and_then(nonblocking).ok() } else { None };
         let stdin = input.map(StdinWriter::new).unwrap_or_default();
         ProcessStreams { stdin, outputs: [nonblocking(terminal).ok(), None] }
     }

@@ -24,7 +24,10 @@ impl ShimServer {
 
     /// Stops the shim if the grace period is over, or no container needs it any more.
     pub(super) fn advance_termination(&mut self) {
-        let Some(deadline) = self.kill_deadline.filter(|_| self.stopping.is_none()) else { return };
+        if self.stopping.is_some() {
+            return;
+        }
+        let Some(deadline) = self.kill_deadline else { return };
         if Instant::now() >= deadline || !self.has_processes() {
             self.stop(None);
         }

@@ -24,5 +24,5 @@ pub(super) fn spares_user_pods(pod: &PodInfo, nodes: &[NodeInfo]) -> bool {
 
 /// The app and the template hash of a system Deployment's pod.
 fn system_template(pod: &PodInfo) -> Option<(&str, &str)> {
-    pod.label("k8s-app").zip(pod.label("pod-template-hash")).filter(|_| is_system_pod(pod))
+    if is_system_pod(pod) { pod.label("k8s-app").zip(pod.label("pod-template-hash")) } else { None }
 }

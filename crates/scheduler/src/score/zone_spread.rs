@@ -6,8 +6,9 @@ use crate::{PodInfo, SchedulingCache};
 
 pub(super) fn scores(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize]) -> Vec<i128> {
     let has_constraints = !(pod.required_spread.is_empty() && pod.preferred_spread.is_empty());
-    let Some(zones) = cache.zone_counts.siblings(pod).filter(|_| !has_constraints) else {
-        return vec![0; candidates.len()];
+    let zones = match cache.zone_counts.siblings(pod) {
+        Some(zones) if !has_constraints => zones,
+        _ => return vec![0; candidates.len()],
     };
     let siblings = |index: &usize| zones.get(&cache.nodes[*index].zone).copied().unwrap_or_default();
     let counts: Vec<i128> = candidates.iter().map(siblings).collect();

@@ -103,7 +103,10 @@ impl ClaimInfo {
 
     /// The object of an unbound claim, with the node for its volume. `None` if it has one already.
     pub(super) fn with_selected_node(&self, node: &str) -> Option<Object> {
-        let mut claim = self.unbound.clone().filter(|_| self.selected_node.is_none())?;
+        if self.selected_node.is_some() {
+            return None;
+        }
+        let mut claim = self.unbound.clone()?;
         object::metadata::ANNOTATIONS.insert(&mut claim, SELECTED_NODE, node);
         Some(claim)
     }

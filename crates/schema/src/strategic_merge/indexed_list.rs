@@ -90,7 +90,11 @@ impl<'i, T: Borrow<Value>> IndexedList<'i, T> {
 
     /// Like [`Self::exact`], or else the first item with that merge key if `is_unambiguous`.
     pub(super) fn closest(&self, item: &Value, is_unambiguous: impl FnOnce() -> bool) -> Option<usize> {
-        self.exact(item).or_else(|| self.position(item, |_| true).filter(|_| is_unambiguous()))
+        if let Some(exact) = self.exact(item) {
+            return Some(exact);
+        }
+        let first = self.position(item, |_| true)?;
+        is_unambiguous().then_some(first)
     }
 
     /// The position of the first reference in this list that refers to `item`.

@@ -104,7 +104,7 @@ pub(crate) fn exclusive_requests(pod: &Object) -> Vec<ExclusiveRequest<'_>> {
 
 fn whole_cpus(container: &Container) -> Option<usize> {
     let millis = container_requests(container).cpu_millis;
-    usize::try_from(millis / 1000).ok().filter(|_| millis % 1000 == 0)
+    if millis % 1000 == 0 { usize::try_from(millis / 1000).ok() } else { None }
 }
 
 #[cfg(test)]

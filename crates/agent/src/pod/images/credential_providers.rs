@@ -92,7 +92,8 @@ impl CredentialProviders {
 
     /// The credentials of all providers that match. A failure is only a warning: the image may be public.
     pub(super) async fn lookup(&self, image: &ImageName, warn: impl Fn(String)) -> Vec<Credentials> {
-        let (mut found, Some(paths)) = (Vec::new(), &self.paths) else { return Vec::new() };
+        let Some(paths) = &self.paths else { return Vec::new() };
+        let mut found = Vec::new();
         let providers = paths.load().unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the credential providers");
             warn("image_credential_provider is invalid: the node's log has the cause".to_owned());

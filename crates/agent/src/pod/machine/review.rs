@@ -49,7 +49,7 @@ impl PodHistory {
         self.follow_runs(sandbox);
         let mut effects = Vec::new();
         let Some(pod) = facts.pod else { return effects };
-        if let Some(live) = live.filter(|_| is_first_review) {
+        if is_first_review && let Some(live) = live {
             self.replace_runs_with_old_address(pod, live, facts.node_address, &mut effects);
         }
         let runs = sandbox.map_or(&[][..], |sandbox| &sandbox.containers);
@@ -58,11 +58,13 @@ impl PodHistory {
         effects.extend(unread.filter(|run| !is_running(run)).map(SideEffect::ReadMessage));
         // The last exit of a canceled drain ends the pod's stop, so it is judged before the drain is dropped.
         self.fail_if_interrupted(pod, sandbox);
-        self.record_drain(facts.drain_order.filter(|_| !facts.lacks_lists), drain_stage(pod), sandbox);
+        let drain_order = if facts.lacks_lists { None } else { facts.drain_order };
+        self.record_drain(drain_order, drain_stage(pod), sandbox);
         // Restarts come last: a pod that the drain has just failed gets none.
-        let Some(live) = live.filter(|_| pod::is_active(pod) && self.failure.is_none()) else {
+        if !pod::is_active(pod) || self.failure.is_some() {
             return effects;
-        };
+        }
+        let Some(live) = live else { return effects };
         if let Some(container) = self.record_restart_of_all(pod, live) {
             let message =
                 format!("Container {container} matched a restart rule, all containers will be restarted");
@@ -172,7 +174,9 @@ impl PodHistory {
         for container in pod::long_running_containers(pod) {
             let name = container::NAME.get(container);
             let policy = effective_restart_policy(container, pod::restart_policy(pod), false);
-            if let Some(run) = active_run(Some(sandbox), name).filter(|_| policy == RestartPolicy::Always) {
+            if policy == RestartPolicy::Always
+                && let Some(run) = active_run(Some(sandbox), name)
+            {
                 effects.extend(self.replace(name, &run.id, "uses the node's previous address"));
             }
         }

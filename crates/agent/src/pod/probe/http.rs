@@ -169,7 +169,8 @@ async fn read_response(response: Response<Incoming>) -> Result<ProbeResponse, St
     match response.status().as_u16() {
         200..300 => Ok(ProbeResponse::Success),
         code @ 300..400 => {
-            let location = response.headers().get(LOCATION).filter(|_| matches!(code, 301..=303 | 307 | 308));
+            let location =
+                if matches!(code, 301..=303 | 307 | 308) { response.headers().get(LOCATION) } else { None };
             let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
             let body = Limited::new(response.into_body(), MAX_BODY_BYTES)
                 .collect()

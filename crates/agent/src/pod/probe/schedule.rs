@@ -29,7 +29,9 @@ pub(super) async fn run_probes(
     messages: mpsc::Sender<WorkerMessage>,
 ) {
     let prober = ContainerProber { target, container, initial, since: Instant::now(), messages };
-    if let Some(probe) = container::STARTUP_PROBE.find(&prober.container).filter(|_| !initial.started) {
+    if !initial.started
+        && let Some(probe) = container::STARTUP_PROBE.find(&prober.container)
+    {
         if !prober.probe_until("Startup", probe, ProbeGoal::Success).await {
             prober.report_run_failure("startup probe", probe).await;
             return;
@@ -149,9 +151,9 @@ impl ContainerProber {
                 self.report_readiness(is_ready).await;
             }
             // Successes that count toward the threshold are one period apart, as failures are.
-            match startup_pause(probe, self.age()).filter(|_| !was_ready && streak == 0) {
-                Some(pause) => sleep(pause).await,
-                None => self.sleep_until_next_try(probe, started_at).await,
+            match startup_pause(probe, self.age()) {
+                Some(pause) if !was_ready && streak == 0 => sleep(pause).await,
+                _ => self.sleep_until_next_try(probe, started_at).await,
             }
         }
     }

@@ -124,11 +124,15 @@ impl SourceCache {
         let (plural, namespace, name) = key;
         let found = self.client.find(("", *plural), namespace, name).await;
         // What a start reads may never be needed again.
-        let watch = found.as_ref().ok().filter(|_| freshness == SourceFreshness::Recent).and_then(|object| {
-            let slot = self.watch_slots.clone().try_acquire_owned().ok()?;
+        let watch = if freshness == SourceFreshness::Recent
+            && let Ok(object) = &found
+            && let Ok(slot) = self.watch_slots.clone().try_acquire_owned()
+        {
             let version = object.as_ref().map(|object| object.resource_version().to_owned());
             Some(SourceWatch::start(self.client.clone(), key.clone(), version, slot))
-        });
+        } else {
+            None
+        };
         let parse = |object: Option<Object>| object.map(|it| parse_entries(&it).map(Arc::new)).transpose();
         let value = found.map_err(SourceError::from).and_then(parse);
         let outcome = value.map(|value| self.last_values().update(key, value));

@@ -147,8 +147,10 @@ impl<'a> SourceReader<'a> {
         // Boxed, so that the futures of all callers stay small.
         let read = Box::pin(cache.read(pod.uid(), key, self.freshness));
         // A refresh leaves the files as they are instead.
-        let last = cache.last_value(pod.uid(), key).filter(|_| self.freshness == SourceFreshness::Fresh);
-        let Some(last) = last else { return read.await };
+        if self.freshness != SourceFreshness::Fresh {
+            return read.await;
+        }
+        let Some(last) = cache.last_value(pod.uid(), key) else { return read.await };
         if !self.uses_last_values {
             match tokio::time::timeout(MASTER_TIMEOUT, read).await {
                 Ok(Err(SourceError::NoMaster(_))) | Err(_) => self.uses_last_values = true,

@@ -31,9 +31,9 @@ fn burstable_score(pod: &Object, container: &Container, spare_bytes: i128, memor
         BEST_EFFORT_SCORE - i64::try_from(requested).unwrap_or(BEST_EFFORT_SCORE)
     };
     let main_score = pod::spec::CONTAINERS.get(pod).map(score_for).max();
-    let score = match main_score.filter(|_| container::is_sidecar(container)) {
-        Some(main_score) => main_score.min(score_for(container)),
-        None => score_for(container),
+    let score = match main_score {
+        Some(main_score) if container::is_sidecar(container) => main_score.min(score_for(container)),
+        _ => score_for(container),
     };
     score.clamp(BEST_EFFORT_SCORE + GUARANTEED_SCORE, BEST_EFFORT_SCORE - 1)
 }

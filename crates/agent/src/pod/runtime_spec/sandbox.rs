@@ -35,7 +35,7 @@ impl SandboxSpecBuilder {
         let hostname = hostname(name.unwrap_or(pod.name()));
         // An overridden name has no domain. The cluster's DNS still uses `hostname` and `subdomain`.
         let subdomain =
-            pod::spec::SUBDOMAIN.non_empty(pod).filter(|_| !pod::spec::HOSTNAME_OVERRIDE.is_set(pod));
+            if pod::spec::HOSTNAME_OVERRIDE.is_set(pod) { None } else { pod::spec::SUBDOMAIN.non_empty(pod) };
         let namespace = pod.namespace();
         SandboxSpec {
             pod_uid: pod.uid().to_owned(),

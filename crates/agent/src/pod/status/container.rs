@@ -101,7 +101,7 @@ fn build_status(input: &StatusInput<'_>, container: &Container, init: bool) -> C
     let name = container::NAME.get(container);
     let run = newest_run(input.sandbox, name);
     let failed = input.history.unresolved_start_failure(input.sandbox, name);
-    let earlier = reported_status(input, name).filter(|_| run.is_none() && failed.is_none());
+    let earlier = if run.is_none() && failed.is_none() { reported_status(input, name) } else { None };
     let restarts = match (failed, run) {
         (Some(failed), _) => i64::from(failed.attempt),
         (None, Some((attempt, _))) => i64::from(attempt),
@@ -110,8 +110,10 @@ fn build_status(input: &StatusInput<'_>, container: &Container, init: bool) -> C
     let is_started =
         |state: &ContainerState| is_running(state) && (init || input.history.started.contains(&state.id));
     // The latest run may use an older image than the container has now.
-    let image = run.filter(|_| failed.is_none()).map(|(_, state)| state.image.as_str());
-    let image = image.or_else(|| container::IMAGE.find(container));
+    let image = match run {
+        Some((_, state)) if failed.is_none() => Some(state.image.as_str()),
+        _ => container::IMAGE.find(container),
+    };
     let mut status = ContainerStatus::from(json!({
         "name": name,
         "image": image,
@@ -122,7 +124,7 @@ fn build_status(input: &StatusInput<'_>, container: &Container, init: bool) -> C
         "state": container_state(input, container, run, failed, init),
     }));
     let has_ended = state::TERMINATED.is_set(&status);
-    if let Some(earlier) = earlier.filter(|_| has_ended) {
+    if has_ended && let Some(earlier) = earlier {
         // It exited in an earlier sandbox and does not restart.
         container_status::CONTAINER_ID.copy(earlier, &mut status);
         container_status::IMAGE_ID.set(&mut status, container_status::IMAGE_ID.get(earlier));
@@ -214,7 +216,7 @@ fn exit_in_earlier_sandbox(input: &StatusInput<'_>, container: &Container, init:
     let code = state_exit_code(container_status::STATE.get(earlier))?;
     // Init containers run again in a new sandbox.
     let is_last = is_abandoned || !init && !restarts_after(input, container, code, init);
-    state::TERMINATED.json(earlier).filter(|_| is_last).cloned()
+    if is_last { state::TERMINATED.json(earlier).cloned() } else { None }
 }
 
 /// Whether the pod's sandbox was lost and gets no successor.
@@ -283,8 +285,10 @@ fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Val
     if is_reported_running(earlier) && is_from_lost_sandbox {
         return Some(unknown_termination());
     }
-    let ended = state::TERMINATED.json(earlier).filter(|_| is_from_lost_sandbox);
-    ended.or_else(|| last_state::TERMINATED.json(earlier)).cloned()
+    if is_from_lost_sandbox && let Some(ended) = state::TERMINATED.json(earlier) {
+        return Some(ended.clone());
+    }
+    last_state::TERMINATED.json(earlier).cloned()
 }
 
 fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {

@@ -110,8 +110,11 @@ async fn write(
     stored.take_if(|stored| revision(stored) <= revision(&report.object));
     let mut base = stored.as_ref().unwrap_or(&report.object).clone();
     for _ in 0..MAX_CONFLICTS {
+        if base.uid() != report.object.uid() {
+            return Ok(());
+        }
         let merged = status::merge_if_changed(pod::STATUS.get(&base), &report.status, clock.now());
-        let Some(merged) = merged.filter(|_| base.uid() == report.object.uid()) else { return Ok(()) };
+        let Some(merged) = merged else { return Ok(()) };
         pod::STATUS.set(&mut base, merged);
         match client.update_status(pod::KIND, &base).await {
             Ok(object) => {

@@ -28,7 +28,9 @@ fn mode(volume: &Volume) -> u32 {
 
 /// Creates the folder, unless it exists.
 pub(super) fn create_folder(path: &Path, volume: &Volume) -> io::Result<()> {
-    if let Some(medium) = MEDIUM.non_empty(volume).filter(|_| !is_memory(volume)) {
+    if !is_memory(volume)
+        && let Some(medium) = MEDIUM.non_empty(volume)
+    {
         return Err(io::Error::other(format!("unknown medium {medium:?}: use Memory, HugePages or none")));
     }
     if path.is_dir() {

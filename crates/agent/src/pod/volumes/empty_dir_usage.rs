@@ -24,7 +24,10 @@ pub(super) async fn exceeded_limit(data_dir: &DataDir, bound: &BoundPod) -> Opti
 }
 
 fn size_limit(volume: &Volume) -> Option<(&str, u64)> {
-    let limit = volume::empty_dir::SIZE_LIMIT.find(volume).filter(|_| !empty_dir::is_memory(volume))?;
+    if empty_dir::is_memory(volume) {
+        return None;
+    }
+    let limit = volume::empty_dir::SIZE_LIMIT.find(volume)?;
     let bytes = u64::try_from(limit.value()).ok().filter(|bytes| *bytes > 0)?;
     Some((volume::empty_dir::SIZE_LIMIT.text(volume), bytes))
 }

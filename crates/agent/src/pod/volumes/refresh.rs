@@ -49,7 +49,9 @@ impl VolumeStore {
                         .to_owned(),
                 )
             });
-            if let Some(message) = warning.clone().filter(|_| warning != last_warning) {
+            if warning != last_warning
+                && let Some(message) = warning.clone()
+            {
                 // The worker may have ended.
                 let _ = messages.send(WorkerMessage::VolumesNotUpdated { message }).await;
             }

@@ -142,7 +142,7 @@ impl PodWorker {
         let pending_stop = self.history.pending_stops.get_mut(id);
         let had_sigterm =
             pending_stop.as_ref().is_some_and(|pending_stop| pending_stop.requested_at.is_some());
-        if let Some(pending_stop) = pending_stop.filter(|_| !had_sigterm) {
+        if !had_sigterm && let Some(pending_stop) = pending_stop {
             pending_stop.requested_at = Some(now);
             return true;
         }
@@ -306,7 +306,7 @@ impl PodWorker {
         // A static pod starts without a master.
         let is_new =
             |it: &Sandbox| it.containers.is_empty() && !it.ips.is_empty() && !is_static_uid(&it.pod_uid);
-        let gate = self.node.policy_gate.as_ref().filter(|_| sandbox.as_ref().is_some_and(is_new));
+        let gate = if sandbox.as_ref().is_some_and(is_new) { self.node.policy_gate.as_ref() } else { None };
         let rules =
             OptionFuture::from(gate.map(|gate| Box::pin(gate.wait_for_rules(&bound.object, attempt == 0))));
         let spec = self.node.container_specs.build(bound, container, attempt, sandbox.as_ref());
@@ -372,9 +372,9 @@ impl PodWorker {
             .await
             .map_err(|error| RuntimeError::Invalid(error.to_string()))?;
         self.node.volumes.remove_pod_files(&self.uid);
-        match pod.filter(|_| !is_static_uid(&self.uid)) {
-            Some(pod) => self.delete_from_api(pod).await,
-            None => Ok(()),
+        match pod {
+            Some(pod) if !is_static_uid(&self.uid) => self.delete_from_api(pod).await,
+            _ => Ok(()),
         }
     }
 

@@ -28,7 +28,7 @@ impl PodWorker {
             return;
         };
         let may_restart = self.desired.borrow().is_wanted() && self.history.failure.is_none();
-        let pod = self.stored.clone().filter(|_| may_restart && !is_static_uid(&self.uid));
+        let pod = if may_restart && !is_static_uid(&self.uid) { self.stored.clone() } else { None };
         let is_current = |recorded: &RecordedPod| {
             recorded.sandbox_pid == sandbox.pid
                 && recorded.pod.as_ref().map(Arc::as_ptr) == pod.as_ref().map(Arc::as_ptr)

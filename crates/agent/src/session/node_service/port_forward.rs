@@ -48,7 +48,9 @@ impl NodeService {
             .ok_or_else(|| invalid_argument(format!("port: {} must be between 1 and 65535", start.port)))?;
         let ip = (!start.ip.is_empty()).then(|| start.ip.parse::<IpAddr>()).transpose();
         let ip = ip.map_err(|_| invalid_argument(format!("ip: {:?} must be an IP address", start.ip)))?;
-        if let Some(ip) = ip.filter(|_| start.pod.is_empty()) {
+        if start.pod.is_empty()
+            && let Some(ip) = ip
+        {
             let stream = TcpStream::connect((ip, port)).await;
             return stream.map_err(|error| {
                 invalid_argument(format!("connecting to port {port} of the node: {error}"))

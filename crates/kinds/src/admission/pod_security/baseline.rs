@@ -48,7 +48,8 @@ const SAFE_SYSCTLS: [&str; 14] = [
 
 /// All violations, without the rules that `level` replaces by stricter ones.
 pub(super) fn check(pod: &PodSpec<'_>, level: Level) -> Vec<Violation> {
-    let baseline_only = |violation: Option<Violation>| violation.filter(|_| level == Level::Baseline);
+    let baseline_only =
+        |violation: Option<Violation>| if level == Level::Baseline { violation } else { None };
     let found = [
         app_armor(pod),
         baseline_only(capabilities(pod)),

@@ -13,7 +13,9 @@ fn runs(text: &str, zone: &str, day: &str) -> String {
     let start: Timestamp = format!("{day}T00:00:00Z").parse().expect("the day is valid");
     let mut previous = start;
     let mut times = Vec::new();
-    while let Some(next) = schedule.next_run(previous, previous).filter(|_| times.len() < 3) {
+    while times.len() < 3
+        && let Some(next) = schedule.next_run(previous, previous)
+    {
         assert_eq!(schedule.latest_run(previous, next - Duration::from_millis(1)), None, "{text}");
         assert_eq!(schedule.latest_run(start, next + Duration::from_millis(1)), Some(next), "{text}");
         times.push(next.strftime("%m-%d %H:%M").to_string());

@@ -124,8 +124,10 @@ fn check_selectable(path: &str, schema: &JsonSchema) -> Result<(), &'static str>
         let additional = || schema::ADDITIONAL_PROPERTIES.find(parent).map(JsonSchema::from_json);
         schema::PROPERTIES.get(parent).get(field).or_else(additional)
     });
-    let found = found.filter(|_| path.starts_with('.'));
-    let found = found.ok_or("is an invalid path: name a field of the schema, such as .spec.color")?;
+    let found = match found {
+        Some(found) if path.starts_with('.') => found,
+        _ => return Err("is an invalid path: name a field of the schema, such as .spec.color"),
+    };
     match schema::TYPE.get(found) {
         "string" | "boolean" | "integer" => Ok(()),
         _ => Err("must point to a field of type string, boolean or integer"),

@@ -174,5 +174,5 @@ pub(super) fn current_cpu_utilization(metrics: &[Value]) -> Option<Value> {
 fn cpu_utilization<P>(metric: &Value, field: Field<P, Integer>) -> Option<Value> {
     let is_cpu =
         spec::TYPE.in_json().get(metric) == "Resource" && spec::resource::NAME.in_json().get(metric) == "cpu";
-    field.in_json().json(metric).filter(|_| is_cpu).cloned()
+    if is_cpu { field.in_json().json(metric).cloned() } else { None }
 }

@@ -97,7 +97,10 @@ fn validate_exit_codes(
 
 pub(super) fn validate_success_policy(spec: &FieldRef<'_, JobSpec>, errors: &mut Vec<FieldError>) {
     let policy = spec.at(job_spec::SUCCESS_POLICY);
-    let Some(completions) = spec.at(job_spec::COMPLETIONS).int().filter(|_| policy.is_set()) else { return };
+    if !policy.is_set() {
+        return;
+    }
+    let Some(completions) = spec.at(job_spec::COMPLETIONS).int() else { return };
     let rules = policy.at(success_policy::RULES);
     rules.require_value_with(
         "at least one rule must be specified when the successPolicy is specified",

@@ -79,11 +79,15 @@ pub(in crate::image) fn plan_endpoints(
 }
 
 fn server_config<'a>(config: &'a RegistriesConfig, url: &Url) -> Option<&'a RegistryConfig> {
-    let exact = config.configs.iter().find(|(address, _)| has_address(url, address));
-    exact
-        .map(|(_, config)| config)
-        .or_else(|| config.configs.get(DOCKER_HUB).filter(|_| has_address(url, DOCKER_HUB_SERVER)))
-        .or_else(|| config.configs.get("*"))
+    if let Some((_, exact)) = config.configs.iter().find(|(address, _)| has_address(url, address)) {
+        return Some(exact);
+    }
+    if has_address(url, DOCKER_HUB_SERVER)
+        && let Some(docker_hub) = config.configs.get(DOCKER_HUB)
+    {
+        return Some(docker_hub);
+    }
+    config.configs.get("*")
 }
 
 /// Whether `host` or `host:port` names the URL's server. Case and default ports do not matter.

@@ -66,9 +66,11 @@ impl HttpClient {
     pub(super) async fn send(&self, mut request: Request) -> Result<Response, RequestFailure> {
         for _ in 0..=MAX_REDIRECTS {
             let response = self.send_once(&request).await?;
-            let is_redirect = response.status().is_redirection() && request.body().is_none();
+            if !response.status().is_redirection() || request.body().is_some() {
+                return Ok(response);
+            }
             let target = header(&response, LOCATION).and_then(|location| request.url().join(location).ok());
-            let Some(target) = target.filter(|_| is_redirect) else { return Ok(response) };
+            let Some(target) = target else { return Ok(response) };
             if target.origin() != request.url().origin() {
                 request.headers_mut().remove(AUTHORIZATION);
             }

@@ -116,9 +116,9 @@ impl RawEntry {
         let has_prefix = matches!(dialect, TarDialect::Ustar | TarDialect::Star)
             || dialect == TarDialect::OldGo && path.is_ascii();
         let is_split = |index: &usize| path[*index] == b'/' && *index <= 130 && path.len() - index <= 101;
-        match (1..path.len().saturating_sub(1)).rfind(is_split).filter(|_| has_prefix) {
-            Some(index) => (&path[..index], &path[index + 1..]),
-            None => (&[], path),
+        match (1..path.len().saturating_sub(1)).rfind(is_split) {
+            Some(index) if has_prefix => (&path[..index], &path[index + 1..]),
+            _ => (&[], path),
         }
     }
 }

@@ -215,7 +215,7 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
 /// label needs no quotes.
 fn add_label(mount: &mut Value, label: &str) {
     let is_own = mount["type"] == "tmpfs" || mount["type"] == "devpts";
-    if let Some(options) = mount["options"].as_array_mut().filter(|_| is_own) {
+    if is_own && let Some(options) = mount["options"].as_array_mut() {
         options.push(format!("context={label}").into());
     }
 }

@@ -99,7 +99,9 @@ fn resolve_in(
         (None, None, None) => 0,
     };
     let mut groups = [&security.supplemental_groups[..], &[gid]].concat();
-    if let Some(line) = line.as_ref().filter(|_| !security.only_given_groups) {
+    if !security.only_given_groups
+        && let Some(line) = line.as_ref()
+    {
         groups.extend(memberships(group, line[0])?);
     }
     groups.sort_unstable();

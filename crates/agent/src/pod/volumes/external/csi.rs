@@ -147,7 +147,7 @@ impl CsiVolumes {
     async fn publish(&self, publication: &CsiPublication<'_>, is_first: bool) -> Result<(), VolumeError> {
         let CsiPublication { request, volume, driver, target, .. } = publication;
         let publish_context = self.wait_for_attachment(volume, &publication.settings).await?;
-        if let Some(staging_path) = volume.staging_path.as_ref().filter(|_| is_first) {
+        if is_first && let Some(staging_path) = volume.staging_path.as_ref() {
             create_folder(staging_path)?;
             let stage = NodeStageVolumeRequest {
                 volume_id: volume.handle.clone(),

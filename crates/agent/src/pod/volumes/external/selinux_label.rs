@@ -38,7 +38,7 @@ fn common_file_label(pod: &Object, volume: &str, policy: &SelinuxPolicy) -> Opti
     };
     let users = pod::regular_containers(pod).filter(is_user);
     let mut labels: BTreeSet<String> = users.map(file_label).collect::<Option<_>>()?;
-    labels.pop_first().filter(|_| labels.is_empty())
+    if labels.len() == 1 { labels.pop_first() } else { None }
 }
 
 #[cfg(test)]

@@ -52,7 +52,8 @@ impl CsiPublication<'_> {
 
     pub(super) fn capability(&self) -> VolumeCapability {
         let group = pod::spec::security_context::FS_GROUP.find(&self.request.pod);
-        let group = group.filter(|_| self.capabilities.contains(&DriverCapability::VolumeMountGroup));
+        let group =
+            if self.capabilities.contains(&DriverCapability::VolumeMountGroup) { group } else { None };
         let access_type = if self.request.is_block() {
             AccessType::Block(BlockVolume {})
         } else {
