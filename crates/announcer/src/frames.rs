@@ -61,15 +61,17 @@ impl NeighborMessage {
     /// Says that `own` has the address that was asked for.
     pub(crate) fn answer(&self, own: MacAddress) -> Option<Vec<u8>> {
         match (self.asked?, self.claimed) {
-            (IpAddr::V4(address), IpAddr::V4(asker)) => {
-                Some(arp(ARP_REPLY, (own, address), (self.sender, asker)))
-            }
+            (IpAddr::V4(address), IpAddr::V4(asker)) => Some(arp(
+                ARP_REPLY,
+                Station { mac: own, ip: address },
+                Station { mac: self.sender, ip: asker },
+            )),
             (IpAddr::V6(address), IpAddr::V6(asker)) => Some(discovery(
                 ADVERTISEMENT,
                 SOLICITED | OVERRIDE,
                 address,
-                (own, address),
-                (self.sender, asker),
+                Station { mac: own, ip: address },
+                Station { mac: self.sender, ip: asker },
             )),
             _ => None,
         }
@@ -78,20 +80,28 @@ impl NeighborMessage {
 
 pub(crate) fn broadcast(message: Broadcast, own: MacAddress, address: IpAddr) -> Vec<u8> {
     match (message, address) {
-        (Broadcast::Probe, IpAddr::V4(address)) => {
-            arp(ARP_REQUEST, (own, Ipv4Addr::UNSPECIFIED), ([0xff; 6], address))
+        (Broadcast::Probe, IpAddr::V4(address)) => arp(
+            ARP_REQUEST,
+            Station { mac: own, ip: Ipv4Addr::UNSPECIFIED },
+            Station { mac: [0xff; 6], ip: address },
+        ),
+        (Broadcast::Claim, IpAddr::V4(address)) => {
+            arp(ARP_REQUEST, Station { mac: own, ip: address }, Station { mac: [0xff; 6], ip: address })
         }
-        (Broadcast::Claim, IpAddr::V4(address)) => arp(ARP_REQUEST, (own, address), ([0xff; 6], address)),
         (Broadcast::Probe, IpAddr::V6(address)) => discovery(
             SOLICITATION,
             0,
             address,
-            (own, Ipv6Addr::UNSPECIFIED),
+            Station { mac: own, ip: Ipv6Addr::UNSPECIFIED },
             to_group(solicited_group(address)),
         ),
-        (Broadcast::Claim, IpAddr::V6(address)) => {
-            discovery(ADVERTISEMENT, OVERRIDE, address, (own, address), to_group(ALL_NODES))
-        }
+        (Broadcast::Claim, IpAddr::V6(address)) => discovery(
+            ADVERTISEMENT,
+            OVERRIDE,
+            address,
+            Station { mac: own, ip: address },
+            to_group(ALL_NODES),
+        ),
     }
 }
 
@@ -101,31 +111,46 @@ pub(crate) fn solicited_group(address: Ipv6Addr) -> Ipv6Addr {
     Ipv6Addr::new(0xff02, 0, 0, 0, 0, 1, 0xff00 | high, low)
 }
 
-fn to_group(group: Ipv6Addr) -> (MacAddress, Ipv6Addr) {
-    let [.., a, b, c, d] = group.octets();
-    ([0x33, 0x33, a, b, c, d], group)
+/// The sender or the receiver of a frame.
+struct Station<A> {
+    mac: MacAddress,
+    ip: A,
 }
 
-fn arp(operation: u8, from: (MacAddress, Ipv4Addr), to: (MacAddress, Ipv4Addr)) -> Vec<u8> {
-    let target = if operation == ARP_REPLY { to.0 } else { [0; 6] };
-    [&to.0[..], &from.0, &ARP_HEADER, &[operation], &from.0, &from.1.octets(), &target, &to.1.octets()]
-        .concat()
+fn to_group(group: Ipv6Addr) -> Station<Ipv6Addr> {
+    let [.., a, b, c, d] = group.octets();
+    Station { mac: [0x33, 0x33, a, b, c, d], ip: group }
+}
+
+fn arp(operation: u8, from: Station<Ipv4Addr>, to: Station<Ipv4Addr>) -> Vec<u8> {
+    let target = if operation == ARP_REPLY { to.mac } else { [0; 6] };
+    [
+        &to.mac[..],
+        &from.mac,
+        &ARP_HEADER,
+        &[operation],
+        &from.mac,
+        &from.ip.octets(),
+        &target,
+        &to.ip.octets(),
+    ]
+    .concat()
 }
 
 fn discovery(
     kind: u8,
     flags: u8,
     target: Ipv6Addr,
-    from: (MacAddress, Ipv6Addr),
-    to: (MacAddress, Ipv6Addr),
+    from: Station<Ipv6Addr>,
+    to: Station<Ipv6Addr>,
 ) -> Vec<u8> {
     let mut payload = target.octets().to_vec();
     let mut frame = Vec::new();
     if kind == ADVERTISEMENT {
         // The option "target link-layer address".
-        payload.extend([2, 1].into_iter().chain(from.0));
+        payload.extend([2, 1].into_iter().chain(from.mac));
     }
-    let header = PacketBuilder::ethernet2(from.0, to.0).ipv6(from.1.octets(), to.1.octets(), HOP_LIMIT);
+    let header = PacketBuilder::ethernet2(from.mac, to.mac).ipv6(from.ip.octets(), to.ip.octets(), HOP_LIMIT);
     header.icmpv6_raw(kind, 0, [flags, 0, 0, 0]).write(&mut frame, &payload).expect("the payload is short");
     frame
 }

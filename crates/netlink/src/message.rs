@@ -65,8 +65,14 @@ impl NetlinkError {
 #[derive(Default)]
 pub(crate) struct MessageBatch {
     bytes: Vec<u8>,
-    /// What each message asks for and whether it wants an acknowledgment, by sequence number.
-    actions: Vec<(&'static str, bool)>,
+    /// By sequence number.
+    messages: Vec<BatchedMessage>,
+}
+
+struct BatchedMessage {
+    /// What the message asks for, in the words of an error.
+    action: &'static str,
+    wants_acknowledgment: bool,
 }
 
 impl MessageBatch {
@@ -93,7 +99,7 @@ impl MessageBatch {
         attributes: &Attributes,
     ) {
         let length = HEADER_BYTES + padded(fixed.len()) + attributes.0.len();
-        let sequence = u32::try_from(self.actions.len()).expect("a batch is short");
+        let sequence = u32::try_from(self.messages.len()).expect("a batch is short");
         self.bytes.extend(u32::try_from(length).expect("a message is short").to_ne_bytes());
         self.bytes.extend(kind.to_ne_bytes());
         self.bytes.extend((flags | NLM_F_REQUEST).to_ne_bytes());
@@ -102,7 +108,7 @@ impl MessageBatch {
         self.bytes.extend(fixed);
         self.bytes.resize(self.bytes.len() + padded(fixed.len()) - fixed.len(), 0);
         self.bytes.extend(&attributes.0);
-        self.actions.push((action, flags & NLM_F_ACK != 0));
+        self.messages.push(BatchedMessage { action, wants_acknowledgment: flags & NLM_F_ACK != 0 });
     }
 
     /// Sends the batch and reads the acknowledgments.
@@ -120,7 +126,7 @@ impl MessageBatch {
         let buffer_bytes = self.bytes.len().saturating_mul(2).max(MIN_SEND_BUFFER_BYTES);
         let _ = setsockopt(socket, sockopt::SndBufForce, &buffer_bytes);
         socket.send(&self.bytes, 0)?;
-        let expected = self.actions.iter().filter(|(_, acknowledged)| *acknowledged).count();
+        let expected = self.messages.iter().filter(|message| message.wants_acknowledgment).count();
         let mut received = 0;
         let mut overflow = None;
         loop {
@@ -151,7 +157,7 @@ impl MessageBatch {
         if code == 0 {
             return Ok(());
         }
-        let action = self.actions.get(sequence).map_or("send a batch", |(action, _)| action);
+        let action = self.messages.get(sequence).map_or("send a batch", |message| message.action);
         Err(NetlinkError::Refused {
             action,
             source: std::io::Error::from_raw_os_error(code.saturating_neg()),

@@ -103,17 +103,23 @@ fn ignore_errno(result: Result<(), NetlinkError>, errno: i32) -> Result<(), Netl
 }
 
 /// The fixed part of a message and its attributes.
-type RouteMessage = ([u8; 12], Attributes);
+struct RouteMessage {
+    fixed: [u8; 12],
+    attributes: Attributes,
+}
 
 fn send(action: &'static str, kind: u16, flags: u16, message: &RouteMessage) -> Result<(), NetlinkError> {
     let mut messages = MessageBatch::default();
-    messages.add(action, kind, flags, &message.0, &message.1);
+    messages.add(action, kind, flags, &message.fixed, &message.attributes);
     messages.send(NETLINK_ROUTE)
 }
 
 /// `local default dev lo table TABLE`.
 fn marked_route(family: IpFamily) -> RouteMessage {
-    (route(family, 0), Attributes::default().ne32(4, LOOPBACK).ne32(15, TABLE))
+    RouteMessage {
+        fixed: route(family, 0),
+        attributes: Attributes::default().ne32(4, LOOPBACK).ne32(15, TABLE),
+    }
 }
 
 /// `local SERVICES dev lo src 127.0.0.1 table local`. It names a source address because the kernel
@@ -122,13 +128,13 @@ fn service_route(services: IpNet) -> RouteMessage {
     let family = IpFamily::of(services.addr());
     let attributes = Attributes::default().bytes(1, &octets(services.network())).ne32(4, LOOPBACK);
     let attributes = attributes.bytes(7, &octets(family.loopback())).ne32(15, LOCAL_TABLE);
-    (route(family, services.prefix_len()), attributes)
+    RouteMessage { fixed: route(family, services.prefix_len()), attributes }
 }
 
 /// Like [`service_route`], with `metric TABLE`, which tells it from the routes of the host.
 fn address_route(address: IpAddr) -> RouteMessage {
-    let (fixed, attributes) = service_route(address.into());
-    (fixed, attributes.ne32(6, TABLE))
+    let RouteMessage { fixed, attributes } = service_route(address.into());
+    RouteMessage { fixed, attributes: attributes.ne32(6, TABLE) }
 }
 
 /// `struct rtmsg` of a local route. The table is an attribute.
@@ -140,5 +146,5 @@ fn route(family: IpFamily, prefix: u8) -> [u8; 12] {
 fn rule(family: IpFamily) -> RouteMessage {
     let attributes =
         Attributes::default().ne32(6, TABLE).ne32(10, PACKET_MARK).ne32(16, PACKET_MARK).ne32(15, TABLE);
-    ([family_number(family), 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], attributes)
+    RouteMessage { fixed: [family_number(family), 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], attributes }
 }

@@ -71,18 +71,21 @@ struct WorkerInbox {
 }
 
 /// Counts a connection for its worker until it is dropped. The token is that worker's.
-struct CountedConnection(Arc<AtomicUsize>, CancellationToken);
+struct CountedConnection {
+    connections: Arc<AtomicUsize>,
+    stop: CancellationToken,
+}
 
 impl WorkerInbox {
     fn count(&self) -> CountedConnection {
         self.connections.fetch_add(1, Ordering::Relaxed);
-        CountedConnection(Arc::clone(&self.connections), self.stop.clone())
+        CountedConnection { connections: Arc::clone(&self.connections), stop: self.stop.clone() }
     }
 }
 
 impl Drop for CountedConnection {
     fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
+        self.connections.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -272,7 +275,7 @@ fn spawn_connection(
         tokio::select! {
             biased;
             () = forwarder.serve(&mut connection) => return,
-            () = counted.1.cancelled() => {}
+            () = counted.stop.cancelled() => {}
         }
         match connection.detach() {
             Ok(detached) => forwarder.detached.lock().expect("lock is not poisoned").push(detached),

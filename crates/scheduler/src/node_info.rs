@@ -26,8 +26,8 @@ pub(crate) struct NodeInfo {
     pub(crate) allocatable: Resources,
     pub(crate) requested: Resources,
     /// As `requested`, with defaults for pods without requests, so that such pods do not all land
-    /// on one node: (millicores, bytes).
-    pub(crate) estimated: (i128, i128),
+    /// on one node.
+    pub(crate) estimated: EstimatedRequests,
     pub(crate) ports: Vec<HostPort>,
     /// The number of pods by the uid of their controller.
     pub(crate) pods_per_owner: BTreeMap<String, i128>,
@@ -69,8 +69,9 @@ impl NodeInfo {
     /// Adds a pod to the node.
     pub(crate) fn add(&mut self, pod: &Arc<PodInfo>) {
         self.requested.add(&pod.requests);
-        let (cpu, memory) = estimate_requests(pod);
-        self.estimated = (self.estimated.0 + cpu, self.estimated.1 + memory);
+        let estimate = estimate_requests(pod);
+        self.estimated.cpu_millis += estimate.cpu_millis;
+        self.estimated.memory_bytes += estimate.memory_bytes;
         self.ports.extend(pod.ports.iter().cloned());
         if !pod.owner_uid.is_empty() {
             *self.pods_per_owner.entry(pod.owner_uid.clone()).or_default() += 1;
@@ -116,11 +117,17 @@ impl NodeInfo {
     }
 }
 
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct EstimatedRequests {
+    pub(crate) cpu_millis: i128,
+    pub(crate) memory_bytes: i128,
+}
+
 /// A pod's CPU and memory requests, with defaults for those that are missing.
-pub(crate) fn estimate_requests(pod: &PodInfo) -> (i128, i128) {
+pub(crate) fn estimate_requests(pod: &PodInfo) -> EstimatedRequests {
     let or_default = |requested: i128, default| if requested == 0 { default } else { requested };
-    (
-        or_default(pod.requests.cpu_millis, DEFAULT_CPU_MILLIS),
-        or_default(pod.requests.memory_bytes, DEFAULT_MEMORY_BYTES),
-    )
+    EstimatedRequests {
+        cpu_millis: or_default(pod.requests.cpu_millis, DEFAULT_CPU_MILLIS),
+        memory_bytes: or_default(pod.requests.memory_bytes, DEFAULT_MEMORY_BYTES),
+    }
 }

@@ -33,10 +33,21 @@ pub struct SchedulingQueue {
 }
 
 /// Higher priorities go first, then nominated pods, then older ones.
-pub(crate) type QueuePosition = (Reverse<i64>, bool, String, NamespacedName);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct QueuePosition {
+    priority: Reverse<i64>,
+    lacks_nomination: bool,
+    created: String,
+    pod: NamespacedName,
+}
 
 pub(crate) fn queue_position(pod: &PodInfo) -> QueuePosition {
-    (Reverse(pod.priority), pod.nominated_node.is_empty(), pod.created.clone(), pod.key())
+    QueuePosition {
+        priority: Reverse(pod.priority),
+        lacks_nomination: pod.nominated_node.is_empty(),
+        created: pod.created.clone(),
+        pod: pod.key(),
+    }
 }
 
 #[derive(Debug)]

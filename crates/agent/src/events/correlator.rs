@@ -37,8 +37,14 @@ struct TokenBucket {
     at: Timestamp,
 }
 
-/// Events with the same key are repetitions: pod, field, reason, message.
-type EventKey = (String, String, &'static str, String);
+/// Events with the same key are repetitions.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct EventKey {
+    pod_uid: String,
+    field_path: String,
+    reason: &'static str,
+    message: String,
+}
 
 #[derive(Default)]
 pub(super) struct EventCorrelator {
@@ -48,7 +54,12 @@ pub(super) struct EventCorrelator {
 }
 
 fn key(event: &PodEvent) -> EventKey {
-    (event.uid.clone(), event.field_path.clone(), event.reason, event.message.clone())
+    EventKey {
+        pod_uid: event.uid.clone(),
+        field_path: event.field_path.clone(),
+        reason: event.reason,
+        message: event.message.clone(),
+    }
 }
 
 impl EventCorrelator {

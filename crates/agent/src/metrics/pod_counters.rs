@@ -10,8 +10,14 @@ use xebec_model::{
 };
 use xebec_runtime::Sandbox;
 
-/// By container, type of probe, and result.
-type ProbeCounts = BTreeMap<(String, &'static str, &'static str), u64>;
+type ProbeCounts = BTreeMap<ProbeSeries, u64>;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct ProbeSeries {
+    container: String,
+    kind: &'static str,
+    result: &'static str,
+}
 
 pub(crate) struct PodCounters {
     /// From the arrival of a pod until it runs.
@@ -33,7 +39,8 @@ impl Default for PodCounters {
 
 impl PodCounters {
     pub(crate) fn count_probe(&self, uid: &str, container: &str, kind: &'static str, has_passed: bool) {
-        let key = (container.to_owned(), kind, if has_passed { "successful" } else { "failed" });
+        let result = if has_passed { "successful" } else { "failed" };
+        let key = ProbeSeries { container: container.to_owned(), kind, result };
         *self.probes().entry(uid.to_owned()).or_default().entry(key).or_default() += 1;
     }
 
@@ -75,7 +82,9 @@ impl PodCounters {
         let mut page = MetricsPage::default();
         let mut series = Vec::new();
         for pod in pods {
-            for ((container, kind, result), count) in self.probes().get(&pod.pod_uid).into_iter().flatten() {
+            for (ProbeSeries { container, kind, result }, count) in
+                self.probes().get(&pod.pod_uid).into_iter().flatten()
+            {
                 let names = labels(&[
                     ("container", container),
                     ("namespace", &pod.namespace),

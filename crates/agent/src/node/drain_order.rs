@@ -72,6 +72,11 @@ impl DrainOrder {
 
     /// The node's `Ready` condition, which keeps new pods away.
     pub(crate) fn ready_condition(self) -> NodeCondition<'static> {
-        ("Ready", ConditionStatus::False, SHUTDOWN_REASON, self.message())
+        NodeCondition {
+            kind: "Ready",
+            status: ConditionStatus::False,
+            reason: SHUTDOWN_REASON,
+            message: self.message(),
+        }
     }
 }

@@ -33,8 +33,14 @@ impl FromIterator<PressureKind> for NodePressure {
     }
 }
 
-/// A condition: its type, status, reason and message.
-pub(crate) type NodeCondition<'a> = (&'static str, ConditionStatus, &'static str, &'a str);
+/// A condition of the node's status, without its times.
+#[derive(Clone, Copy)]
+pub(crate) struct NodeCondition<'a> {
+    pub(crate) kind: &'static str,
+    pub(crate) status: ConditionStatus,
+    pub(crate) reason: &'static str,
+    pub(crate) message: &'a str,
+}
 
 impl NodePressure {
     /// The types of the conditions that are true.
@@ -55,30 +61,55 @@ impl NodePressure {
         [
             pick(
                 self.memory,
-                (
-                    "MemoryPressure",
-                    True,
-                    "KubeletHasInsufficientMemory",
-                    "kubelet has insufficient memory available",
-                ),
-                (
-                    "MemoryPressure",
-                    False,
-                    "KubeletHasSufficientMemory",
-                    "kubelet has sufficient memory available",
-                ),
+                NodeCondition {
+                    kind: "MemoryPressure",
+                    status: True,
+                    reason: "KubeletHasInsufficientMemory",
+                    message: "kubelet has insufficient memory available",
+                },
+                NodeCondition {
+                    kind: "MemoryPressure",
+                    status: False,
+                    reason: "KubeletHasSufficientMemory",
+                    message: "kubelet has sufficient memory available",
+                },
             ),
             pick(
                 self.disk,
-                ("DiskPressure", True, "KubeletHasDiskPressure", "kubelet has disk pressure"),
-                ("DiskPressure", False, "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
+                NodeCondition {
+                    kind: "DiskPressure",
+                    status: True,
+                    reason: "KubeletHasDiskPressure",
+                    message: "kubelet has disk pressure",
+                },
+                NodeCondition {
+                    kind: "DiskPressure",
+                    status: False,
+                    reason: "KubeletHasNoDiskPressure",
+                    message: "kubelet has no disk pressure",
+                },
             ),
             pick(
                 self.pids,
-                ("PIDPressure", True, "KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
-                ("PIDPressure", False, "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
+                NodeCondition {
+                    kind: "PIDPressure",
+                    status: True,
+                    reason: "KubeletHasInsufficientPID",
+                    message: "kubelet has insufficient PID available",
+                },
+                NodeCondition {
+                    kind: "PIDPressure",
+                    status: False,
+                    reason: "KubeletHasSufficientPID",
+                    message: "kubelet has sufficient PID available",
+                },
             ),
-            ("Ready", True, "KubeletReady", "kubelet is posting ready status"),
+            NodeCondition {
+                kind: "Ready",
+                status: True,
+                reason: "KubeletReady",
+                message: "kubelet is posting ready status",
+            },
         ]
     }
 }
@@ -93,7 +124,7 @@ mod tests {
         let output: Vec<String> = under_pressure
             .conditions()
             .iter()
-            .map(|(kind, status, reason, _)| format!("{kind} {status} {reason}"))
+            .map(|NodeCondition { kind, status, reason, .. }| format!("{kind} {status} {reason}"))
             .collect();
         assert_eq!(
             output,

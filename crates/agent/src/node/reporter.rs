@@ -196,7 +196,12 @@ impl NodeReporter {
         self.health.devices.report(&mut capacity, &mut allocatable);
         let missing_list = self.health.lists.describe_missing();
         let drain = self.health.drain_orders.borrow().map(DrainOrder::ready_condition);
-        let not_ready = |cause| ("Ready", ConditionStatus::False, "KubeletNotReady", cause);
+        let not_ready = |cause| NodeCondition {
+            kind: "Ready",
+            status: ConditionStatus::False,
+            reason: "KubeletNotReady",
+            message: cause,
+        };
         let unready = drain.or(missing_list.as_deref().map(not_ready));
         let addresses = std::iter::once(self.address).chain(find_secondary(self.address, stored));
         let addresses = addresses.map(|address| json!({"type": "InternalIP", "address": address}));
@@ -256,14 +261,14 @@ fn conditions(
     now: &str,
 ) -> Vec<Value> {
     let agent_owned = pressure.conditions().map(|condition| match unready {
-        Some(unready) if condition.0 == "Ready" => unready,
+        Some(unready) if condition.kind == unready.kind => unready,
         _ => condition,
     });
     let old = node::status::CONDITIONS.get(stored);
     let others =
-        old.clone().filter(|it| !agent_owned.iter().any(|(kind, ..)| condition::TYPE.get(it) == *kind));
+        old.clone().filter(|it| !agent_owned.iter().any(|owned| condition::TYPE.get(it) == owned.kind));
     let mut all: Vec<Value> = others.map(|it| it.json().clone()).collect();
-    for (kind, status, reason, message) in agent_owned {
+    for NodeCondition { kind, status, reason, message } in agent_owned {
         let before =
             old.clone().find(|it| condition::TYPE.get(it) == kind && condition::STATUS.is(it, status));
         let since = before.and_then(|it| condition::LAST_TRANSITION_TIME.json(it)?.as_str()).unwrap_or(now);

@@ -23,7 +23,13 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_SOCKETS: usize = 256;
 
 /// A socket's path, inode and time of creation. A plugin that restarts makes a new socket at the same path.
-type SocketIdentity = (PathBuf, u64, i64, i64);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct SocketIdentity {
+    path: PathBuf,
+    inode: u64,
+    created_seconds: i64,
+    created_nanos: i64,
+}
 
 enum SocketState {
     Registered(Arc<dyn PluginHandler>, RegisteredPlugin),
@@ -54,7 +60,7 @@ impl PluginWatcher {
         let found = list_sockets(&self.dir.registry());
         let gone: Vec<_> = sockets.extract_if(.., |socket, _| !found.contains(socket)).collect();
         for socket in found {
-            let path = socket.0.clone();
+            let path = socket.path.clone();
             let state = sockets.entry(socket).or_insert_with(|| SocketState::Pending {
                 retry_at: Instant::now(),
                 backoff: Backoff::new(SCAN_INTERVAL, MAX_RETRY_DELAY),
@@ -124,7 +130,12 @@ fn list_sockets(folder: &Path) -> Vec<SocketIdentity> {
     let visible = entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
     let identify = |entry: fs::DirEntry| {
         let socket = entry.metadata().ok().filter(|found| found.file_type().is_socket())?;
-        Some((entry.path(), socket.ino(), socket.mtime(), socket.mtime_nsec()))
+        Some(SocketIdentity {
+            path: entry.path(),
+            inode: socket.ino(),
+            created_seconds: socket.mtime(),
+            created_nanos: socket.mtime_nsec(),
+        })
     };
     visible.filter_map(identify).take(MAX_SOCKETS).collect()
 }

@@ -16,8 +16,14 @@ const MAX_DOCUMENT_BYTES: u64 = 8 << 20;
 
 pub(super) struct ImageArchive {
     file: File,
-    /// The offset and size of each file.
-    files: BTreeMap<String, (u64, u64)>,
+    files: BTreeMap<String, FileExtent>,
+}
+
+/// Where the content of a file is in the archive.
+#[derive(Clone, Copy, Debug)]
+struct FileExtent {
+    offset: u64,
+    size: u64,
 }
 
 impl ImageArchive {
@@ -42,7 +48,7 @@ impl ImageArchive {
             let entry = entry?;
             if entry.header().entry_type().is_file() {
                 let name = normal_name(&entry.path()?);
-                files.insert(name, (entry.raw_file_position(), entry.size()));
+                files.insert(name, FileExtent { offset: entry.raw_file_position(), size: entry.size() });
             } else if entry.header().entry_type().is_symlink()
                 && let Some(target) = entry.link_name()?
             {
@@ -65,13 +71,13 @@ impl ImageArchive {
 
     /// The size of a file in bytes. 0 if it does not exist.
     pub(super) fn size(&self, name: &str) -> u64 {
-        self.files.get(name).map_or(0, |(_, size)| *size)
+        self.files.get(name).map_or(0, |extent| extent.size)
     }
 
     /// Opens a file of the archive.
     pub(super) fn reader(&self, name: &str) -> io::Result<ArchiveFile<'_>> {
         let found = self.files.get(name);
-        let &(offset, size) =
+        let &FileExtent { offset, size } =
             found.ok_or_else(|| io::Error::other(format!("the archive has no file {name:?}")))?;
         Ok(ArchiveFile { file: &self.file, offset, left: size })
     }

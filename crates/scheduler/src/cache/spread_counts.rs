@@ -35,9 +35,16 @@ impl SpreadCounts {
 /// The domains of one constraint, including those without matching pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DomainCounts {
-    /// The nodes and the matching pods, by the value of the topology key.
-    domains: BTreeMap<String, (i64, i64)>,
+    /// By the value of the topology key.
+    domains: BTreeMap<String, DomainSize>,
     pub(crate) histogram: DomainHistogram,
+}
+
+/// The nodes of a domain, and the matching pods on them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct DomainSize {
+    nodes: i64,
+    pods: i64,
 }
 
 impl DomainCounts {
@@ -46,19 +53,19 @@ impl DomainCounts {
     }
 
     pub(crate) fn matching_pods(&self, domain: &str) -> i64 {
-        self.domains.get(domain).map_or(0, |(_, pods)| *pods)
+        self.domains.get(domain).map_or(0, |size| size.pods)
     }
 
     fn adjust(&mut self, domain: Option<&str>, more_nodes: i64, more_pods: i64) {
         let Some(domain) = domain else { return };
-        let (name, (nodes, pods)) =
-            self.domains.remove_entry(domain).unwrap_or_else(|| (domain.to_owned(), (0, 0)));
+        let (name, DomainSize { nodes, pods }) =
+            self.domains.remove_entry(domain).unwrap_or_else(|| (domain.to_owned(), DomainSize::default()));
         if nodes > 0 {
             self.histogram.adjust(pods, -1);
         }
         if nodes + more_nodes > 0 {
             self.histogram.adjust(pods + more_pods, 1);
-            self.domains.insert(name, (nodes + more_nodes, pods + more_pods));
+            self.domains.insert(name, DomainSize { nodes: nodes + more_nodes, pods: pods + more_pods });
         }
     }
 }

@@ -8,7 +8,12 @@ use super::{QueuePosition, queue_position};
 use crate::{NamespacedName, PodInfo};
 
 /// The priority of a namespace's first pod, whether it lacks a nomination, and when the namespace lined up.
-type Turn = (Reverse<i64>, bool, u64);
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    priority: Reverse<i64>,
+    lacks_nomination: bool,
+    arrival: u64,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct ReadyPods {
@@ -76,7 +81,7 @@ impl ReadyPods {
 
 impl NamespaceLine {
     fn head(&self) -> Option<(Turn, &NamespacedName)> {
-        let (priority, is_not_nominated, _, key) = self.pods.first()?;
-        Some(((*priority, *is_not_nominated, self.arrival), key))
+        let &QueuePosition { priority, lacks_nomination, ref pod, .. } = self.pods.first()?;
+        Some((Turn { priority, lacks_nomination, arrival: self.arrival }, pod))
     }
 }

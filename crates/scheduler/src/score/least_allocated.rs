@@ -4,9 +4,10 @@ use crate::node_info::estimate_requests;
 use crate::{NodeInfo, PodInfo};
 
 pub(super) fn score(pod: &PodInfo, node: &NodeInfo) -> i128 {
-    let (cpu, memory) = estimate_requests(pod);
-    let cpu = free_share(node.allocatable.cpu_millis, node.estimated.0 + cpu);
-    let memory = free_share(node.allocatable.memory_bytes, node.estimated.1 + memory);
+    let estimate = estimate_requests(pod);
+    let cpu = free_share(node.allocatable.cpu_millis, node.estimated.cpu_millis + estimate.cpu_millis);
+    let memory =
+        free_share(node.allocatable.memory_bytes, node.estimated.memory_bytes + estimate.memory_bytes);
     (cpu + memory) / 2
 }
 

@@ -20,8 +20,14 @@ use super::source_watch::SourceWatch;
 pub(crate) type SourceEntries = BTreeMap<String, Bytes>;
 /// The entries, or `None` if the object does not exist.
 pub(super) type SourceValue = Option<Arc<SourceEntries>>;
-/// The plural, the namespace and the name.
-pub(super) type SourceKey = (&'static str, String, String);
+
+/// Names a ConfigMap or a Secret.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SourceKey {
+    pub(super) plural: &'static str,
+    pub(super) namespace: String,
+    pub(super) name: String,
+}
 
 /// The memory that an object, and each of its entries, takes beside its text.
 const SOURCE_OVERHEAD_BYTES: usize = 1024;
@@ -121,7 +127,7 @@ impl SourceCache {
     }
 
     async fn fetch(&self, key: &SourceKey, freshness: SourceFreshness) -> SourceRead {
-        let (plural, namespace, name) = key;
+        let SourceKey { plural, namespace, name } = key;
         let found = self.client.find(("", *plural), namespace, name).await;
         // What a start reads may never be needed again.
         let watch = if freshness == SourceFreshness::Recent
@@ -196,7 +202,7 @@ mod tests {
     async fn refreshes_share_a_read_and_a_start_has_its_own() {
         let master = FakeMaster::start().await;
         let cache = SourceCache::new(client_for(&[&master]));
-        let key = ("configmaps", "default".to_owned(), "app".to_owned());
+        let key = SourceKey { plural: "configmaps", namespace: "default".to_owned(), name: "app".to_owned() };
         let refreshes = join_all((0..20).map(|_| cache.read("u1", &key, SourceFreshness::Recent))).await;
         assert!(refreshes.iter().all(Result::is_ok));
         assert_eq!(master.take_calls().len(), 1);

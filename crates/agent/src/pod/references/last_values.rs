@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     fn key(name: &str) -> SourceKey {
-        ("secrets", "default".to_owned(), name.to_owned())
+        SourceKey { plural: "secrets", namespace: "default".to_owned(), name: name.to_owned() }
     }
 
     fn value(length: usize) -> SourceValue {

@@ -125,7 +125,7 @@ impl<'a> SourceReader<'a> {
         reference: SourceRef<'_>,
     ) -> Result<Arc<SourceEntries>, SourceError> {
         let SourceRef { kind: BuiltInKind { plural, .. }, name, optional } = reference;
-        let key = (plural, self.pod.namespace().to_owned(), name.to_owned());
+        let key = SourceKey { plural, namespace: self.pod.namespace().to_owned(), name: name.to_owned() };
         if !self.outcomes.contains_key(&key) {
             if self.outcomes.len() >= MAX_SOURCES || self.size_bytes >= self.max_bytes {
                 return Err(SourceError::TooMuchData { max_count: MAX_SOURCES, max_bytes: self.max_bytes });
@@ -137,7 +137,7 @@ impl<'a> SourceReader<'a> {
         match self.outcomes[&key].clone()? {
             Some(entries) => Ok(entries),
             None if optional => Ok(Arc::default()),
-            None => Err(SourceError::NotFound { plural, name: key.2 }),
+            None => Err(SourceError::NotFound { plural, name: key.name }),
         }
     }
 

@@ -53,7 +53,7 @@ impl SourceWatch {
 /// Starts with the present object, since a master may have dropped the events since an old version.
 async fn follow(
     client: &Client,
-    (plural, namespace, name): &SourceKey,
+    SourceKey { plural, namespace, name }: &SourceKey,
     version: Option<&str>,
     used_at: &watch::Receiver<Instant>,
 ) -> Option<()> {

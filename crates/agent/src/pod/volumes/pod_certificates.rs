@@ -16,8 +16,13 @@ use crate::clock::Clock;
 /// The pauses between the reads of a new request. After them, the pod retries at its own pace.
 const ANSWER_PAUSES_MS: [u64; 7] = [10, 20, 40, 80, 160, 320, 640];
 
-/// The pod's UID, the volume's name and the index of the source.
-type ProjectionKey = (String, String, usize);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct ProjectionKey {
+    pod_uid: String,
+    volume: String,
+    source_index: usize,
+}
+
 type SharedState = Arc<tokio::sync::Mutex<ProjectionState>>;
 
 #[derive(Default)]
@@ -50,7 +55,11 @@ impl PodCertificates {
         (volume, index): (&str, usize),
         projection: &PodCertificateProjection,
     ) -> Result<PodCredentials, String> {
-        let shared = self.shared_state((pod.uid().to_owned(), volume.to_owned(), index));
+        let shared = self.shared_state(ProjectionKey {
+            pod_uid: pod.uid().to_owned(),
+            volume: volume.to_owned(),
+            source_index: index,
+        });
         let mut state = shared.lock().await;
         let now = self.clock.now();
         if let Some(issued) = state.issued.as_ref().filter(|issued| now < issued.refresh_at) {
@@ -62,7 +71,7 @@ impl PodCertificates {
 
     /// Removes the keys of a pod that is gone.
     pub(super) fn forget(&self, uid: &str) {
-        self.projections.lock().unwrap_or_else(PoisonError::into_inner).retain(|(pod, ..), _| pod != uid);
+        self.projections.lock().unwrap_or_else(PoisonError::into_inner).retain(|key, _| key.pod_uid != uid);
     }
 
     fn shared_state(&self, key: ProjectionKey) -> SharedState {

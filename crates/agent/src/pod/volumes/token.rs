@@ -26,8 +26,12 @@ struct ServiceAccountToken {
     ca_hash: String,
 }
 
-/// The pod's UID, the audience and the life in seconds.
-type TokenKey = (String, String, i64);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct TokenKey {
+    pod_uid: String,
+    audience: String,
+    life_seconds: i64,
+}
 
 /// Requests and caches the tokens of this node's pods.
 pub(super) struct TokenCache {
@@ -52,7 +56,8 @@ impl TokenCache {
         audience: &str,
         seconds: i64,
     ) -> Result<String, VolumeError> {
-        let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
+        let key =
+            TokenKey { pod_uid: pod.uid().to_owned(), audience: audience.to_owned(), life_seconds: seconds };
         let cached = self.tokens().get(&key).cloned();
         let now = self.clock.now();
         let ca_hash = xebec_rpc::pinned::hash(&std::fs::read(&self.ca_certificate).unwrap_or_default());
@@ -112,7 +117,7 @@ impl TokenCache {
 
     /// Removes the tokens of a pod that is gone.
     pub(super) fn forget(&self, uid: &str) {
-        self.tokens().retain(|(pod, ..), _| pod != uid);
+        self.tokens().retain(|key, _| key.pod_uid != uid);
     }
 }
 
