@@ -2,11 +2,13 @@
 //! check, so that one run shows every problem.
 
 mod folder_scheme;
+mod json_keys;
 mod layering;
 mod licenses;
 mod links;
 mod source_files;
 mod string_paths;
+mod tokens;
 mod unused_dependencies;
 
 use anyhow::{Context, Result, bail};
@@ -21,6 +23,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("format", |_| cargo(&["fmt", "--all", "--check"], &[])),
     ("file headers and folder scheme", folder_scheme::check),
     ("string paths", string_paths::check),
+    ("JSON keys", json_keys::check),
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
     ("licenses", licenses::check),

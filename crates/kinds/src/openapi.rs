@@ -3,6 +3,8 @@
 //!
 //! This module is pure and returns values. The server encodes, hashes and caches them.
 
+// Unchecked keys in this file: OpenAPI.
+
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
 mod body_type;

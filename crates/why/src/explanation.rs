@@ -110,6 +110,7 @@ impl Explanation {
 
     /// The explanation as JSON, for programs.
     pub fn to_json(&self) -> Value {
+        // Unchecked keys: the output of `xctl why`.
         json!({
             "subject": self.subject, "healthy": self.healthy, "reasons": self.reasons, "fixes": self.fixes,
         })

@@ -13,6 +13,14 @@ pub(super) struct SourceFile {
     pub(super) text: String,
 }
 
+impl SourceFile {
+    /// Whether the file belongs to the product. It may still end with a module of tests.
+    pub(super) fn is_product(&self) -> bool {
+        self.path.starts_with("crates/")
+            && !self.path.split(['/', '.']).any(|part| matches!(part, "tests" | "fake"))
+    }
+}
+
 /// Reads all Rust files below the package's folder, sorted by path.
 pub(super) fn read(metadata: &Metadata, package: &Package) -> Result<Vec<SourceFile>> {
     let folder = package.manifest_path.parent().expect("a manifest has a parent folder");

@@ -24,10 +24,10 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
     fail_if_any(violations)
 }
 
-fn find_violations(SourceFile { path, text }: &SourceFile) -> Vec<String> {
-    let is_test = path.split(['/', '.']).any(|part| matches!(part, "tests" | "fake"));
+fn find_violations(file: &SourceFile) -> Vec<String> {
+    let SourceFile { path, text } = file;
     let is_exempt = EXEMPT_CRATES.iter().any(|folder| path.starts_with(folder)) || text.contains(EXEMPTION);
-    if !path.starts_with("crates/") || is_test || is_exempt {
+    if !file.is_product() || is_exempt {
         return Vec::new();
     }
     let lines = text.lines().take_while(|line| *line != "mod tests {").enumerate();

@@ -141,6 +141,7 @@ impl TokenKeys {
     pub(crate) fn public_jwks(&self) -> Vec<Value> {
         let to_jwk = |key: &PublicKey| {
             let [x, y] = [1..33, 33..65].map(|coordinate| URL_SAFE_NO_PAD.encode(&key.point[coordinate]));
+            // Unchecked keys: a JSON Web Key.
             json!({"use": "sig", "kty": "EC", "kid": key.id, "crv": "P-256", "alg": "ES256", "x": x, "y": y})
         };
         self.public.iter().filter(|key| key.validity == KeyValidity::AllTokens).map(to_jwk).collect()

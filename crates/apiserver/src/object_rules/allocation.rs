@@ -100,6 +100,7 @@ fn allocated_keys(service: &Object) -> BTreeSet<Key> {
 }
 
 fn owner_record(service: &Object) -> String {
+    // Unchecked keys: Xebec's record of an allocation.
     json!({"owner": format!("{}/{}", service.namespace(), service.name())}).to_string()
 }
 

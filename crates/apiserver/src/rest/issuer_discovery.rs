@@ -1,5 +1,7 @@
 //! OpenID discovery: the documents by which other systems verify ServiceAccount tokens.
 
+// Unchecked keys in this file: OpenID Connect discovery.
+
 use std::sync::Arc;
 
 use axum::Router;

@@ -82,6 +82,7 @@ fn binding(role: &str, subjects: Value) -> Object {
 }
 
 fn object(kind: &str, name: &str) -> Object {
+    // Unchecked keys: labels.
     let labels = json!({"kubernetes.io/bootstrapping": "rbac-defaults"});
     let metadata = json!({"name": name, "labels": labels, "annotations": {AUTO_UPDATE: "true"}});
     Object::from_typed(&json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": kind, "metadata": metadata}))

@@ -110,6 +110,7 @@ fn publish(view: &dyn ClusterView, service: &Object, address: IpAddr, plan: &mut
         Some(_) => return,
         None => {}
     }
+    // Unchecked keys: labels.
     let labels = json!({IP_MANAGED_BY: IP_ALLOCATOR, "ipaddress.kubernetes.io/ip-family": family});
     let parent =
         json!({"group": "", "resource": SERVICES, "namespace": service.namespace(), "name": service.name()});

@@ -109,6 +109,7 @@ async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Resul
 
 fn to_json(status: &ClusterStatusResponse) -> Value {
     let masters = status.masters.iter().map(|master| {
+        // Unchecked keys: the output of this command.
         json!({
             "name": master.name, "raftId": master.raft_id.to_string(),
             "clientAddress": master.client_address, "peerAddress": master.peer_address,
@@ -117,6 +118,7 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
             "folderBytes": master.folder_bytes, "problem": diagnosis::problem(master),
         })
     });
+    // Unchecked keys: the output of this command.
     json!({
         "clusterId": status.cluster_id, "leader": status.leader, "term": status.term,
         "answeredBy": status.answered_by, "revision": status.revision, "version": status.version,

@@ -71,6 +71,7 @@ async fn list(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<
     let locks = response.await?.locks;
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
+            // Unchecked keys: the output of this command.
             print_value(&json!({"locks": locks.iter().map(to_json).collect::<Value>()}), args.output, out)
         }
         Some(StructuredFormat::Name) => Ok(out.lines(locks.iter().map(|lock| &lock.name))?),
@@ -88,6 +89,7 @@ fn table_row(lock: &NodeLock) -> Vec<String> {
 }
 
 fn to_json(lock: &NodeLock) -> Value {
+    // Unchecked keys: the output of this command.
     json!({
         "name": lock.name, "lockedAt": lock.locked_at, "lockedBy": lock.locked_by, "keys": lock.keys,
         "successorKey": lock.successor_key,

@@ -157,6 +157,7 @@ fn build_service(args: &RunArgs) -> Result<Object> {
 
 fn labels(args: &RunArgs) -> Result<Value> {
     if args.labels.is_empty() {
+        // Unchecked keys: labels.
         return Ok(json!({"run": args.name}));
     }
     Ok(parse_pairs("--labels", "KEY=VALUE", &args.labels)?.into_iter().collect())

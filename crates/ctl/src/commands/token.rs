@@ -107,6 +107,7 @@ async fn list(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
             let tokens: Vec<Value> = tokens.iter().map(to_json).collect();
+            // Unchecked keys: the output of this command.
             return print_value(&json!({"tokens": tokens}), args.output, out);
         }
         Some(StructuredFormat::Name) => return Ok(out.lines(tokens.iter().map(|token| &token.id))?),
@@ -154,6 +155,7 @@ fn table_row(token: &JoinToken) -> Vec<String> {
 }
 
 fn to_json(token: &JoinToken) -> Value {
+    // Unchecked keys: the output of this command.
     let mut value = json!({
         "id": token.id, "for": joining_role(token), "expiresAt": token.expires_at, "description": token.description,
     });

@@ -11,6 +11,7 @@ use crate::resource::Resource;
 pub(super) fn for_row(row: &Resource) -> Value {
     let usage = json!({"type": "object", "additionalProperties": {"type": "string"},
         "description": "The quantities of cpu and memory in use."});
+    // Unchecked keys: the names of a schema's properties.
     let mut properties = json!({
         "timestamp": {"type": "string", "format": "date-time", "description": "When the measurement ended."},
         "window": {"type": "string", "description": "How long the measurement took, such as 10s."},

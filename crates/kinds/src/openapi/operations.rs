@@ -1,5 +1,7 @@
 //! Describes one operation on a path. Clients read the kind, `fieldValidation` and the patch types.
 
+// Unchecked keys in this file: OpenAPI.
+
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
 use serde_json::{Map, Value, json};

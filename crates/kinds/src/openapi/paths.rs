@@ -1,5 +1,7 @@
 //! The paths of a resource: its collection, its objects and their subresources.
 
+// Unchecked keys in this file: OpenAPI.
+
 use serde_json::{Map, Value, json};
 
 use super::body_type::BodyType;

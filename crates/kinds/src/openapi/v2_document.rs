@@ -1,5 +1,7 @@
 //! Converts paths and schemas from OpenAPI 3 to 2, so that both versions describe the same API.
 
+// Unchecked keys in this file: OpenAPI.
+
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
 use serde_json::{Map, Value, json};

@@ -54,6 +54,7 @@ impl AdminKubeconfig {
         cluster["certificate-authority-data"] = STANDARD.encode(ca).into();
         cluster["server"] = urls.next().unwrap_or_default().into();
         let others: Vec<String> = urls.collect();
+        // Unchecked keys: Xebec's extension of a kubeconfig.
         cluster["extensions"] = json!([{"name": "xebec.dev/servers", "extension": {"servers": others}}]);
     }
 

@@ -119,6 +119,7 @@ impl ClusterKeys {
         cluster_id: &str,
         cipher: &SealingKey,
     ) -> Result<Transaction, MasterError> {
+        // Unchecked keys: Xebec's record of the cluster.
         let cluster_info = serde_json::json!({"id": cluster_id, "featureLevel": 1});
         let mut operations = vec![put_json(cluster_record_key(), &cluster_info)];
         operations.extend(self.signing.put(SIGNING_RECORDS, cipher)?);

@@ -98,6 +98,7 @@ impl PublishedDevice {
             reach,
             taints: device::TAINTS.get(device).filter_map(parse_taint).collect(),
             unsupported_field: unsupported.into_iter().find_map(|(field, is_used)| is_used.then_some(field)),
+            // Unchecked keys: the variable `device` of CEL selectors.
             properties: json!({"driver": driver, "allowMultipleAllocations": is_shareable,
                 "attributes": by_domain(device::ATTRIBUTES.get(device).untyped(), driver),
                 "capacity": by_domain(device::CAPACITY.get(device).untyped(), driver)}),

@@ -106,6 +106,7 @@ pub(super) fn metrics_port(port: u16) -> Value {
 
 /// A headless Service that lists the pods of a component for Prometheus.
 pub(super) fn metrics_service(component: &str, port: u16) -> Object {
+    // Unchecked keys: labels.
     let labels = json!({"k8s-app": component});
     object(json!({
         "apiVersion": "v1", "kind": "Service",
@@ -127,6 +128,7 @@ pub(super) fn spread_deployment(
     max_surge: &Value,
     mut spec: PodSpec,
 ) -> Object {
+    // Unchecked keys: labels.
     let labels = json!({"k8s-app": component});
     pod_spec::TOPOLOGY_SPREAD_CONSTRAINTS.set(&mut spec, node_spread::spread_constraints(component));
     object(json!({
@@ -143,6 +145,7 @@ pub(super) fn spread_deployment(
 
 /// Adds a pod on every node to a component's Deployment. An update starts the new pod first.
 pub(super) fn daemon_set_beside(component: &str, name: &str, mut spec: PodSpec) -> Object {
+    // Unchecked keys: labels.
     let labels = json!({"k8s-app": component, "component": name});
     pod_spec::TOLERATIONS.push(&mut spec, json!({"operator": "Exists"}));
     object(json!({
@@ -170,6 +173,7 @@ pub(super) fn masters_config_map(masters: &[String]) -> Object {
 /// `kubernetes` needs a running proxy, and reads later changes from a volume. The template refers
 /// to a ConfigMap instead of the addresses: a change of the template would replace all proxies.
 pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
+    // Unchecked keys: labels.
     let labels = json!({"k8s-app": PROXY});
     let field = |path: &str| json!({"fieldRef": {"apiVersion": "v1", "fieldPath": path}});
     let container = json!({

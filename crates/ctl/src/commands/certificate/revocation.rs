@@ -75,6 +75,7 @@ pub(super) async fn list(session: &Session, args: &FormatArgs, out: &mut Output)
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
             let items: Value = revocations.iter().map(to_json).collect();
+            // Unchecked keys: the output of this command.
             print_value(&json!({"revocations": items}), args.output, out)
         }
         Some(StructuredFormat::Name) => Ok(out.lines(revocations.iter().map(|revocation| &revocation.user))?),
@@ -92,5 +93,6 @@ pub(super) async fn list(session: &Session, args: &FormatArgs, out: &mut Output)
 }
 
 fn to_json(Revocation { user, key, revoked_at, revoked_by }: &Revocation) -> Value {
+    // Unchecked keys: the output of this command.
     json!({"user": user, "key": key, "revokedAt": revoked_at, "revokedBy": revoked_by})
 }

@@ -31,6 +31,7 @@ pub(crate) struct DeploymentArgs {
 
 /// Builds the Deployment.
 pub(super) fn build_deployment(args: &DeploymentArgs) -> Object {
+    // Unchecked keys: labels.
     let labels = json!({"app": args.name});
     let mut container = Container::from(json!({"name": container_name(&args.image), "image": args.image}));
     container::COMMAND.set_or_omit(&mut container, json!(args.command));

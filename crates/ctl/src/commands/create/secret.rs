@@ -164,6 +164,7 @@ fn build_registry_secret(args: &RegistryArgs) -> Object {
     let auth = STANDARD.encode(format!("{name}:{password}"));
     let mut entry = BTreeMap::from([("username", name), ("password", password), ("auth", &auth)]);
     entry.extend(args.docker_email.as_ref().map(|email| ("email", email)));
+    // Unchecked keys: Docker's config.json.
     let config = json!({"auths": {&args.docker_server: entry}}).to_string().into_bytes();
     new_secret(&args.name, "kubernetes.io/dockerconfigjson", vec![(".dockerconfigjson".to_owned(), config)])
 }

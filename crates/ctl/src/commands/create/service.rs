@@ -100,6 +100,7 @@ fn new_service(r#type: ServiceType, args: &PortsArgs, needs_ports: bool) -> Resu
         bail!("specify a port with --tcp PORT or PORT:TARGET, such as 80:8080");
     }
     let ports: Vec<ServicePort> = args.tcp.iter().map(|pair| parse_port(pair)).collect::<Result<_>>()?;
+    // Unchecked keys: labels.
     let labels = json!({"app": args.name});
     let mut object = new_object("v1", "Service", &args.name);
     object::metadata::LABELS.set(&mut object, labels.clone());

@@ -88,6 +88,7 @@ impl ProcessIdentity {
     /// The result refers to the namespace's descriptor, which must stay open.
     pub(super) fn prepare(self, user_namespace: Option<&UserNamespace>) -> io::Result<PreparedIdentity> {
         let names = &self.capabilities;
+        // Unchecked keys: OCI capability sets.
         let sets = json!({ "bounding": names, "effective": names, "permitted": names });
         Ok(PreparedIdentity {
             capabilities: serde_json::from_value(sets)?,

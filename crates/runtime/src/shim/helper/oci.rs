@@ -1,5 +1,7 @@
 //! Builds the OCI runtime configuration of a container, and the process document of a command.
 
+// Unchecked keys in this file: the OCI runtime configuration.
+
 #![allow(clippy::disallowed_methods, reason = "an OCI specification is not in the schema")]
 
 use std::collections::BTreeMap;
