@@ -2,6 +2,7 @@
 //! check, so that one run shows every problem.
 
 mod folder_scheme;
+mod idioms;
 mod json_keys;
 mod layering;
 mod licenses;
@@ -24,6 +25,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("file headers and folder scheme", folder_scheme::check),
     ("string paths", string_paths::check),
     ("JSON keys", json_keys::check),
+    ("idioms", idioms::check),
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
     ("licenses", licenses::check),
