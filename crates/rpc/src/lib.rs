@@ -52,6 +52,7 @@ pub mod encoded_struct;
 pub mod error;
 pub mod handshake_failure;
 pub mod object;
+pub mod peer_server;
 pub mod pinned;
 pub mod tls;
 pub mod upload;

@@ -4,13 +4,12 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use tonic::service::InterceptorLayer;
-use tonic::transport::Server;
 use tonic::{Request, Status};
 use xebec_apiserver::authentication::certificate_revocation::is_of_replaced_ca;
 use xebec_apiserver::grpc::{self, guard};
 use xebec_apiserver::rest;
 use xebec_raft::RaftNode;
+use xebec_rpc::peer_server::PeerPortServer;
 use xebec_rpc::raft::v1::host_server::HostServer;
 use xebec_rpc::raft::v1::sessions_server::SessionsServer;
 use xebec_rpc::v1;
@@ -71,14 +70,14 @@ pub(crate) async fn serve_peers(
     stop: CancellationToken,
 ) {
     let Some(raft) = node.upgrade().map(|node| node.routes()) else { return };
-    let server = Server::builder()
-        .layer(InterceptorLayer::new(move |request| refuse_replaced_ca(request, &node)))
-        .max_concurrent_streams(MAX_STREAMS)
-        .http2_keepalive_interval(Some(Duration::from_secs(1)))
-        .add_routes(raft)
-        .add_service(SessionsServer::new(SessionsService(gate.clone())))
-        .add_service(HostServer::new(HostService(gate)));
-    let serving = server.serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());
+    let server = PeerPortServer {
+        routes: raft
+            .add_service(SessionsServer::new(SessionsService(gate.clone())))
+            .add_service(HostServer::new(HostService(gate))),
+        guard: Arc::new(move |request| refuse_replaced_ca(request, &node)),
+        max_streams: MAX_STREAMS,
+    };
+    let serving = server.serve(Box::pin(incoming), stop.clone());
     let deadline = async {
         stop.cancelled().await;
         tokio::time::sleep(PEER_SHUTDOWN_TIMEOUT).await;
