@@ -18,7 +18,7 @@ use xebec_model::secret;
 use crate::commands::apply::encode_string_data;
 use crate::manifest::{self, ManifestArgs, merge};
 use crate::output::Output;
-use crate::output::printable::printable_yaml;
+use crate::output::printable::{printable, printable_yaml};
 use crate::session::{Session, without_managed_fields};
 
 /// How long to search for the smallest diff of an object. After that, the diff is correct but longer.
@@ -47,7 +47,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
         let merged = compared_text(&merged_object);
         if live != merged {
             let name = file_name(resource, &merged_object);
-            let diff = unified_diff(&name, &live, &merged);
+            let diff = unified_diff(&printable(&name), &live, &merged);
             diffs.insert(name, diff);
         }
     }
