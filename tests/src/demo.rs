@@ -66,7 +66,7 @@ impl Demo {
     /// With the log of every host, if the cluster does not come up.
     #[must_use]
     pub fn up() -> Option<Self> {
-        Self::boot(Topology::ThreeMasters)
+        Self::boot(Topology::ThreeMasters).inspect(Self::spread_system_pods)
     }
 
     /// Boots a single-process cluster (`xebec up`) and the webshop. `None` without root.
@@ -97,6 +97,29 @@ impl Demo {
         demo.run_script("down.sh", &[]).expect("down.sh succeeds without a cluster");
         demo.access = demo.run_up_script();
         Some(demo)
+    }
+
+    /// If one node was Ready first, it has both replicas of DNS and of the ingress. The leader would move one of each
+    /// after 30 s, in the middle of some test, so this does it now.
+    fn spread_system_pods(&self) {
+        let mut to_move = Vec::new();
+        for selector in ["k8s-app=kube-dns", "k8s-app=ingress"] {
+            let pods =
+                self.api.list_labeled(pod::KIND, "kube-system", selector).expect("the pods are listed");
+            let pods: Vec<&Value> = items(&pods).collect();
+            if let [first, second] = pods[..]
+                && first["spec"]["nodeName"] == second["spec"]["nodeName"]
+            {
+                to_move.push(second["metadata"]["name"].as_str().expect("a pod has a name").to_owned());
+            }
+        }
+        if !to_move.is_empty() {
+            let mut delete =
+                vec!["delete", "pod", "--namespace=kube-system", "--grace-period=1", "--ignore-not-found"];
+            delete.extend(to_move.iter().map(String::as_str));
+            self.xctl(&delete).expect("the pods are deleted");
+            self.wait_for_all_pods();
+        }
     }
 
     /// Returns the addresses that the first run of `up.sh` printed.
