@@ -95,6 +95,6 @@ remove_pod_links() {
 no_processes() { [ -z "$(processes_of "$1")" ]; }
 
 remove_cgroup() {
-    find "$1" -depth -type d -exec rmdir {} \; 2>/dev/null
+    find "$1" -depth -type d -delete 2>/dev/null
     [ ! -d "$1" ]
 }

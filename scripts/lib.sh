@@ -37,7 +37,7 @@ die() {
 # usage: prints the comment at the top of the running script.
 usage() { sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0"; }
 
-now_ms() { date +%s%3N; }
+now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 
 # step TITLE…: starts a step. `done_step` prints its title and duration.
 step() {
@@ -93,12 +93,13 @@ alive() {
         tr '\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null | grep -q xebec
 }
 
-# eventually SECONDS CONDITION COMMAND…: polls until the command succeeds.
+# eventually SECONDS CONDITION COMMAND…: polls until the command succeeds. After the first attempts it
+# pauses longer, to leave the CPU to what it waits for.
 eventually() {
-    local deadline=$(($(now_ms) + $1 * 1000)) condition=$2
+    local deadline=$(($(now_ms) + $1 * 1000)) condition=$2 attempts=0
     shift 2
     until "$@" >/dev/null 2>&1; do
         [ "$(now_ms)" -lt "$deadline" ] || die "timed out waiting until $condition"
-        sleep 0.05
+        if ((++attempts < 5)); then sleep 0.05; else sleep 0.25; fi
     done
 }

@@ -55,7 +55,7 @@ start() {
     XEBEC_DEMO_HOST=$host XEBEC_DEMO_DIR=$DEMO_DIR setsid --fork \
         ip netns exec "xeb-$host" sh -c "echo \$\$ >'$dir/pid'; exec \"\$@\"" sh "$@" \
         </dev/null >>"$dir/log" 2>&1
-    eventually 2 "$host has started" alive "$host"
+    eventually 10 "$host has started" alive "$host"
 }
 
 xctl() { "$XCTL" --kubeconfig "$KUBECONFIG_FILE" "$@"; }
@@ -102,7 +102,7 @@ boot_nodes() {
     done
     for host in "${NODES[@]}"; do
         step "node $host is Ready"
-        eventually $((15 * ${#NODES[@]})) "$host is Ready (see $DEMO_DIR/$host/log)" node_ready "$host"
+        eventually $((30 * ${#NODES[@]})) "$host is Ready (see $DEMO_DIR/$host/log)" node_ready "$host"
         done_step
     done
 }
