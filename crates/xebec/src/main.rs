@@ -61,7 +61,7 @@ enum XebecCommand {
     Backup(stopped_master::FolderBackupArgs),
     /// Let this host's stopped master go on as a cluster of one, after the others are lost for good.
     Recover(stopped_master::StoppedMasterArgs),
-    /// Convert the folder of this host's stopped master, so that the previous release opens it.
+    /// Convert the folder of this host's stopped master, so that release 0.2.0 opens it.
     Downgrade(master_args::MasterArgs),
     /// Say what this host lacks for Xebec, and how to get it.
     Check(node_args::NodeArgs),

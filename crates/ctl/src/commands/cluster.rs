@@ -25,7 +25,7 @@ use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show how each master is. Exits with 1 if the cluster cannot write, and 2 if it has no master to spare
+    /// Show the health of each master. Exits with 1 if the cluster cannot write, and 2 if it has no master to spare
     Status(FormatArgs),
     /// Save all objects and the cluster's keys to an encrypted file
     Backup(backup::BackupCommand),
@@ -35,7 +35,7 @@ pub(crate) enum ClusterCommand {
     RemoveMaster(RemoveMasterArgs),
     /// Install a package on all masters and nodes, one host at a time
     Upgrade(upgrade::UpgradeArgs),
-    /// After all masters are upgraded, give up the way back to the previous release
+    /// After all masters are upgraded, give up the way back to release 0.2.0
     FinishUpgrade,
 }
 

@@ -27,7 +27,7 @@ const EARLIER_AGENTS: [&str; 2] = ["+xebec.0.1.0", "+xebec.0.2.0"];
 const NAMED_OBJECTS: usize = 5;
 
 impl MasterContext {
-    /// Raises the feature level, so that no master of the previous release takes part again.
+    /// Raises the feature level, so that no master of release 0.2.0 takes part again.
     pub(super) async fn finish_upgrade(&self) -> Result<(), ApiError> {
         self.node.raise_feature_level(FeatureLevel::SUPPORTED, AGREEMENT_TIMEOUT).await.map_err(conflict)
     }
