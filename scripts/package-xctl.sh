@@ -14,6 +14,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 PROFILE=${XEBEC_PROFILE:-release}
+# The workspace's release profile keeps the symbols, because xtask ships those of the server in a file of their own.
+export CARGO_PROFILE_RELEASE_STRIP=symbols
 BUILD_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 OUTPUT=$BUILD_DIR/package
 FRAMEWORKS=$BUILD_DIR/apple-frameworks

@@ -11,33 +11,21 @@ jobs:
   packages:
     strategy:
       matrix:
-        arch: [amd64, arm64]
+        part: [amd64, arm64, xctl]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     container: rust:1.95-bookworm
     steps:
       - uses: actions/checkout@v5
-      - run: .ci/package ${{ matrix.arch }}
+      - run: .ci/package ${{ matrix.part }}
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.arch }}
-          path: target/package/
-          if-no-files-found: error
-
-  xctl:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v5
-      - run: scripts/package-xctl.sh
-      - uses: actions/upload-artifact@v4
-        with:
-          name: xctl
+          name: ${{ matrix.part }}
           path: target/package/
           if-no-files-found: error
 
   publish:
-    needs: [packages, xctl]
+    needs: packages
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
