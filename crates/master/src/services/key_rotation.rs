@@ -113,7 +113,7 @@ fn may_have_old_ca(pod: &Object, rotated_at: Timestamp) -> bool {
     let statuses =
         pod::status::CONTAINER_STATUSES.get(pod).chain(pod::status::INIT_CONTAINER_STATUSES.get(pod));
     let mut starts = statuses.filter_map(|status| container_status::state::running::STARTED_AT.find(status));
-    !pod::runs_system_image(pod)
+    !pod::runs_only_system_image(pod)
         && pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(pod) != Some(false)
         && starts.any(|started_at| started_at.as_second() < rotated_at.as_second())
 }
