@@ -8,7 +8,7 @@ use anyhow::Result;
 use clap::Args;
 
 use crate::commands::{WorkspaceDirs, read_output};
-use crate::side_by_side::default_cluster_count;
+use crate::side_by_side::default_suite_count;
 use crate::suites::{TestSuite, run_suites};
 use crate::verify;
 
@@ -30,7 +30,7 @@ pub(crate) fn run(args: &CheckArgs) -> Result<()> {
         println!("check: no test ran, because no package has changed since {}", args.since);
         return Ok(());
     }
-    run_suites(&dirs, suites, default_cluster_count())
+    run_suites(&dirs, suites, default_suite_count())
 }
 
 fn list_changed_files(root: &Path, since: &str) -> Result<Vec<PathBuf>> {

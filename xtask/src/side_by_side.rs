@@ -28,12 +28,21 @@ pub(crate) fn run_side_by_side<J: Sync, R: Send + Sync>(
     results.into_iter().map(|result| result.into_inner().expect("every job has run")).collect()
 }
 
-/// How many test clusters run at once by default. A cluster mostly waits, so two share a core.
+/// How many test suites run at once by default. Their unoptimized clusters are busy for more than half of the time.
+pub(crate) fn default_suite_count() -> NonZeroUsize {
+    scale_with_cores(|cores| cores + cores.div_ceil(2))
+}
+
+/// How many clusters of the release binary run at once by default. They mostly wait.
 pub(crate) fn default_cluster_count() -> NonZeroUsize {
-    // More would run into limits that the kernel has for all of them together, such as 128 instances of inotify.
+    scale_with_cores(|cores| 2 * cores)
+}
+
+fn scale_with_cores(count: fn(usize) -> usize) -> NonZeroUsize {
+    // More could run into limits that the kernel has for all of them together, such as 128 instances of inotify.
     const MAX_CLUSTERS: usize = 8;
     let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    NonZeroUsize::new((2 * cores).min(MAX_CLUSTERS)).expect("there is a core")
+    NonZeroUsize::new(count(cores).min(MAX_CLUSTERS)).expect("there is a core")
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use clap::Args;
 pub(crate) use self::test_suite::{SuiteOutcome, TestSuite};
 use self::wall_times::WallTimes;
 use crate::commands::{WorkspaceDirs, cargo_command};
-use crate::side_by_side::{default_cluster_count, run_side_by_side};
+use crate::side_by_side::{default_suite_count, run_side_by_side};
 
 /// Below the target folder.
 const LOG_FOLDER: &str = "test-logs";
@@ -25,7 +25,7 @@ pub(crate) struct TestArgs {
     /// The suites to run, such as `raft` or `tests/dns`. By default, all.
     suites: Vec<String>,
     /// The number of suites that run at the same time.
-    #[arg(long, default_value_t = default_cluster_count())]
+    #[arg(long, default_value_t = default_suite_count())]
     jobs: NonZeroUsize,
 }
 
