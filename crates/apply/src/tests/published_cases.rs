@@ -7,11 +7,11 @@
 mod recorded_kind;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::Command;
 
 use futures::FutureExt;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_tests::sandbox::downloading_command;
 
 use self::recorded_kind::{RecordedKind, decode_schema};
 use crate::comparison::compare;
@@ -49,7 +49,7 @@ fn every_call_of_the_published_tests_has_the_same_result() {
 fn record_calls() -> Vec<Value> {
     let folder = tempfile::tempdir().expect("a folder");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/published_cases/record.sh");
-    let output = Command::new("sh").arg(script).current_dir(&folder).output().expect("sh runs");
+    let output = downloading_command("sh").arg(script).current_dir(&folder).output().expect("sh runs");
     assert!(output.status.success(), "record.sh, which needs Go, failed: {output:?}");
     let files = ["module/merge/calls.jsonl", "module/typed/calls.jsonl"]
         .map(|file| std::fs::read_to_string(folder.path().join(file)).expect(file));
