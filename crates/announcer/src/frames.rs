@@ -63,15 +63,15 @@ impl NeighborMessage {
         match (self.asked?, self.claimed) {
             (IpAddr::V4(address), IpAddr::V4(asker)) => Some(arp(
                 ARP_REPLY,
-                Station { mac: own, ip: address },
-                Station { mac: self.sender, ip: asker },
+                LinkAddresses { mac: own, ip: address },
+                LinkAddresses { mac: self.sender, ip: asker },
             )),
             (IpAddr::V6(address), IpAddr::V6(asker)) => Some(discovery(
                 ADVERTISEMENT,
                 SOLICITED | OVERRIDE,
                 address,
-                Station { mac: own, ip: address },
-                Station { mac: self.sender, ip: asker },
+                LinkAddresses { mac: own, ip: address },
+                LinkAddresses { mac: self.sender, ip: asker },
             )),
             _ => None,
         }
@@ -82,24 +82,26 @@ pub(crate) fn broadcast(message: Broadcast, own: MacAddress, address: IpAddr) ->
     match (message, address) {
         (Broadcast::Probe, IpAddr::V4(address)) => arp(
             ARP_REQUEST,
-            Station { mac: own, ip: Ipv4Addr::UNSPECIFIED },
-            Station { mac: [0xff; 6], ip: address },
+            LinkAddresses { mac: own, ip: Ipv4Addr::UNSPECIFIED },
+            LinkAddresses { mac: [0xff; 6], ip: address },
         ),
-        (Broadcast::Claim, IpAddr::V4(address)) => {
-            arp(ARP_REQUEST, Station { mac: own, ip: address }, Station { mac: [0xff; 6], ip: address })
-        }
+        (Broadcast::Claim, IpAddr::V4(address)) => arp(
+            ARP_REQUEST,
+            LinkAddresses { mac: own, ip: address },
+            LinkAddresses { mac: [0xff; 6], ip: address },
+        ),
         (Broadcast::Probe, IpAddr::V6(address)) => discovery(
             SOLICITATION,
             0,
             address,
-            Station { mac: own, ip: Ipv6Addr::UNSPECIFIED },
+            LinkAddresses { mac: own, ip: Ipv6Addr::UNSPECIFIED },
             to_group(solicited_group(address)),
         ),
         (Broadcast::Claim, IpAddr::V6(address)) => discovery(
             ADVERTISEMENT,
             OVERRIDE,
             address,
-            Station { mac: own, ip: address },
+            LinkAddresses { mac: own, ip: address },
             to_group(ALL_NODES),
         ),
     }
@@ -112,17 +114,17 @@ pub(crate) fn solicited_group(address: Ipv6Addr) -> Ipv6Addr {
 }
 
 /// The sender or the receiver of a frame.
-struct Station<A> {
+struct LinkAddresses<A> {
     mac: MacAddress,
     ip: A,
 }
 
-fn to_group(group: Ipv6Addr) -> Station<Ipv6Addr> {
+fn to_group(group: Ipv6Addr) -> LinkAddresses<Ipv6Addr> {
     let [.., a, b, c, d] = group.octets();
-    Station { mac: [0x33, 0x33, a, b, c, d], ip: group }
+    LinkAddresses { mac: [0x33, 0x33, a, b, c, d], ip: group }
 }
 
-fn arp(operation: u8, from: Station<Ipv4Addr>, to: Station<Ipv4Addr>) -> Vec<u8> {
+fn arp(operation: u8, from: LinkAddresses<Ipv4Addr>, to: LinkAddresses<Ipv4Addr>) -> Vec<u8> {
     let target = if operation == ARP_REPLY { to.mac } else { [0; 6] };
     [
         &to.mac[..],
@@ -141,8 +143,8 @@ fn discovery(
     kind: u8,
     flags: u8,
     target: Ipv6Addr,
-    from: Station<Ipv6Addr>,
-    to: Station<Ipv6Addr>,
+    from: LinkAddresses<Ipv6Addr>,
+    to: LinkAddresses<Ipv6Addr>,
 ) -> Vec<u8> {
     let mut payload = target.octets().to_vec();
     let mut frame = Vec::new();

@@ -17,7 +17,7 @@ use xebec_session::printable::printable_yaml;
 use xebec_session::{Session, undo, without_managed_fields, workloads};
 
 use super::cluster_data::ClusterData;
-use super::frame::{Kind, PageFrame, Subject};
+use super::frame::{Kind, PageFrame, ViewSubject};
 use super::live_page::{ActionOutcome, PageState};
 use super::pod_streams::{PodStream, TerminalInput};
 use super::route::Route;
@@ -80,7 +80,7 @@ pub(super) async fn run(
     state: &mut PageState,
 ) -> Result<()> {
     let subject = || {
-        let Subject { kind, object } =
+        let ViewSubject { kind, object } =
             PageFrame::new(data, route).subject().ok().context("the object is gone")?;
         anyhow::Ok(ViewedObject { session: data.session.in_namespace_of(&object), kind, object })
     };

@@ -30,7 +30,7 @@ pub(super) type Kind = &'static Resource;
 type KnownNames = BTreeMap<CollectionKey, Option<BTreeSet<String>>>;
 
 /// The object that a view is about.
-pub(super) struct Subject {
+pub(super) struct ViewSubject {
     pub(super) kind: Kind,
     pub(super) object: Arc<Object>,
 }
@@ -54,7 +54,7 @@ impl<'a> AccessScope<'a> {
         Self { namespace, name: "", subresource: "" }
     }
 
-    pub(super) fn of(object: &'a Object, subresource: &'a str) -> Self {
+    pub(super) fn from_object(object: &'a Object, subresource: &'a str) -> Self {
         Self { namespace: object.namespace(), name: object.name(), subresource }
     }
 }
@@ -147,7 +147,7 @@ impl<'a> PageFrame<'a> {
     }
 
     /// The object that the route names.
-    pub(super) fn subject(&self) -> Loaded<Subject> {
+    pub(super) fn subject(&self) -> Loaded<ViewSubject> {
         let kind = self.kind(self.route.get("kind"))?;
         let namespace = self.route.get("ns").to_owned();
         let name = self.route.get("name").to_owned();
@@ -155,7 +155,7 @@ impl<'a> PageFrame<'a> {
         let get = |session: Session, _| async move {
             Ok(without_managed_fields(session.client.get(kind, &namespace, &name).await?))
         };
-        Ok(Subject { kind, object: self.poll(&key, LIVE, get)? })
+        Ok(ViewSubject { kind, object: self.poll(&key, LIVE, get)? })
     }
 
     /// Whether the user has a permission. `false` until the answer has arrived.

@@ -11,7 +11,7 @@ use xebec_session::printable::printable;
 
 use super::actions::{self, PendingWrite};
 use super::cluster_data::ClusterData;
-use super::frame::{LIVE, PageFrame, Subject};
+use super::frame::{LIVE, PageFrame, ViewSubject};
 use super::pod_streams::PodStream;
 use super::route::Route;
 use super::views;
@@ -37,7 +37,7 @@ pub(super) enum ActionOutcome {
     Failed(String),
 }
 
-struct Rendering {
+struct RenderedView {
     html: String,
     /// A part of the view has not arrived yet.
     is_loading: bool,
@@ -64,7 +64,7 @@ pub(super) async fn serve(
                     state.edited = read_afresh(data, &route).await;
                 }
                 let started = Instant::now();
-                let Rendering { html, is_loading } = render(data, &route, &state);
+                let RenderedView { html, is_loading } = render(data, &route, &state);
                 // Pause after a slow rendering, so that a view takes at most a quarter of a core.
                 earliest = started + MIN_FRAME_INTERVAL.max(started.elapsed() * 4);
                 due = started + LIVE;
@@ -94,13 +94,13 @@ pub(super) async fn serve(
 
 /// Reads the object for the editor. The polled copy may be old, and saving an edit of it would conflict.
 async fn read_afresh(data: &Arc<ClusterData>, route: &Route) -> Option<Arc<Object>> {
-    let Subject { kind, object: polled } = PageFrame::new(data, route).subject().ok()?;
+    let ViewSubject { kind, object: polled } = PageFrame::new(data, route).subject().ok()?;
     Some(data.session.client.get(kind, polled.namespace(), polled.name()).await.map_or(polled, Arc::new))
 }
 
-fn render(data: &Arc<ClusterData>, route: &Route, state: &PageState) -> Rendering {
+fn render(data: &Arc<ClusterData>, route: &Route, state: &PageState) -> RenderedView {
     let frame = PageFrame::new(data, route);
     // Escape invisible characters: one that reverses the text misleads in a browser as it does in a terminal.
     let html = printable(&views::page(&frame, state).into_string()).into_owned();
-    Rendering { html, is_loading: frame.is_loading.get() }
+    RenderedView { html, is_loading: frame.is_loading.get() }
 }

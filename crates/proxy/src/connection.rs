@@ -15,12 +15,12 @@ pub(crate) struct ProxiedConnection {
     pub(crate) client: TcpStream,
     pub(crate) peer: SocketAddr,
     /// `None` until an endpoint has accepted.
-    pub(crate) upstream: Option<Upstream>,
+    pub(crate) upstream: Option<UpstreamConnection>,
     pub(crate) unsent: BothDirections<UnsentBytes>,
 }
 
 /// The proxy's connection to an endpoint.
-pub(crate) struct Upstream<S = TcpStream> {
+pub(crate) struct UpstreamConnection<S = TcpStream> {
     pub(crate) stream: S,
     pub(crate) backend: BackendConnection,
 }
@@ -44,7 +44,7 @@ impl ProxiedConnection {
     }
 
     pub(crate) fn detach(self) -> io::Result<DetachedConnection> {
-        let upstream = self.upstream.map(|Upstream { stream, backend }| {
+        let upstream = self.upstream.map(|UpstreamConnection { stream, backend }| {
             io::Result::Ok(DetachedUpstream { socket: stream.into_std()?.into(), endpoint: backend.endpoint })
         });
         Ok(DetachedConnection {
@@ -64,7 +64,10 @@ impl DetachedConnection {
     pub(crate) fn attach(self, routes: &Routes) -> io::Result<ProxiedConnection> {
         let upstream = self.upstream.map(|DetachedUpstream { socket, endpoint }| {
             let stream = TcpStream::from_std(socket.into())?;
-            io::Result::Ok(Upstream { stream, backend: routes.backend(endpoint).track_connection() })
+            io::Result::Ok(UpstreamConnection {
+                stream,
+                backend: routes.backend(endpoint).track_connection(),
+            })
         });
         Ok(ProxiedConnection {
             client: TcpStream::from_std(self.client.into())?,

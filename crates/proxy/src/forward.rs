@@ -20,7 +20,7 @@ use xebec_service_routes::Protocol;
 
 use self::congestion_control::CongestionControl;
 use crate::affinity::{AffinityKey, AffinityTable};
-use crate::connection::{DetachedConnection, ProxiedConnection, Upstream};
+use crate::connection::{DetachedConnection, ProxiedConnection, UpstreamConnection};
 use crate::handshake::{ConnectionKey, HeldHandshake, HeldHandshakes};
 use crate::health_check;
 use crate::pipe_pool::PipePool;
@@ -104,7 +104,7 @@ impl Forwarder {
                 Some(Err(_)) | None => self.connect(peer.ip(), destination).await,
             };
         }
-        let Some(Upstream { stream: upstream, backend }) = upstream else {
+        let Some(UpstreamConnection { stream: upstream, backend }) = upstream else {
             if let Some(report) = self.routes().health_report(destination) {
                 return Box::pin(health_check::answer(client, &report)).await;
             }
@@ -149,7 +149,11 @@ impl Forwarder {
     }
 
     /// Connects to an endpoint for a client.
-    pub(crate) async fn connect(&self, client: IpAddr, destination: SocketAddr) -> Option<Upstream> {
+    pub(crate) async fn connect(
+        &self,
+        client: IpAddr,
+        destination: SocketAddr,
+    ) -> Option<UpstreamConnection> {
         let origin = self.origin(client, destination);
         let mut tried = Vec::new();
         let mut failed = Vec::<Arc<Backend>>::new();
@@ -177,7 +181,7 @@ impl Forwarder {
                     // Endpoints that failed become suspect only once another has accepted. If all fail, the cause may be a
                     // policy against this client, which must not steer other clients away from them.
                     failed.iter().for_each(|backend| self.mark_suspect(backend));
-                    return Some(Upstream { stream, backend });
+                    return Some(UpstreamConnection { stream, backend });
                 }
                 Ok(Err(error)) => {
                     tracing::debug!(%destination, endpoint = %backend.endpoint.address, %error, "cannot connect");

@@ -20,7 +20,7 @@ use tokio::sync::oneshot::error::RecvError;
 use tokio::sync::{Semaphore, oneshot};
 use xebec_netlink::PacketLog;
 
-use crate::connection::Upstream;
+use crate::connection::UpstreamConnection;
 use crate::forward::Forwarder;
 use crate::raw_packets::{RawSender, SynPacket};
 
@@ -43,7 +43,7 @@ pub(crate) struct HeldHandshakes(Mutex<HashMap<ConnectionKey, HeldHandshake>>);
 
 pub(crate) struct HeldHandshake {
     /// The connection to the endpoint. It is a stream of `std`, because any worker may accept the client.
-    upstream: oneshot::Receiver<Option<Upstream<std::net::TcpStream>>>,
+    upstream: oneshot::Receiver<Option<UpstreamConnection<std::net::TcpStream>>>,
     /// Keeps [`hold`] waiting for the client, until it is dropped.
     _waiting: oneshot::Sender<()>,
 }
@@ -51,9 +51,9 @@ pub(crate) struct HeldHandshake {
 impl HeldHandshake {
     /// Waits for the connection to an endpoint. `None` if none has accepted.
     /// Fails if the worker that was connecting has stopped for a successor.
-    pub(crate) async fn upstream(self) -> Result<Option<Upstream>, RecvError> {
-        let Some(Upstream { stream, backend }) = self.upstream.await? else { return Ok(None) };
-        Ok(TcpStream::from_std(stream).ok().map(|stream| Upstream { stream, backend }))
+    pub(crate) async fn upstream(self) -> Result<Option<UpstreamConnection>, RecvError> {
+        let Some(UpstreamConnection { stream, backend }) = self.upstream.await? else { return Ok(None) };
+        Ok(TcpStream::from_std(stream).ok().map(|stream| UpstreamConnection { stream, backend }))
     }
 }
 
@@ -124,8 +124,9 @@ async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
         Entry::Vacant(entry) => entry.insert(HeldHandshake { upstream, _waiting }),
     };
     let upstream = forwarder.connect(client.ip(), destination).await;
-    let upstream = upstream
-        .and_then(|Upstream { stream, backend }| Some(Upstream { stream: stream.into_std().ok()?, backend }));
+    let upstream = upstream.and_then(|UpstreamConnection { stream, backend }| {
+        Some(UpstreamConnection { stream: stream.into_std().ok()?, backend })
+    });
     let is_refused = upstream.is_none();
     // Sending fails only while the workers stop.
     let _ = connected.send(upstream);

@@ -33,7 +33,7 @@ impl ClusterCondition {
 }
 
 /// The verdict on a cluster's masters.
-pub struct Diagnosis {
+pub struct ClusterDiagnosis {
     /// How well they are.
     pub condition: ClusterCondition,
     /// Why, and what to do.
@@ -57,7 +57,7 @@ pub fn problem(master: &MasterStatus) -> Option<&str> {
 }
 
 /// Judges the masters by their status.
-pub fn diagnose(status: &ClusterStatusResponse) -> Diagnosis {
+pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
     let voters = status.masters.iter().filter(|master| master.voter);
     let reachable = voters.clone().filter(|master| master.reachable).count();
     let all = voters.clone().count();
@@ -108,7 +108,7 @@ pub fn diagnose(status: &ClusterStatusResponse) -> Diagnosis {
     };
     let healthy = condition == ClusterCondition::Healthy;
     let fixes = fix.into_iter().map(str::to_owned).collect();
-    Diagnosis {
+    ClusterDiagnosis {
         condition,
         explanation: Explanation {
             subject: "cluster".to_owned(),
@@ -136,7 +136,7 @@ mod tests {
             let masters = (1..=masters).map(master).collect();
             let leader = leader.to_owned();
             let growth_refusal = growth_refusal.to_owned();
-            let Diagnosis { condition, explanation } = diagnose(&ClusterStatusResponse {
+            let ClusterDiagnosis { condition, explanation } = diagnose(&ClusterStatusResponse {
                 masters,
                 leader,
                 growth_refusal,

@@ -16,7 +16,7 @@ use xebec_client::{ApiError, Reason};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest, RemoveMasterRequest};
-use xebec_session::diagnosis::{self, Diagnosis, fetch_status};
+use xebec_session::diagnosis::{self, ClusterDiagnosis, fetch_status};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
@@ -97,7 +97,7 @@ async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Resul
         Some(StructuredFormat::Name) => out.line(&status.leader)?,
         Some(StructuredFormat::Wide) | None => {
             print_status(&status, out)?;
-            let Diagnosis { condition, explanation } = diagnosis::diagnose(&status);
+            let ClusterDiagnosis { condition, explanation } = diagnosis::diagnose(&status);
             if !explanation.healthy {
                 out.note(format!("\n{}", printable(&explanation.paragraph())))?;
             }

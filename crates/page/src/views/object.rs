@@ -49,27 +49,27 @@ pub(super) fn view(frame: &PageFrame<'_>, state: &PageState) -> Loaded<Markup> {
     })
 }
 
-struct Tab {
+struct ObjectTab {
     name: &'static str,
     label: &'static str,
     is_offered: bool,
 }
 
 fn tabs(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
-    let may = |verb, part| frame.may(verb, kind, AccessScope::of(object, part));
+    let may = |verb, part| frame.may(verb, kind, AccessScope::from_object(object, part));
     let is_pod = kind.built_in_kind() == Some("Pod");
     let tabs = [
-        Tab { name: "", label: "Summary", is_offered: true },
-        Tab { name: "logs", label: "Logs", is_offered: is_pod && may("get", "log") },
-        Tab { name: "terminal", label: "Terminal", is_offered: is_pod && may("create", "exec") },
-        Tab {
+        ObjectTab { name: "", label: "Summary", is_offered: true },
+        ObjectTab { name: "logs", label: "Logs", is_offered: is_pod && may("get", "log") },
+        ObjectTab { name: "terminal", label: "Terminal", is_offered: is_pod && may("create", "exec") },
+        ObjectTab {
             name: "events",
             label: "Events",
             is_offered: frame.may_list(built_in(event::KIND), object.namespace()),
         },
-        Tab { name: "history", label: "History", is_offered: true },
-        Tab { name: "yaml", label: "YAML", is_offered: true },
-        Tab { name: "edit", label: "Edit", is_offered: may("update", "") },
+        ObjectTab { name: "history", label: "History", is_offered: true },
+        ObjectTab { name: "yaml", label: "YAML", is_offered: true },
+        ObjectTab { name: "edit", label: "Edit", is_offered: may("update", "") },
     ];
     html! { div.tabs { @for (key, tab) in (1..).zip(tabs.into_iter().filter(|tab| tab.is_offered)) {
         a href=(link_to(kind, object).with("tab", tab.name)) aria-current=[current(frame.route.get("tab") == tab.name)] data-shortcut=(key) { (tab.label) }
@@ -77,7 +77,7 @@ fn tabs(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
 }
 
 fn buttons(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup {
-    let may_patch = |part| frame.may("patch", kind, AccessScope::of(object, part));
+    let may_patch = |part| frame.may("patch", kind, AccessScope::from_object(object, part));
     let rolls_out = matches!(kind.built_in_kind(), Some("Deployment" | "StatefulSet" | "DaemonSet"))
         && !deployment::spec::PAUSED.get(object);
     let replicas = workload::spec::REPLICAS.find(object);

@@ -20,12 +20,12 @@ const MAX_PODS_OF_NODE: usize = 56;
 const RECENT_CHANGES: u64 = 5;
 
 /// The headline of the page.
-struct Verdict {
+struct HealthVerdict {
     tone: Tone,
     text: String,
 }
 
-impl Verdict {
+impl HealthVerdict {
     fn new(tone: Tone, text: impl Into<String>) -> Self {
         Self { tone, text: text.into() }
     }
@@ -41,17 +41,17 @@ pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let nodes = frame.objects(built_in(node::KIND), "");
     let number = groups.len() + usize::from(trouble.is_some());
     let verdict = if matches!(frame.user(), Err(Unavailable::Failed(_))) {
-        Verdict::new(Tone::Bad, "The cluster does not answer")
+        HealthVerdict::new(Tone::Bad, "The cluster does not answer")
     } else if problems.as_ref().is_ok_and(|all| all.len() == MAX_PROBLEMS) {
-        Verdict::new(Tone::Bad, format!("At least {}", count(number, "problem")))
+        HealthVerdict::new(Tone::Bad, format!("At least {}", count(number, "problem")))
     } else if number > 0 {
-        Verdict::new(Tone::Bad, count(number, "problem"))
+        HealthVerdict::new(Tone::Bad, count(number, "problem"))
     } else {
         match &problems {
-            Err(Unavailable::Loading) => Verdict::new(Tone::Idle, "Looking…"),
-            Err(Unavailable::Absent(why) | Unavailable::Failed(why)) => Verdict::new(Tone::Idle, why),
-            Ok(_) if masters.is_err() => Verdict::new(Tone::Idle, "Asking the masters…"),
-            Ok(_) => Verdict::new(Tone::Good, "Everything is well"),
+            Err(Unavailable::Loading) => HealthVerdict::new(Tone::Idle, "Looking…"),
+            Err(Unavailable::Absent(why) | Unavailable::Failed(why)) => HealthVerdict::new(Tone::Idle, why),
+            Ok(_) if masters.is_err() => HealthVerdict::new(Tone::Idle, "Asking the masters…"),
+            Ok(_) => HealthVerdict::new(Tone::Good, "Everything is well"),
         }
     };
     let active = pods.iter().filter(|pod| pod::is_active(pod));

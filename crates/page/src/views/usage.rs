@@ -15,37 +15,37 @@ use crate::frame::{PageFrame, RECENT};
 const KEPT_SECONDS: i64 = 15 * 60;
 const MIN_PLOTTED_SECONDS: i64 = 30;
 
-const MEASURES: [Measure; 2] = [
-    Measure { label: "CPU", resource: "cpu", amount: |it| it.cores, format: format_cores },
-    Measure { label: "Memory", resource: "memory", amount: |it| it.bytes, format: format_bytes },
+const MEASURES: [ResourceMeter; 2] = [
+    ResourceMeter { label: "CPU", resource: "cpu", amount: |it| it.cores, format: format_cores },
+    ResourceMeter { label: "Memory", resource: "memory", amount: |it| it.bytes, format: format_bytes },
 ];
 
 /// What a meter or a plot shows.
-struct Measure {
+struct ResourceMeter {
     label: &'static str,
     /// Its name in a node's status.
     resource: &'static str,
-    amount: fn(Amounts) -> f64,
+    amount: fn(UsedAmounts) -> f64,
     format: fn(f64) -> String,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Amounts {
+struct UsedAmounts {
     cores: f64,
     bytes: f64,
 }
 
 #[derive(Clone)]
-struct Measurement {
+struct UsageSample {
     /// The time in Unix seconds.
     second: i64,
-    by_name: Arc<BTreeMap<String, Amounts>>,
+    by_name: Arc<BTreeMap<String, UsedAmounts>>,
 }
 
 /// The recent measurements, the oldest first.
 #[derive(Clone, Default)]
 pub(super) struct UsageSeries {
-    measurements: VecDeque<Measurement>,
+    measurements: VecDeque<UsageSample>,
 }
 
 pub(super) fn of_nodes(frame: &PageFrame<'_>) -> Loaded<Arc<UsageSeries>> {
@@ -90,23 +90,23 @@ impl UsageSeries {
         measured: impl Iterator<Item = (String, Option<Usage>)>,
     ) -> Self {
         let mut series = Arc::unwrap_or_clone(before.unwrap_or_default());
-        let mut sums = BTreeMap::<_, Amounts>::new();
+        let mut sums = BTreeMap::<_, UsedAmounts>::new();
         for (name, usage) in measured.filter_map(|(name, usage)| Some((name, usage?))) {
             let sum = sums.entry(name).or_default();
             sum.cores += usage.cpu_nanocores as f64 / 1e9;
             sum.bytes += usage.memory_working_set_bytes as f64;
         }
         series.measurements.retain(|it| now - it.second < KEPT_SECONDS);
-        series.measurements.push_back(Measurement { second: now, by_name: sums.into() });
+        series.measurements.push_back(UsageSample { second: now, by_name: sums.into() });
         series
     }
 
-    fn latest(&self, name: &str) -> Option<Amounts> {
+    fn latest(&self, name: &str) -> Option<UsedAmounts> {
         self.measurements.back()?.by_name.get(name).copied()
     }
 
     pub(super) fn meters(&self, node: &Object) -> Markup {
-        html! { div.meters { @for Measure { label, resource, amount, format } in MEASURES {
+        html! { div.meters { @for ResourceMeter { label, resource, amount, format } in MEASURES {
             @let total = xebec_api::quantity::parse(node::status::ALLOCATABLE.get(node).text(resource)).map_or(0.0, |it| it.millis() as f64 / 1e3);
             @let used = self.latest(node.name()).map(amount);
             small { (label) }
@@ -123,9 +123,9 @@ impl UsageSeries {
         };
         let span = MIN_PLOTTED_SECONDS.max(last.second - first);
         let x = |second: i64| 1000 - (last.second - second) * 1000 / span;
-        html! { div.plots { @for Measure { label, amount, format, .. } in MEASURES {
+        html! { div.plots { @for ResourceMeter { label, amount, format, .. } in MEASURES {
             @let peak = samples.iter().map(|(_, amounts)| amount(*amounts)).fold(0.0, f64::max);
-            @let point = |(second, amounts): &(i64, Amounts)| format!("{},{:.0} ", x(*second), 98.0 - 85.0 * amount(*amounts) / peak.max(0.005));
+            @let point = |(second, amounts): &(i64, UsedAmounts)| format!("{},{:.0} ", x(*second), 98.0 - 85.0 * amount(*amounts) / peak.max(0.005));
             @let line: String = samples.iter().map(point).collect();
             figure.card {
                 h3 { (label) small { (self.latest(name).map_or_else(|| "–".to_owned(), |it| format(amount(it)))) " now · " (format(peak)) " at most" } }

@@ -9,7 +9,7 @@ use crate::{NamespacedName, PodInfo};
 
 /// The priority of a namespace's first pod, whether it lacks a nomination, and when the namespace lined up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Turn {
+struct NamespaceTurn {
     priority: Reverse<i64>,
     lacks_nomination: bool,
     arrival: u64,
@@ -18,7 +18,7 @@ struct Turn {
 #[derive(Debug, Default)]
 pub(super) struct ReadyPods {
     lines: BTreeMap<String, NamespaceLine>,
-    turns: BTreeMap<Turn, NamespacedName>,
+    turns: BTreeMap<NamespaceTurn, NamespacedName>,
     arrivals: u64,
     count: usize,
 }
@@ -80,8 +80,8 @@ impl ReadyPods {
 }
 
 impl NamespaceLine {
-    fn head(&self) -> Option<(Turn, &NamespacedName)> {
+    fn head(&self) -> Option<(NamespaceTurn, &NamespacedName)> {
         let &QueuePosition { priority, lacks_nomination, ref pod, .. } = self.pods.first()?;
-        Some((Turn { priority, lacks_nomination, arrival: self.arrival }, pod))
+        Some((NamespaceTurn { priority, lacks_nomination, arrival: self.arrival }, pod))
     }
 }

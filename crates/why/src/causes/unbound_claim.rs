@@ -19,7 +19,7 @@ use crate::wording::{inline_message, kind_and_name, list};
 const MAX_LISTED_VOLUMES: usize = 3;
 
 /// A clause with the cause, and a sentence with the fix.
-struct Obstacle {
+struct BindingObstacle {
     cause: String,
     fix: String,
 }
@@ -46,7 +46,7 @@ fn describe_template(facts: &ClusterFacts, pod: &Object, claim: &Object) -> Opti
 /// `None` if the claim is bound, or only waits until one of its pods has a node.
 pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
     let volume = spec::VOLUME_NAME.get(claim);
-    let (state, Obstacle { cause, fix }) = match status::PHASE.find(claim) {
+    let (state, BindingObstacle { cause, fix }) = match status::PHASE.find(claim) {
         Some(ClaimPhase::Bound) => return None,
         Some(ClaimPhase::Lost) => ("lost", lost_volume(volume)),
         _ if volume.is_empty() => ("pending", class_obstacle(facts, claim)?),
@@ -55,8 +55,8 @@ pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Expl
     Some(Explanation::unhealthy(claim, format!("is {state} because {cause}.")).fix(fix))
 }
 
-fn lost_volume(volume: &str) -> Obstacle {
-    Obstacle {
+fn lost_volume(volume: &str) -> BindingObstacle {
+    BindingObstacle {
         cause: format!("its volume {volume} was deleted or given to another claim"),
         fix: format!(
             "Create the PersistentVolume {volume} again for the same data, or delete the claim to start afresh."
@@ -64,13 +64,13 @@ fn lost_volume(volume: &str) -> Obstacle {
     }
 }
 
-fn named_volume_obstacle(facts: &ClusterFacts, claim: &Object, name: &str) -> Obstacle {
+fn named_volume_obstacle(facts: &ClusterFacts, claim: &Object, name: &str) -> BindingObstacle {
     let problem = match facts.find("PersistentVolume", "", name) {
         None if facts.has_kind("PersistentVolume") => "does not exist",
         None => "is not bound to it",
         Some(volume) => find_volume_problem(volume, claim).unwrap_or("is not bound to it yet"),
     };
-    Obstacle {
+    BindingObstacle {
         cause: format!("the volume {name} that it names {problem}"),
         fix: "Create or correct that volume, or create the claim again without spec.volumeName.".to_owned(),
     }
@@ -93,7 +93,7 @@ fn has_same_class(volume: &Object, claim: &Object) -> bool {
     class_name(volume).unwrap_or_default() == class_name(claim).unwrap_or_default()
 }
 
-fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
+fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacle> {
     let name = class_name(claim).unwrap_or_default();
     if name.is_empty() {
         return no_fitting_volume(facts, claim, "it has no StorageClass");
@@ -113,14 +113,15 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
     match storage_class::PROVISIONER.get(class) {
         NO_PROVISIONER => no_fitting_volume(facts, claim, &format!("its class {name} creates no volumes")),
         LOCAL_PATH_PROVISIONER => match find_unmet_demand(claim, class) {
-            Some(demand) => {
-                Some(Obstacle { cause: demand.cause, fix: format!("To get a volume, {}.", demand.fix) })
-            }
+            Some(demand) => Some(BindingObstacle {
+                cause: demand.cause,
+                fix: format!("To get a volume, {}.", demand.fix),
+            }),
             None => last_warning(facts, claim),
         },
         _ if waits_for_pod => None,
         provisioner => last_warning(facts, claim).or_else(|| {
-            Some(Obstacle {
+            Some(BindingObstacle {
                 cause: format!("the provisioner {provisioner} of its class {name} has not created a volume"),
                 fix: format!(
                     "Check that this driver is installed and running, or use the class {LOCAL_PATH_CLASS}."
@@ -130,29 +131,32 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
     }
 }
 
-fn missing_class(facts: &ClusterFacts, name: &str) -> Obstacle {
+fn missing_class(facts: &ClusterFacts, name: &str) -> BindingObstacle {
     if name == LOCAL_PATH_CLASS {
         let fix = "Remove it from cluster.disable, or create the claim again with another class.";
-        return Obstacle { cause: format!("its StorageClass {name} is switched off"), fix: fix.to_owned() };
+        return BindingObstacle {
+            cause: format!("its StorageClass {name} is switched off"),
+            fix: fix.to_owned(),
+        };
     }
     let other =
         similar_name(name, facts.objects("StorageClass").map(Object::name)).unwrap_or(LOCAL_PATH_CLASS);
-    Obstacle {
+    BindingObstacle {
         cause: format!("its StorageClass {name} does not exist"),
         fix: format!("Create that class, or create the claim again with storageClassName: {other}."),
     }
 }
 
-fn last_warning(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
+fn last_warning(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacle> {
     let message = inline_message(event::MESSAGE.get(facts.latest_warning(claim)?));
-    Some(Obstacle {
+    Some(BindingObstacle {
         cause: format!("its last attempt failed: {message}"),
         fix: "Correct that, and the claim is tried again.".to_owned(),
     })
 }
 
 /// `None` if a volume fits, so that the claim is about to be bound or waits for a pod.
-fn no_fitting_volume(facts: &ClusterFacts, claim: &Object, opening: &str) -> Option<Obstacle> {
+fn no_fitting_volume(facts: &ClusterFacts, claim: &Object, opening: &str) -> Option<BindingObstacle> {
     let selector = spec::SELECTOR.get(claim).parse();
     let mut problems = Vec::new();
     let unused =
@@ -163,7 +167,7 @@ fn no_fitting_volume(facts: &ClusterFacts, claim: &Object, opening: &str) -> Opt
     }
     problems.truncate(MAX_LISTED_VOLUMES);
     let details = if problems.is_empty() { String::new() } else { format!(" ({})", list(&problems)) };
-    Some(Obstacle {
+    Some(BindingObstacle {
         cause: format!("{opening} and no PersistentVolume fits{details}"),
         fix: format!(
             "Create a volume that fits, or create the claim again with storageClassName: {LOCAL_PATH_CLASS}."

@@ -19,7 +19,7 @@ impl NamespacedKey for ObjectKey {
 
 /// The time that a namespace has used, then the order of arrival.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Turn {
+struct NamespaceTurn {
     used: Duration,
     arrival: u64,
 }
@@ -28,7 +28,7 @@ pub(super) struct ReadyKeys<K> {
     /// The namespaces with keys that are ready or running.
     lines: BTreeMap<String, NamespaceLine<K>>,
     /// Those with keys that are ready.
-    turns: BTreeMap<Turn, String>,
+    turns: BTreeMap<NamespaceTurn, String>,
     /// The time used by the namespace that had the last turn. A namespace that was idle starts with this
     /// value, so that it gains no advantage from having been idle.
     current: Duration,
@@ -38,7 +38,7 @@ pub(super) struct ReadyKeys<K> {
 struct NamespaceLine<K> {
     keys: VecDeque<K>,
     running: usize,
-    turn: Turn,
+    turn: NamespaceTurn,
 }
 
 impl<K: NamespacedKey> ReadyKeys<K> {
@@ -53,7 +53,8 @@ impl<K: NamespacedKey> ReadyKeys<K> {
 
     /// Takes the next key of a namespace that may start one. Call [`Self::finish`] for it.
     pub(super) fn pop(&mut self, may_start: impl Fn(&str) -> bool) -> Option<K> {
-        let (Turn { used, .. }, namespace) = self.turns.iter().find(|(_, namespace)| may_start(namespace))?;
+        let (NamespaceTurn { used, .. }, namespace) =
+            self.turns.iter().find(|(_, namespace)| may_start(namespace))?;
         let namespace = namespace.clone();
         self.current = self.current.max(*used);
         self.change(&namespace, |line| {
@@ -73,7 +74,10 @@ impl<K: NamespacedKey> ReadyKeys<K> {
     /// Changes a line and keeps its turn in step.
     fn change<T>(&mut self, namespace: &str, change: impl FnOnce(&mut NamespaceLine<K>) -> T) -> T {
         let (name, mut line) = self.lines.remove_entry(namespace).unwrap_or_else(|| {
-            (namespace.to_owned(), NamespaceLine { keys: VecDeque::new(), running: 0, turn: Turn::default() })
+            (
+                namespace.to_owned(),
+                NamespaceLine { keys: VecDeque::new(), running: 0, turn: NamespaceTurn::default() },
+            )
         });
         let waiting = line.keys.len();
         let queued_name = self.turns.remove(&line.turn);
@@ -81,7 +85,7 @@ impl<K: NamespacedKey> ReadyKeys<K> {
         // A namespace keeps its place while it only gets more keys.
         if waiting == 0 || line.keys.len() < waiting {
             self.arrivals += 1;
-            line.turn = Turn { used: line.turn.used.max(self.current), arrival: self.arrivals };
+            line.turn = NamespaceTurn { used: line.turn.used.max(self.current), arrival: self.arrivals };
         }
         if !line.keys.is_empty() {
             self.turns.insert(line.turn, queued_name.unwrap_or_else(|| name.clone()));
