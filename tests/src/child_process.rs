@@ -1,9 +1,11 @@
 //! Runs child processes that must succeed or must fail, and kills those that a test abandons.
 
+use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use tempfile::NamedTempFile;
 
 use crate::waiting::eventually;
 
@@ -16,14 +18,17 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 /// If it succeeds or does not exit in time.
 #[must_use]
 pub fn expect_failure(command: &mut Command) -> String {
-    let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
-    let mut child = KillOnDrop(child.expect("the program starts"));
+    let stderr = NamedTempFile::new().expect("the file is created");
+    let read_stderr = || fs::read_to_string(stderr.path()).expect("the output is UTF-8");
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr.reopen().expect("the file opens"));
+    let mut child = KillOnDrop(command.spawn().expect("the program starts"));
     let status = eventually("the program to exit", TIMEOUT, || {
-        child.0.try_wait()?.context("the process is still running")
+        child
+            .0
+            .try_wait()?
+            .with_context(|| format!("it is still running, and has written:\n{}", read_stderr()))
     });
-    let mut message = String::new();
-    let mut stderr = child.0.stderr.take().expect("the stream is piped");
-    std::io::Read::read_to_string(&mut stderr, &mut message).expect("the output is UTF-8");
+    let message = read_stderr();
     assert!(!status.success(), "the program succeeded unexpectedly: {message}");
     message
 }
