@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
 use xebec_client::{ApiError, Client, ListParams};
 use xebec_model::BuiltInKind;
-use xebec_rpc::v1::ClusterStatusRequest;
 use xebec_rpc::v1::cluster_client::ClusterClient;
+use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse};
 
 /// Stands for every namespace in a list, and for none with a kind that has none.
 pub const CLUSTER_WIDE: &str = "";
@@ -61,10 +61,20 @@ impl ApiReader {
 
     /// Returns the name of the leader, according to the master that answers.
     pub fn leader(&self) -> Result<String> {
-        let ask = |channel| async { ClusterClient::new(channel).status(ClusterStatusRequest {}).await };
-        let status = self.call(async |client| client.call_service(true, ask).await)?.into_inner();
+        let status = self.cluster_status()?;
         ensure!(!status.leader.is_empty(), "there is no leader");
         Ok(status.leader)
+    }
+
+    /// Returns the names of the masters that vote.
+    pub fn voters(&self) -> Result<Vec<String>> {
+        let voters = self.cluster_status()?.masters.into_iter().filter(|master| master.voter);
+        Ok(voters.map(|master| master.name).collect())
+    }
+
+    fn cluster_status(&self) -> Result<ClusterStatusResponse> {
+        let ask = |channel| async { ClusterClient::new(channel).status(ClusterStatusRequest {}).await };
+        Ok(self.call(async |client| client.call_service(true, ask).await)?.into_inner())
     }
 
     fn call<T>(&self, request: impl AsyncFnOnce(Client) -> Result<T, ApiError>) -> Result<T> {

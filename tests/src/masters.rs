@@ -137,9 +137,10 @@ impl Masters {
             self.write_token(&name);
         }
         self.start(&name);
+        let reader = self.xctl().reader();
         self.eventually(&format!("{name} to become a voter"), || {
-            let status = self.xctl().json(&["cluster", "status"])?;
-            ensure!(voters(&status).contains(&name), "the voters are {:?}", voters(&status));
+            let voters = reader.voters()?;
+            ensure!(voters.contains(&name), "the voters are {voters:?}");
             Ok(())
         });
     }
@@ -397,6 +398,13 @@ impl Masters {
         let log = self.log(name);
         assert!(!log.contains("panicked"), "{log}");
         self.xctl().json(&["cluster", "status"]).expect("the master still responds");
+    }
+
+    /// Waits for a leader, and returns its name.
+    #[must_use]
+    pub fn wait_for_leader(&self) -> String {
+        let reader = self.xctl().reader();
+        self.eventually("a leader", || reader.leader())
     }
 
     /// Like [`eventually`], but prints every master's log on a timeout.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 
+use crate::api_reader::ApiReader;
 use crate::child_process::KillOnDrop;
 use crate::programs;
 
@@ -110,14 +111,10 @@ impl Xctl {
         Ok(serde_json::from_str(&self.run(&args)?)?)
     }
 
-    /// Returns the name of the leader, according to the master that answers.
-    ///
-    /// # Errors
-    /// If no master answers or there is no leader.
-    pub fn leader(&self) -> Result<String> {
-        let status = self.json(&["cluster", "status"])?;
-        let leader = status["leader"].as_str().filter(|name| !name.is_empty());
-        Ok(leader.context("there is no leader")?.to_owned())
+    /// Returns a reader with the same kubeconfig. Keep it for the whole of a wait.
+    #[must_use]
+    pub fn reader(&self) -> ApiReader {
+        ApiReader::new(&self.kubeconfig)
     }
 
     /// Runs a command that must fail and returns its stderr.

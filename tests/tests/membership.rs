@@ -57,7 +57,7 @@ fn leader_switches_a_part_off_for_a_follower(masters: &mut Masters) {
 
 /// Returns whether that master was still a follower after each step.
 fn switch_a_part_off_and_on_at_a_follower(masters: &mut Masters) -> bool {
-    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let leader = masters.wait_for_leader();
     let follower = if leader == "m2" { "m3" } else { "m2" };
     let config = masters.read_config(follower);
     let mut has_stayed_a_follower = true;
@@ -69,7 +69,7 @@ fn switch_a_part_off_and_on_at_a_follower(masters: &mut Masters) -> bool {
             ensure!(classes.trim() == expected, "{classes}");
             Ok(())
         });
-        has_stayed_a_follower &= masters.eventually("a leader", || masters.xctl().leader()) != follower;
+        has_stayed_a_follower &= masters.wait_for_leader() != follower;
     }
     masters.write_config(follower, &config);
     wait_for_members(masters, &ALL);
@@ -91,7 +91,7 @@ fn copy_of_a_running_master_is_refused(masters: &mut Masters) {
 }
 
 fn follower_moves(masters: &mut Masters) {
-    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let leader = masters.wait_for_leader();
     move_master(masters, if leader == "m2" { "m3" } else { "m2" });
     wait_for_members(masters, &ALL);
 }
@@ -118,7 +118,8 @@ fn three_masters_become_one_and_move_on_the_way(masters: &mut Masters) {
     move_master(masters, "m2");
     wait_for_members(masters, &["m2", "m3"]);
 
-    let leader = masters.eventually("a leader", || local_xctl(masters, "m2").leader());
+    let reader = local_xctl(masters, "m2").reader();
+    let leader = masters.eventually("a leader", || reader.leader());
     let last = if leader == "m2" { "m3" } else { "m2" };
     remove_master(masters, &leader);
     wait_for_members(masters, &[last]);

@@ -166,13 +166,13 @@ fn bootstrap_master_rejoins_without_creating_a_second_cluster(masters: &mut Mast
 
 /// A follower learns of its removal when it asks the others for their votes.
 fn removed_follower_exits_and_rejoins(masters: &mut Masters) {
-    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let leader = masters.wait_for_leader();
     let follower = MASTER_NAMES.into_iter().find(|name| *name != leader).expect("there is a follower");
     remove_and_rejoin(masters, follower, "a-follower-is-out");
 }
 
 fn removed_leader_exits_and_rejoins(masters: &mut Masters) {
-    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let leader = masters.wait_for_leader();
     remove_and_rejoin(masters, &leader, "the-leader-is-out");
 }
 

@@ -74,7 +74,7 @@ pub(crate) struct FaultInjection<'a> {
 
 impl<'a> FaultInjection<'a> {
     pub(crate) fn new(masters: &'a mut Masters, round: &'a HistoryRound, random: &'a mut StdRng) -> Self {
-        let leader = masters.eventually("a leader", || masters.xctl().leader());
+        let leader = masters.wait_for_leader();
         let mut victims: Vec<String> = masters.names().into_iter().filter(|name| *name != leader).collect();
         victims.shuffle(random);
         let bystander = victims.pop().expect("there is a follower");

@@ -59,7 +59,7 @@ fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
 fn thawed_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
     let runtime = Runtime::new().expect("the runtime starts");
-    let leader = masters.eventually("a leader", || masters.xctl().leader());
+    let leader = masters.wait_for_leader();
     let frozen = masters.names().into_iter().find(|name| *name != leader).expect("there is a follower");
     let [to_leader, to_frozen] =
         [&leader, &frozen].map(|name| runtime.block_on(MasterConnection::open(&masters, name)));

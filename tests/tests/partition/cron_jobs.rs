@@ -25,7 +25,7 @@ pub(crate) fn no_run_is_missed_or_doubled_when_the_leader_dies(masters: &mut Mas
     // Without its Job, only the status keeps the next leader from repeating this run.
     masters.eventually("its deletion", || xctl.run(&["delete", "jobs", "-l", "run=run-0"]));
 
-    let leader = masters.eventually("a leader", || xctl.leader());
+    let leader = masters.wait_for_leader();
     masters.kill(&leader);
     masters.eventually("all runs", || check_recorded(&xctl, &runs));
     assert_eq!(masters.eventually("the Jobs", || started_runs(&xctl)), runs[1..]);

@@ -51,17 +51,19 @@ fn assert_every_master_has(masters: &Masters, acknowledged: &BTreeSet<String>) {
 }
 
 fn isolated_leader_commits_nothing(masters: &Masters) {
-    let leader = masters.xctl().leader().expect("there is a leader");
+    let leader = masters.xctl().reader().leader().expect("there is a leader");
     let number = leader.trim_start_matches('m').parse().expect("the name is m1, m2 or m3");
     let other = masters.names().into_iter().find(|name| *name != leader).expect("there is a follower");
     let majority = masters.xctl_for(&other);
     let isolated = masters.xctl_for(&leader);
+    let majority_reader = majority.reader();
+    let isolated_reader = isolated.reader();
     apply_web(masters);
     eventually("the first pod", Duration::from_secs(10), || check_one_replica_set(&majority, 1));
 
     masters.hosts().isolate(number);
     let next = eventually("another leader", Duration::from_secs(10), || {
-        let next = majority.leader()?;
+        let next = majority_reader.leader()?;
         ensure!(next != leader, "{leader} still leads");
         majority.run(&["create", "configmap", "after-the-cut"])?;
         Ok(next)
@@ -81,7 +83,7 @@ fn isolated_leader_commits_nothing(masters: &Masters) {
     }
     let error = isolated.expect_failure(&["get", "configmaps", "--request-timeout", "3s"]);
     assert!(error.contains(NO_MAJORITY), "a stale read is refused: {error}");
-    let claimed = isolated.leader();
+    let claimed = isolated_reader.leader();
     assert!(
         !matches!(&claimed, Ok(name) if *name == leader),
         "the isolated master claims to lead: {claimed:?}"
@@ -91,8 +93,8 @@ fn isolated_leader_commits_nothing(masters: &Masters) {
 
     masters.hosts().heal();
     masters.eventually("the deposed leader to follow the new one", || {
-        let seen_by_isolated = isolated.leader()?;
-        let seen_by_majority = majority.leader()?;
+        let seen_by_isolated = isolated_reader.leader()?;
+        let seen_by_majority = majority_reader.leader()?;
         ensure!(seen_by_isolated == seen_by_majority, "{seen_by_isolated} and {seen_by_majority}");
         config_maps(&isolated).map(drop)
     });
