@@ -2,6 +2,7 @@
 //! only its first master was given.
 
 use std::fs;
+use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use anyhow::{Result, ensure};
@@ -24,6 +25,7 @@ fn main() -> ExitCode {
             other_networks_are_refused,
             leader_switches_a_part_off_for_a_follower,
             copy_of_a_running_master_is_refused,
+            master_that_was_set_back_moves,
             follower_moves,
             all_masters_move_at_once,
             three_masters_become_one_and_move_on_the_way
@@ -82,12 +84,28 @@ fn copy_of_a_running_master_is_refused(masters: &mut Masters) {
     masters.start("m2");
     wait_for_members(masters, &ALL);
     let config = masters.read_config("m2").replace("m2/data", "m2/copy").replace(":644", ":744");
+    let refusal = format!("a copy of that of the master at {}", masters.peer_address("m2"));
     let message = startup_error(masters, &config);
-    assert!(
-        message.contains(&format!("a copy of that of the master at {}", masters.peer_address("m2"))),
-        "{message}"
-    );
+    assert!(message.contains(&refusal), "{message}");
+
+    mark_as_set_back(&masters.master_dir("m2").join("copy"));
+    let message = startup_error(masters, &config);
+    assert!(message.contains(&refusal), "{message}");
     wait_for_members(masters, &ALL);
+}
+
+/// As when the snapshot of a virtual machine starts on another host.
+fn master_that_was_set_back_moves(masters: &mut Masters) {
+    masters.kill("m3");
+    mark_as_set_back(&masters.data_dir("m3"));
+    masters.change_address("m3", &[]);
+    masters.start("m3");
+    wait_for_members(masters, &ALL);
+}
+
+/// A master does this itself when it hears that it once had more entries. That may or may not happen during its start.
+fn mark_as_set_back(data_dir: &Path) {
+    fs::write(data_dir.join("rebuilding"), "").expect("the file is written");
 }
 
 fn follower_moves(masters: &mut Masters) {

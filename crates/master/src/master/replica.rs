@@ -1,5 +1,6 @@
 //! Starts the part of a master that the other masters talk to: Raft and the peer port.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
@@ -68,13 +69,34 @@ pub(super) async fn start_replica(
         threads,
     );
 
+    // Both come before the wait: the leader sends its data only to an address that it knows and can verify, and only
+    // an announcement tells a copy of a running master that nothing will come.
+    certify_new_address(config, membership, &node, &peer_port)?;
+    tasks.spawn(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())));
+
     wait_for_state(config, membership, &node).await?;
     check_against_store(config, membership, &node)?;
     let (keys, sealing_key) = unseal_keys(config, membership, &node).await?;
-    // The other masters accept this one at a new address only with a certificate for that address.
     let renewed = unless_disk_is_full(peer_port.renew(config, &keys, &membership.files, SystemClock.now()))?;
-    tasks.spawn(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())));
     Ok(RunningReplica { node, keys, sealing_key, peer_port, is_saved: renewed.is_some(), gate })
+}
+
+/// Gives a master that has moved a certificate for its new address, if its own state has the cluster's keys. Those may
+/// be outdated, so a certificate that fits the address is kept.
+fn certify_new_address(
+    config: &MasterConfig,
+    membership: &BootstrappedMaster,
+    node: &RaftNode,
+    peer_port: &PortTls,
+) -> Result<(), MasterError> {
+    if let Ok(address) = config.peer_address.parse::<SocketAddr>()
+        && peer_port.certificate.is_for_another_address(address.ip())
+        && let Ok(Some(keys)) = ClusterKeys::load(&node.state(), &membership.sealing_key)
+    {
+        tracing::debug!(%address, "issuing a certificate for the new peer address");
+        unless_disk_is_full(peer_port.renew(config, &keys, &membership.files, SystemClock.now()))?;
+    }
+    Ok(())
 }
 
 /// Creates the cluster if necessary, and waits until this master's state has the keys that its peers use.
@@ -108,7 +130,7 @@ async fn wait_until_rebuilt(node: &RaftNode) -> Result<(), MasterError> {
     if node.is_rebuilding() {
         tracing::warn!(
             "waiting for the data of the other masters; this needs a majority without this one, and pki/peer.crt \
-             must be valid; if this master was removed or has been off for a week, replace it"
+             must be valid for this address; if this master was removed or has been off for a week, replace it"
         );
     }
     while node.is_rebuilding() {

@@ -1,13 +1,14 @@
 //! The certificate that a port presents, and that a master presents to other masters. It can be
 //! replaced while the port serves.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use rustls::SignatureScheme;
-use rustls::client::ResolvesClientCert;
+use rustls::client::{ResolvesClientCert, verify_server_name};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
 use crate::error::MasterError;
@@ -28,6 +29,13 @@ impl ServingCertificate {
     /// When the certificate expires, in seconds since 1970.
     pub(crate) fn expires_at(&self) -> Option<i64> {
         super::expires_at(self.0.read().expect("lock is not poisoned").as_ref()?.cert.first()?)
+    }
+
+    /// Whether there is a certificate, and it does not name this address.
+    pub(crate) fn is_for_another_address(&self, address: IpAddr) -> bool {
+        let current = self.0.read().expect("lock is not poisoned");
+        let Some(leaf) = current.as_ref().and_then(|current| current.cert.first()) else { return false };
+        ParsedCertificate::try_from(leaf).and_then(|leaf| verify_server_name(&leaf, &address.into())).is_err()
     }
 
     /// Replaces the certificate for new connections.
