@@ -1,4 +1,4 @@
-//! The messages of events, conditions and statuses by which a reader decides.
+//! The messages of events, conditions, statuses and errors by which a reader decides.
 //!
 //! Kubernetes gives these causes no field, only a reason that many of them share, and most of the sentences are its
 //! own. So the sentence is the stored format. Each module here writes one family of messages, and reads it back into
@@ -13,6 +13,7 @@ pub mod pod_rejection;
 pub mod port_conflict;
 pub mod preemption;
 pub mod probe;
+pub mod request_refusal;
 #[cfg(test)]
 mod tests;
 

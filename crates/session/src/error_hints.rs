@@ -2,6 +2,7 @@
 //! do.
 
 use xebec_client::{ApiError, Reason};
+use xebec_model::messages::request_refusal::RefusalCause;
 
 /// Formats any error.
 pub fn format_error(error: &anyhow::Error) -> String {
@@ -23,6 +24,7 @@ pub fn format_api_error(error: &ApiError) -> String {
 fn hint_for(error: &ApiError) -> Option<String> {
     #[allow(clippy::disallowed_methods, reason = "the details of an error are a plain map")]
     let detail = |key: &str| error.details.get(key).and_then(|value| value.as_str()).unwrap_or_default();
+    let refusal = RefusalCause::parse(&error.message);
     match error.reason {
         Reason::NotFound if !detail("kind").is_empty() => {
             Some(format!("`xctl get {}` lists the existing ones", detail("kind")))
@@ -36,7 +38,7 @@ fn hint_for(error: &ApiError) -> Option<String> {
         }
         // Only errors about a user's permissions. A role binding does not help against admission errors such
         // as an exceeded quota.
-        Reason::Forbidden if error.message.contains("User \"") => Some(
+        Reason::Forbidden if refusal == Some(RefusalCause::MissingPermission) => Some(
             "ask the cluster administrator for a role binding, or use another user's --kubeconfig".into(),
         ),
         Reason::ServiceUnavailable if detail("kind") == "nodes" => {
@@ -46,7 +48,7 @@ fn hint_for(error: &ApiError) -> Option<String> {
             Some("check that a majority of the masters is running, then try again".to_owned())
         }
         Reason::TooManyRequests => Some("try again in a moment".to_owned()),
-        Reason::InternalError if error.message.contains("failed calling webhook") => {
+        Reason::InternalError if refusal == Some(RefusalCause::FailedWebhook) => {
             Some("repair the webhook's server, or remove the webhook from its configuration".to_owned())
         }
         Reason::InternalError => Some("this is a bug in the server: check its log".to_owned()),

@@ -35,6 +35,12 @@ impl StartProblem {
     }
 }
 
+/// Whether a node's warning about a starting pod is about its manifest. Such a message names the field.
+#[must_use]
+pub fn blames_manifest(message: &str) -> bool {
+    message.contains("spec.")
+}
+
 /// The message of `CrashLoopBackOff`.
 #[must_use]
 pub fn crash_loop(pause_seconds: u64, container: &str, pod: &str) -> String {

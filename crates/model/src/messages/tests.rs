@@ -5,7 +5,15 @@ use super::image_pull::{ImageProblem, PullErrorKind};
 use super::pod_rejection::PodRejection;
 use super::port_conflict::PortConflict;
 use super::probe::{ProbeKind, ProbeResult};
+use super::request_refusal::RefusalCause;
 use super::*;
+
+#[test]
+fn a_webhook_that_names_a_user_has_still_failed() {
+    let message = request_refusal::failed_webhook("a.example.com", &r#"User "b" is unknown"#);
+    assert_eq!(message, r#"failed calling webhook "a.example.com": User "b" is unknown"#);
+    assert_eq!(RefusalCause::parse(&message), Some(RefusalCause::FailedWebhook));
+}
 
 #[test]
 fn a_port_conflict_keeps_its_cause_and_its_alternative() {

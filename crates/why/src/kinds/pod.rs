@@ -5,6 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::container::is_sidecar;
 use xebec_model::container_state_terminated::EXIT_CODE;
 use xebec_model::container_status::state;
+use xebec_model::messages::container_start::blames_manifest;
 use xebec_model::pod::{is_ready, node_name, phase, spec};
 use xebec_model::{PodPhase, condition, event, object};
 
@@ -169,8 +170,7 @@ fn explain_not_ready(
         Some(event) => {
             let message = event::MESSAGE.get(event);
             let summary = format!("{opening} and reports an error: {}.", inline_message(message));
-            let names_a_field = message.contains("spec.");
-            let fix = if names_a_field {
+            let fix = if blames_manifest(message) {
                 "Correct the manifest, delete the pod, and apply the manifest again.".to_owned()
             } else {
                 format!("Check the node with `xctl why node/{node}`.")

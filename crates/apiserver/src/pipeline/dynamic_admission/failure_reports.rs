@@ -9,6 +9,7 @@ use serde_json::json;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 use xebec_api::object::Object;
+use xebec_model::messages::request_refusal::failed_webhook;
 
 use super::configuration::WebhookEndpoint;
 use crate::pipeline::AdmissionControl;
@@ -73,7 +74,7 @@ impl FailureQueue {
             // An error means that nobody listens.
             let _ = self.0.send(WebhookFailure {
                 configuration: Arc::clone(&endpoint.failures.configuration),
-                message: format!("failed calling webhook {:?}: {error}", endpoint.webhook.name),
+                message: failed_webhook(&endpoint.webhook.name, &error),
             });
         }
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use xebec_admission::{RequestView, Webhook};
 use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_model::messages::request_refusal::failed_webhook;
 
 use super::DynamicAdmission;
 use super::configuration::WebhookEndpoint;
@@ -81,7 +82,7 @@ impl DynamicAdmission<'_> {
                 ctx.audit.annotate(&call.audit_key(topic), name);
                 return Ok(None);
             }
-            Err(error) => return Err(internal_error(&format!("failed calling webhook {name:?}: {error}"))),
+            Err(error) => return Err(internal_error(&failed_webhook(name, &error))),
         };
         response.warnings.iter().for_each(|warning| ctx.warnings.add(warning));
         for (key, value) in &response.audit_annotations {
