@@ -116,13 +116,19 @@ fn describe_process(format: PackageFormat) -> Result<DescribeHostResponse> {
         Some(known) => known.clone(),
         None => sha256(&mut File::open("/proc/self/exe")?)?,
     };
+    // xctl installs once for all processes that report the same ID.
+    let boot_id = xebec_files::boot_id();
+    ensure!(
+        !boot_id.is_empty(),
+        "it cannot read /proc/sys/kernel/random/boot_id: let its service see /proc/sys"
+    );
     let state = INSTALLATION.property("ActiveState")?;
     Ok(DescribeHostResponse {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         architecture: ARCHITECTURE.to_owned(),
         format: format.into(),
         binary_sha256: BINARY_SHA256.get_or_init(|| binary_sha256).clone(),
-        boot_id: xebec_files::boot_id(),
+        boot_id,
         process_id: std::process::id(),
         is_installing: !matches!(state.as_str(), "inactive" | "failed"),
         failure: (state == "failed").then(|| INSTALLATION.last_log_lines(FAILURE_LINES).unwrap_or_default()),
