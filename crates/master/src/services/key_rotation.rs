@@ -169,3 +169,25 @@ fn conflict(why: impl ToString) -> ApiError {
 fn internal_error(error: impl std::error::Error) -> ApiError {
     ApiError::new(Reason::InternalError, error.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn foreign_sidecar_of_a_system_pod_may_have_the_old_ca() {
+        let check = |init_containers: Value, rotated_at: &str| {
+            let pod = json!({
+                "spec": {"containers": [{"image": "xebec.local/system:1"}], "initContainers": init_containers},
+                "status": {"containerStatuses": [{"state": {"running": {"startedAt": "2026-01-02T00:00:00Z"}}}]},
+            });
+            may_have_old_ca(&Object::from_typed(&pod), rotated_at.parse().expect("a time"))
+        };
+        let sidecar = json!([{"image": "mesh", "restartPolicy": "Always"}]);
+        assert!(check(sidecar.clone(), "2026-01-03T00:00:00Z"));
+        assert!(!check(sidecar, "2026-01-01T00:00:00Z"));
+        assert!(!check(json!([]), "2026-01-03T00:00:00Z"));
+    }
+}
