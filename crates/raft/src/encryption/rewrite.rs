@@ -20,6 +20,11 @@ pub(super) fn copy_databases(
     from: &RecordCipher,
     to: &RecordCipher,
 ) -> Result<OpenStores, EncryptionError> {
+    assert_ne!(
+        generation::folders(dir, from),
+        generation::folders(dir, to),
+        "the copy leaves the original whole"
+    );
     let source = OpenStores::open_whole(dir, name, from)?;
     generation::remove_others(dir, from)?;
     let summary = |stores: &OpenStores| (stores.log.positions(), stores.applied.state.hash());
