@@ -30,9 +30,14 @@ const CHECKS: &[(&str, Check)] = &[
     ("layering", layering::check),
     ("licenses", licenses::check),
     ("links", links::check),
-    ("clippy", |_| {
-        cargo(&["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"], &[])
-    }),
+    ("clippy", |_| cargo(&["check", "--workspace", "--all-targets", "--locked"], LINT_VARIABLES)),
+];
+
+/// The first two are what `cargo clippy` sets for `cargo check`. With them, `cargo doc` does not check each crate again.
+const LINT_VARIABLES: &[(&str, &str)] = &[
+    ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver"),
+    ("CLIPPY_ARGS", "--deny=warnings"),
+    ("RUSTDOCFLAGS", "--deny=warnings"),
 ];
 
 /// Runs every check.
@@ -42,7 +47,11 @@ const CHECKS: &[(&str, Check)] = &[
 pub(crate) fn run() -> Result<()> {
     let mut checklist = run_lints()?;
     checklist.run("docs", || {
-        cargo(&["doc", "--workspace", "--no-deps", "--locked"], &[("RUSTDOCFLAGS", "-D warnings")])
+        // `--examples` selects the same features as Clippy's `--all-targets`.
+        cargo(
+            &["doc", "--workspace", "--no-deps", "--locked", "--lib", "--bins", "--examples"],
+            LINT_VARIABLES,
+        )
     });
     // It is slow to install, and `licenses` covers its most important check.
     if cargo_command().args(["deny", "--version"]).output()?.status.success() {
