@@ -12,6 +12,18 @@ use crate::side_by_side::default_suite_count;
 use crate::suites::{TestSuite, run_suites};
 use crate::verify;
 
+/// Files and folders outside all packages, each with the suite that uses it.
+const OUTSIDE_FILES: &[(&str, &str)] = &[
+    ("README.md", "tests/readme"),
+    ("cluster-configs", "tests/readme"),
+    ("examples", "tests/readme"),
+    ("proto", "rpc"),
+    ("proto", "tests/grpcurl"),
+    ("scripts", "tests/readme"),
+];
+/// A change to one of these concerns every suite, and all of them take too long for this check.
+const BUILD_FILES: &[&str] = &[".cargo", "Cargo.lock", "Cargo.toml", "patches", "rust-toolchain.toml"];
+
 /// Arguments of `check`.
 #[derive(Args)]
 pub(crate) struct CheckArgs {
@@ -25,7 +37,12 @@ pub(crate) fn run(args: &CheckArgs) -> Result<()> {
     let changed = list_changed_files(&dirs.root, &args.since)?;
     verify::run_lints()?.finish()?;
     let mut suites = TestSuite::build(&[])?;
-    suites.retain(|suite| changed.iter().any(|file| is_tested_by(file, suite)));
+    suites.retain(|suite| changed.iter().any(|file| is_tested_by(&dirs.root, file, suite)));
+    for name in BUILD_FILES {
+        if changed.iter().any(|file| file.starts_with(dirs.root.join(name))) {
+            println!("check: {name} has changed, which concerns every suite: also run scripts/test.sh");
+        }
+    }
     if suites.is_empty() {
         println!("check: no test ran, because no package has changed since {}", args.since);
         return Ok(());
@@ -41,7 +58,10 @@ fn list_changed_files(root: &Path, since: &str) -> Result<Vec<PathBuf>> {
 }
 
 /// A file of an integration test concerns only that test. Any other file concerns all suites of its package.
-fn is_tested_by(file: &Path, suite: &TestSuite) -> bool {
+fn is_tested_by(root: &Path, file: &Path, suite: &TestSuite) -> bool {
+    if OUTSIDE_FILES.iter().any(|(path, name)| suite.name == *name && file.starts_with(root.join(path))) {
+        return true;
+    }
     match file.strip_prefix(suite.package_dir.join("tests")) {
         Ok(rest) => {
             suite.integration_test.as_ref().is_some_and(|name| rest.with_extension("").starts_with(name))
@@ -57,18 +77,19 @@ mod tests {
     #[test]
     fn a_file_selects_the_suites_of_its_package_or_its_own() {
         let suites = [None, Some("disk"), Some("disk_full")].map(|name| TestSuite {
-            name: name.unwrap_or("unit").to_owned(),
-            package_dir: "/api".into(),
+            name: name.unwrap_or("rpc").to_owned(),
+            package_dir: "/rpc".into(),
             integration_test: name.map(str::to_owned),
             executable: "program".into(),
         });
         let select = |file: &str| -> Vec<&str> {
-            let selected = suites.iter().filter(|suite| is_tested_by(Path::new(file), suite));
+            let selected = suites.iter().filter(|suite| is_tested_by(Path::new("/"), Path::new(file), suite));
             selected.map(|suite| suite.name.as_str()).collect()
         };
-        assert_eq!(select("/api/src/tests/a.rs"), ["unit", "disk", "disk_full"]);
-        assert_eq!(select("/api/tests/disk/main.rs"), ["disk"]);
-        assert_eq!(select("/api/tests/disk_full.rs"), ["disk_full"]);
-        assert_eq!(select("/apiserver/src/lib.rs"), [""; 0]);
+        assert_eq!(select("/rpc/src/tests/a.rs"), ["rpc", "disk", "disk_full"]);
+        assert_eq!(select("/rpc/tests/disk/main.rs"), ["disk"]);
+        assert_eq!(select("/rpc/tests/disk_full.rs"), ["disk_full"]);
+        assert_eq!(select("/proto/xebec/v1/cluster.proto"), ["rpc"]);
+        assert_eq!(select("/rpc-client/src/lib.rs"), [""; 0]);
     }
 }
