@@ -13,6 +13,8 @@ use crate::commands::{WorkspaceDirs, cargo_command, is_root, read_output};
 
 /// This suite runs the demo as its user does, and checks the whole machine for leaks.
 const MACHINE_WIDE_SUITE: &str = "tests/readme";
+/// Makes a test fail that cannot run on this machine.
+const NO_SKIPS_VARIABLE: &str = "XEBEC_TEST_NO_SKIPS";
 
 /// One test program.
 pub(crate) struct TestSuite {
@@ -73,15 +75,19 @@ impl TestSuite {
         } else {
             Command::new(&self.executable)
         };
+        if is_root() {
+            // Root can install whatever a test needs, as `scripts/test.sh` does.
+            command.env(NO_SKIPS_VARIABLE, "1");
+        }
         command.current_dir(&self.package_dir);
         command.env("CARGO_MANIFEST_DIR", &self.package_dir).env("XEBEC_TEST_BINARY", xebec);
         command
     }
 
-    /// Like [`TestSuite::command`], but a test that cannot run on this machine fails.
+    /// Like [`TestSuite::command`], but no test is skipped even without root.
     pub(crate) fn command_without_skips(&self, dirs: &WorkspaceDirs, xebec: &Path) -> Command {
         let mut command = self.command(dirs, xebec);
-        command.env("XEBEC_TEST_NO_SKIPS", "1");
+        command.env(NO_SKIPS_VARIABLE, "1");
         command
     }
 }
