@@ -11,7 +11,9 @@
 #
 # XEBEC_PROFILE=demo builds without optimization.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+# shellcheck source=scripts/lib.sh
+source "$(dirname "$0")/lib.sh"
+cd "$ROOT"
 
 PROFILE=${XEBEC_PROFILE:-release}
 # The workspace's release profile keeps the symbols, because xtask ships those of the server in a file of their own.
@@ -26,11 +28,6 @@ declare -A PLATFORMS=(
     [aarch64-apple-darwin]=macos-arm64
     [x86_64-pc-windows-gnu]=windows-amd64
 )
-
-die() {
-    echo "error: $*" >&2
-    exit 1
-}
 
 # require PROGRAM PACKAGE
 require() { command -v "$1" >/dev/null || die "$1 is missing: install $2"; }
