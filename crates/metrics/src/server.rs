@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::ready;
 use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,11 +45,15 @@ pub fn spawn(
 pub type Responder = Arc<dyn Fn(&str, IpAddr) -> Response<String> + Send + Sync>;
 
 /// Serves a port without TLS. Returns only if the port is busy.
-pub async fn listen(address: SocketAddr, respond: Responder) {
-    match TcpListener::bind(address).await {
-        Ok(listener) => serve(listener, respond).await,
-        Err(error) => tracing::warn!(%address, %error, "cannot listen: free the port, and delete this pod"),
-    }
+pub fn listen(address: SocketAddr, respond: Responder) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+    Box::pin(async move {
+        match TcpListener::bind(address).await {
+            Ok(listener) => serve(listener, respond).await,
+            Err(error) => {
+                tracing::warn!(%address, %error, "cannot listen: free the port, and delete this pod")
+            }
+        }
+    })
 }
 
 async fn serve(listener: TcpListener, respond: Responder) {

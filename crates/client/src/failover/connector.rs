@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 #[cfg(target_os = "linux")]
 use nix::sys::socket::{setsockopt, sockopt};
@@ -37,16 +38,20 @@ trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
 /// Connects, and returns when the connection is established. Without a limit, only [`PING_TIMEOUT`] ends it.
-pub(super) async fn connect(
-    server: &Server,
-    program: &str,
+///
+/// Without the box, every crate that makes a request would compile the HTTP/2 client again.
+pub(super) fn connect<'a>(
+    server: &'a Server,
+    program: &'a str,
     tls: Arc<ClientConfig>,
     limit: Option<Arc<SilenceLimit>>,
-) -> Result<Channel, Error> {
-    let endpoint = endpoint(server)?.user_agent(format!("{program}/{}", env!("CARGO_PKG_VERSION")))?;
-    let server = server.clone();
-    let connector = service_fn(move |_| connect_stream(server.clone(), tls.clone(), limit.clone()));
-    endpoint.connect_with_connector(connector).await
+) -> BoxFuture<'a, Result<Channel, Error>> {
+    Box::pin(async move {
+        let endpoint = endpoint(server)?.user_agent(format!("{program}/{}", env!("CARGO_PKG_VERSION")))?;
+        let server = server.clone();
+        let connector = service_fn(move |_| connect_stream(server.clone(), tls.clone(), limit.clone()));
+        endpoint.connect_with_connector(connector).await
+    })
 }
 
 fn endpoint(server: &Server) -> Result<Endpoint, Error> {

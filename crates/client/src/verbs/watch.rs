@@ -2,6 +2,7 @@
 //! with its connection. To miss nothing, open another one at the last revision, or use a
 //! [`crate::Cache`].
 
+use futures::future::BoxFuture;
 use tonic::{Request, Streaming};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
@@ -71,13 +72,20 @@ impl Client {
             allow_bookmarks: true,
             timeout_seconds: params.timeout_seconds,
         };
-        let open = |channel, _| {
-            // The timeout of an attempt covers the response headers, not the stream.
-            let request = Request::new(message.clone());
-            async move { Ok(resources(channel).watch(request).await?.into_inner()) }
-        };
-        let (events, connection) = self.call_with_connection(RetryPolicy::Always, open).await?;
-        Ok(WatchStream { events, connection, client: self.clone() })
+        self.open_watch(message).await
+    }
+
+    /// Boxed, so that it is not compiled again for each type of cache.
+    fn open_watch(&self, message: WatchRequest) -> BoxFuture<'_, Result<WatchStream, ApiError>> {
+        Box::pin(async move {
+            let open = |channel, _| {
+                // The timeout of an attempt covers the response headers, not the stream.
+                let request = Request::new(message.clone());
+                async move { Ok(resources(channel).watch(request).await?.into_inner()) }
+            };
+            let (events, connection) = self.call_with_connection(RetryPolicy::Always, open).await?;
+            Ok(WatchStream { events, connection, client: self.clone() })
+        })
     }
 }
 
