@@ -5,10 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::architecture::Architecture;
-use crate::commands::run_checked;
+use crate::commands::{read_output, run_checked};
 
 /// The name has the version, so that an upgraded binary does not take the old symbols for its own.
 pub(crate) fn symbols_path(binary: &Path) -> Result<PathBuf> {
@@ -17,6 +17,12 @@ pub(crate) fn symbols_path(binary: &Path) -> Result<PathBuf> {
 
 /// Moves the symbols of a binary to its [`symbols_path`].
 pub(crate) fn split_off_symbols(binary: &Path) -> Result<()> {
+    let sections = read_output(Command::new("readelf").arg("--section-headers").arg(binary))?;
+    ensure!(
+        sections.contains(".symtab"),
+        "{} has no symbols: build it with strip = \"none\"",
+        binary.display()
+    );
     let objcopy = Architecture::of_binary(binary)?.objcopy();
     let symbols = symbols_path(binary)?;
     let stripped = binary.with_extension("stripped");
@@ -48,6 +54,7 @@ mod tests {
         };
 
         split_off_symbols(&binary).expect("split");
+        split_off_symbols(&binary).expect_err("no symbols are left");
         assert!(has_names());
         fs::remove_file(symbols_path(&binary).expect("a path")).expect("removed");
         assert!(!has_names());
