@@ -463,14 +463,6 @@ impl<M: Deref<Target = Masters>> Drop for LogsOnPanic<M> {
     }
 }
 
-/// Returns the names of the voters in the output of `xctl cluster status`.
-#[must_use]
-pub fn voters(status: &Value) -> Vec<String> {
-    let masters = status["masters"].as_array().into_iter().flatten();
-    let voters = masters.filter(|master| master["voter"] == true);
-    voters.map(|master| master["name"].as_str().unwrap_or_default().to_owned()).collect()
-}
-
 /// Picks a /29 of 127.0.0.0/8 from the process ID and a counter. Returns a function from a master's
 /// number to its address.
 fn unique_loopback_addresses() -> impl Fn(u8) -> String {

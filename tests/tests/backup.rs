@@ -8,7 +8,7 @@ use anyhow::ensure;
 use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_tests::child_process::expect_success;
-use xebec_tests::masters::{Masters, voters};
+use xebec_tests::masters::Masters;
 use xebec_tests::permissions::{permission_bits, write_private};
 use xebec_tests::s3_server::S3Server;
 use xebec_tests::terminal::Terminal;
@@ -304,13 +304,14 @@ fn expect_refused_start(masters: &mut Masters, name: &str, message: &str) {
 
 fn join_with_empty_folders(masters: &mut Masters, founder: &str) {
     let xctl = masters.xctl_for(founder);
+    let reader = xctl.reader();
     for name in masters.names().into_iter().filter(|name| name != founder) {
         let token = xctl.run(&["token", "create", "--master"]).expect("a token is issued");
         write_private(&masters.master_dir(&name).join("token"), &token);
         fs::remove_dir_all(masters.data_dir(&name)).expect("the folder is removed");
         masters.start(&name);
         masters.eventually(&format!("{name} to become a voter"), || {
-            ensure!(voters(&xctl.json(&["cluster", "status"])?).contains(&name));
+            ensure!(reader.voters()?.contains(&name));
             Ok(())
         });
     }

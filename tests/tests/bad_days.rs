@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use xebec_tests::child_process::{expect_failure, expect_success};
 use xebec_tests::folder_content::read_files;
-use xebec_tests::masters::{Masters, voters};
+use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;
 use xebec_tests::programs;
 use xebec_tests::skips::skip;
@@ -201,7 +201,7 @@ fn last_master_goes_on_alone() {
     masters.start("m3");
     writer.write(&masters);
     writer.assert_all_on(&masters, "m3");
-    assert_eq!(voters(&masters.xctl().json(&["cluster", "status"]).expect("served")), ["m3"]);
+    assert_eq!(masters.xctl().reader().voters().expect("served"), ["m3"]);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use serde_json::Value;
 use xebec_tests::child_process::{expect_failure, run_command_line};
 use xebec_tests::curl::curl;
-use xebec_tests::masters::{Masters, voters};
+use xebec_tests::masters::Masters;
 use xebec_tests::xctl::Xctl;
 use xebec_tests::{programs, suite, test_cases};
 
@@ -207,12 +207,15 @@ fn wait_for_members(masters: &Masters, names: &[&str]) {
 fn check_members(masters: &Masters, name: &str, names: &[&str]) -> Result<()> {
     let xctl = masters.xctl_for(name);
     let status = xctl.json(&["cluster", "status"])?;
-    ensure!(voters(&status) == names && status["masters"][names.len()].is_null(), "{status}");
+    ensure!(status["masters"][names.len()].is_null(), "{status}");
+    ensure!(names.iter().any(|name| status["leader"] == *name), "{status}");
     let kubeconfig: Value = serde_json::from_slice(&fs::read(masters.local_kubeconfig(name))?)?;
     let servers = kubeconfig["clusters"].to_string();
     ensure!(servers.matches("https://").count() == names.len(), "{servers}");
     for (index, member) in names.iter().enumerate() {
-        ensure!(status["masters"][index]["peerAddress"] == masters.peer_address(member), "{status}");
+        let entry = &status["masters"][index];
+        ensure!(entry["name"] == *member && entry["voter"] == true, "{status}");
+        ensure!(entry["peerAddress"] == masters.peer_address(member), "{status}");
         ensure!(servers.contains(&masters.client_address(member)), "{servers}");
     }
     xctl.run(&["get", "namespaces"]).map(drop)

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use anyhow::ensure;
 use serde_json::Value;
 use xebec_tests::child_process::expect_failure;
-use xebec_tests::masters::{Masters, voters};
+use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;
 use xebec_tests::{suite, test_cases};
 
@@ -252,9 +252,10 @@ fn run_suggested_commands(masters: &Masters, name: &str, message: &str) {
 /// Starts a master and waits until it is a voter and has the `written` ConfigMaps.
 fn start_and_wait_for_rejoin(masters: &mut Masters, name: &str, written: &[&str]) {
     masters.start(name);
+    let reader = masters.xctl_for(name).reader();
     masters.eventually(&format!("{name} to be a voter again"), || {
-        let status = masters.xctl_for(name).json(&["cluster", "status"])?;
-        ensure!(voters(&status) == MASTER_NAMES, "the voters are {:?}", voters(&status));
+        let voters = reader.voters()?;
+        ensure!(voters == MASTER_NAMES, "the voters are {voters:?}");
         check_has_markers(masters, name, written)
     });
 }

@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IteratorRandom as _, SliceRandom as _};
 use xebec_tests::child_process::{KillOnDrop, expect_success};
 use xebec_tests::folder_content::read_files;
-use xebec_tests::masters::{Masters, voters};
+use xebec_tests::masters::Masters;
 use xebec_tests::programs;
 
 use crate::history_round::HistoryRound;
@@ -198,9 +198,10 @@ impl<'a> FaultInjection<'a> {
         let name = self.victims[0].clone();
         self.masters.kill(&name);
         let xctl = self.masters.xctl_for(&self.bystander);
+        let reader = xctl.reader();
         self.masters.eventually("the removal", || {
             let removal = xctl.run(&["cluster", "remove-master", &name]);
-            ensure!(!voters(&xctl.json(&["cluster", "status"])?).contains(&name), "{removal:?}");
+            ensure!(!reader.voters()?.contains(&name), "{removal:?}");
             Ok(())
         });
         self.let_clients_run();
@@ -236,10 +237,11 @@ impl<'a> FaultInjection<'a> {
     fn wait_for_health(&mut self) {
         let names = self.masters.names();
         let xctl = self.masters.xctl();
+        let reader = xctl.reader();
         let each: Vec<_> = names.iter().map(|name| self.masters.xctl_for(name)).collect();
         self.masters.supervise_until("the cluster to heal", || {
+            ensure!(reader.voters()?.len() == names.len(), "a voter is missing");
             xctl.run(&["cluster", "status"])?;
-            ensure!(voters(&xctl.json(&["cluster", "status"])?).len() == names.len(), "a voter is missing");
             each.iter().try_for_each(|xctl| xctl.run(&["get", "namespace", "default"]).map(drop))
         });
     }
