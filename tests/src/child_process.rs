@@ -19,7 +19,9 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 #[must_use]
 pub fn expect_failure(command: &mut Command) -> String {
     let stderr = NamedTempFile::new().expect("the file is created");
-    let read_stderr = || fs::read_to_string(stderr.path()).expect("the output is UTF-8");
+    // A running program may be in the middle of a character.
+    let read_stderr =
+        || String::from_utf8_lossy(&fs::read(stderr.path()).expect("the file is readable")).into_owned();
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr.reopen().expect("the file opens"));
     let mut child = KillOnDrop(command.spawn().expect("the program starts"));
     let status = eventually("the program to exit", TIMEOUT, || {
