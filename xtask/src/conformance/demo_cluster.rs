@@ -1,9 +1,10 @@
 //! The cluster of a conformance run: the demo, with the images of the suite.
 
+use std::env;
+use std::fs::{self, File};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::{env, fs};
 
 use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
@@ -67,7 +68,12 @@ impl<'a> DemoCluster<'a> {
 
         let mut up = Command::new(settings.scripts.join("up.sh"));
         up.env("XEBEC_BIN", &settings.binary).env("XEBEC_DEMO_NODES", node_count.to_string());
+        // Each node unpacks all images before it is Ready. If all clusters did so at once, up.sh would give up.
+        let boot_lock = File::open(&settings.images)?;
+        boot_lock.lock()?;
         run_checked(up.stdout(Stdio::null()))?;
+        drop(boot_lock);
+
         for (zone, nodes) in zones {
             let mut xctl = Command::new(&settings.binary);
             xctl.args(["ctl", "--kubeconfig"]).arg(cluster.kubeconfig()).stdout(Stdio::null());
