@@ -236,20 +236,23 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
     let victim = *pids_with_command_line(b"/guestbook\0").first().expect("a guestbook runs");
     let done = AtomicBool::new(false);
     let start = Instant::now();
-    let send_requests = |node: &'static str| {
+    let answered_by_node = NODE_ADDRESSES.map(|node| (node, AtomicU32::new(0)));
+    let send_requests = |node: &str, answered: &AtomicU32| {
         let mut failed = Vec::new();
-        let mut answered = 0_u32;
         while !done.load(Ordering::Relaxed) {
-            match request(node, 30080, "/entries") {
-                Ok(response) if response.starts_with("HTTP/1.1 200") => answered += 1,
-                _ => failed.push(start.elapsed()),
+            if request(node, 30080, "/entries").is_ok_and(|response| response.starts_with("HTTP/1.1 200")) {
+                answered.fetch_add(1, Ordering::Relaxed);
+            } else {
+                failed.push(start.elapsed());
             }
         }
-        (failed, answered)
+        failed
     };
     thread::scope(|scope| {
         let stop = StopOnDrop(&done);
-        let clients = NODE_ADDRESSES.map(|node| scope.spawn(move || send_requests(node)));
+        let clients = answered_by_node
+            .each_ref()
+            .map(|(node, answered)| scope.spawn(move || send_requests(node, answered)));
         kill(Pid::from_raw(victim), Signal::SIGKILL).expect("the process is killed");
         let killed = start.elapsed();
         eventually("the container to restart", TIMEOUT, || {
@@ -261,10 +264,15 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
             ensure!(deployment["status"]["readyReplicas"] == 2, "{:#}", deployment["status"]);
             Ok(())
         });
+        for (node, answered) in &answered_by_node {
+            eventually(&format!("enough load through {node}"), TIMEOUT, || {
+                ensure!(answered.load(Ordering::Relaxed) > 10, "{answered:?} requests");
+                Ok(())
+            });
+        }
         drop(stop);
         for client in clients {
-            let (failed, answered) = client.join().expect("the thread does not panic");
-            assert!(answered > 10, "too little load: {answered} requests");
+            let failed = client.join().expect("the thread does not panic");
             let late = failed.iter().filter(|at| **at > killed + Duration::from_secs(3)).count();
             assert!(late == 0 && failed.len() < 20, "killed at {killed:?}, requests failed at {failed:?}");
         }
@@ -272,7 +280,12 @@ fn killed_pod_fails_requests_only_briefly(demo: &Demo) {
 }
 
 /// Sends requests over new and keep-alive connections through both nodes while all pods are replaced.
+/// A busy machine sends fewer requests during one rollout, so rollouts repeat until there were enough.
 fn rolling_update_loses_no_request(demo: &Demo) {
+    const MIN_REQUESTS: u32 = 500;
+    const MIN_ROLLOUTS: u32 = 2;
+    const MAX_ROLLOUTS: u32 = 20;
+
     let done = AtomicBool::new(false);
     let answered = AtomicU32::new(0);
     let send_requests = |node: &'static str, keep_alive: bool| {
@@ -296,7 +309,7 @@ fn rolling_update_loses_no_request(demo: &Demo) {
             .flat_map(|node| [(node, false), (node, false), (node, true)])
             .map(|(node, keep_alive)| scope.spawn(move || send_requests(node, keep_alive)))
             .collect();
-        for _ in 0..2 {
+        for rollout in 1..=MAX_ROLLOUTS {
             demo.xctl(&["rollout", "restart", "deployment/guestbook"]).expect("the restart succeeds");
             demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"])
                 .expect("the rollout completes");
@@ -306,6 +319,9 @@ fn rolling_update_loses_no_request(demo: &Demo) {
                 ensure!(count == 2, "{count} pods");
                 Ok(())
             });
+            if rollout >= MIN_ROLLOUTS && answered.load(Ordering::Relaxed) > MIN_REQUESTS {
+                break;
+            }
         }
         drop(stop);
         for client in clients {
@@ -313,7 +329,7 @@ fn rolling_update_loses_no_request(demo: &Demo) {
         }
     });
     let answered = answered.into_inner();
-    assert!(answered > 500, "too little load: {answered} requests");
+    assert!(answered > MIN_REQUESTS, "too little load: {answered} requests");
 }
 
 fn services_and_their_pods_can_be_deleted(demo: &Demo) {
