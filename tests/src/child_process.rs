@@ -1,6 +1,8 @@
 //! Runs child processes that must succeed or must fail, and kills those that a test abandons.
 
+use std::fmt::{self, Display};
 use std::fs;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -19,20 +21,23 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 #[must_use]
 pub fn expect_failure(command: &mut Command) -> String {
     let stderr = NamedTempFile::new().expect("the file is created");
-    // A running program may be in the middle of a character.
-    let read_stderr =
-        || String::from_utf8_lossy(&fs::read(stderr.path()).expect("the file is readable")).into_owned();
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr.reopen().expect("the file opens"));
     let mut child = KillOnDrop(command.spawn().expect("the program starts"));
     let status = eventually("the program to exit", TIMEOUT, || {
-        child
-            .0
-            .try_wait()?
-            .with_context(|| format!("it is still running, and has written:\n{}", read_stderr()))
+        child.0.try_wait()?.with_context(|| still_running(stderr.path().to_owned()))
     });
-    let message = read_stderr();
+    let message = fs::read_to_string(stderr.path()).expect("the program wrote UTF-8");
     assert!(!status.success(), "the program succeeded unexpectedly: {message}");
     message
+}
+
+/// The error of a wait for a program. It reads the program's output only if it is printed.
+fn still_running(stderr: PathBuf) -> impl Display {
+    fmt::from_fn(move |formatter| {
+        let output = fs::read(&stderr).expect("the file is readable");
+        // A running program may be in the middle of a character.
+        write!(formatter, "it is still running, and has written:\n{}", String::from_utf8_lossy(&output))
+    })
 }
 
 /// Runs a program that must succeed and returns its stdout.
