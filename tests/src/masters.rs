@@ -137,10 +137,15 @@ impl Masters {
             self.write_token(&name);
         }
         self.start(&name);
-        let reader = self.xctl().reader();
+        self.wait_for_voter(&self.xctl(), &name);
+    }
+
+    /// Waits until the master that `xctl` reaches counts `name` among the voters.
+    pub fn wait_for_voter(&self, xctl: &Xctl, name: &str) {
+        let reader = xctl.reader();
         self.eventually(&format!("{name} to become a voter"), || {
             let voters = reader.voters()?;
-            ensure!(voters.contains(&name), "the voters are {voters:?}");
+            ensure!(voters.iter().any(|voter| voter == name), "the voters are {voters:?}");
             Ok(())
         });
     }

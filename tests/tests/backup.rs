@@ -304,16 +304,12 @@ fn expect_refused_start(masters: &mut Masters, name: &str, message: &str) {
 
 fn join_with_empty_folders(masters: &mut Masters, founder: &str) {
     let xctl = masters.xctl_for(founder);
-    let reader = xctl.reader();
     for name in masters.names().into_iter().filter(|name| name != founder) {
         let token = xctl.run(&["token", "create", "--master"]).expect("a token is issued");
         write_private(&masters.master_dir(&name).join("token"), &token);
         fs::remove_dir_all(masters.data_dir(&name)).expect("the folder is removed");
         masters.start(&name);
-        masters.eventually(&format!("{name} to become a voter"), || {
-            ensure!(reader.voters()?.contains(&name));
-            Ok(())
-        });
+        masters.wait_for_voter(&xctl, &name);
     }
 }
 
