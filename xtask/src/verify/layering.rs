@@ -35,6 +35,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("metrics", &[]),
     ("netlink", &[]),
     ("nss", &[]),
+    ("shares", &[]),
     ("announcer", &["netlink"]),
     ("backup", &["history", "state"]),
     ("package", &["rpc"]),
