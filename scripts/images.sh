@@ -5,11 +5,12 @@
 IMAGES=$DEMO_DIR/images
 
 make_images() {
-    mkdir -p "$IMAGES"
     image guestbook "$GUESTBOOK" guestbook_root --entrypoint /guestbook
     image redis "$(command -v redis-server)" redis_root --entrypoint /usr/bin/redis-server
-    image busybox /bin/busybox busybox_root --entrypoint /bin/sh
+    make_busybox_image
 }
+
+make_busybox_image() { image busybox /bin/busybox busybox_root --entrypoint /bin/sh; }
 
 # image NAME SOURCE ROOT_FUNCTION PACK_OPTIONS…
 image() {
@@ -19,7 +20,7 @@ image() {
     local root
     root=$(mktemp -d)
     "$fill" "$root" "$source"
-    mkdir -p "$root/etc" "$root/tmp"
+    mkdir -p "$IMAGES" "$root/etc" "$root/tmp"
     chmod 1777 "$root/tmp"
     printf 'root:x:0:0:root:/root:/bin/sh\n' >"$root/etc/passwd"
     "$XEBEC" image pack "$root" --name "xebec.local/$name:1" "$@" --output "$archive.part" >/dev/null

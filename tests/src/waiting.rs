@@ -13,18 +13,26 @@ const MAX_PAUSE: Duration = Duration::from_millis(300);
 ///
 /// # Panics
 /// With the last error of `probe`, after `timeout`.
-pub fn eventually<T>(
+pub fn eventually<T>(description: &str, timeout: Duration, probe: impl FnMut() -> anyhow::Result<T>) -> T {
+    try_eventually(description, timeout, probe).unwrap_or_else(|error| panic!("{error:#}"))
+}
+
+/// Like [`eventually`], for a test that goes on after a failure.
+///
+/// # Errors
+/// With the last error of `probe`, after `timeout`.
+pub fn try_eventually<T>(
     description: &str,
     timeout: Duration,
     mut probe: impl FnMut() -> anyhow::Result<T>,
-) -> T {
+) -> anyhow::Result<T> {
     let start = Instant::now();
     loop {
         let probe_start = Instant::now();
         match probe() {
-            Ok(value) => return value,
+            Ok(value) => return Ok(value),
             Err(error) if start.elapsed() > timeout => {
-                panic!("gave up after {timeout:?} waiting for {description}: {error:#}")
+                return Err(error.context(format!("gave up after {timeout:?} waiting for {description}")));
             }
             Err(_) => {
                 thread::park_timeout((PAUSE_FACTOR * probe_start.elapsed()).clamp(MIN_PAUSE, MAX_PAUSE))
