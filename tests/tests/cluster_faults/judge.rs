@@ -1,0 +1,174 @@
+//! Finds the broken promises in what was observed. It does no I/O.
+
+use crate::containers::{RunningContainer, Workload};
+use crate::host::{HostName, MASTERS, NODES};
+use crate::impairment::Impairment;
+use crate::observer::Observation;
+use crate::requests::{ClusterService, ServiceRequest};
+
+/// For how many rounds in a row a Service may fail although it has a reachable pod.
+const MAX_OUTAGE_ROUNDS: usize = 15;
+/// For how many rounds a node may go on removing pods after it has returned.
+const AFTERMATH_ROUNDS: usize = 30;
+
+/// No confirmed row is lost, and the database never starts on an empty folder again.
+pub(crate) fn judge_rows(witness: &str) -> Option<String> {
+    let mut confirmed = 0;
+    for line in witness.lines() {
+        let (verb, number) = line.split_once(' ').expect("a line has two words");
+        let rows: u64 = number.parse().expect("the second word is a number");
+        match verb {
+            "found" if rows >= confirmed => {}
+            "confirmed" if rows > confirmed => confirmed = rows,
+            _ => return Some(format!("the database had confirmed {confirmed} rows, and then {line}")),
+        }
+    }
+    None
+}
+
+pub(crate) fn judge_observations(rounds: &[Observation]) -> Vec<String> {
+    let mut violations = find_lost_pods(rounds);
+    violations.extend(rounds.iter().find_map(find_twins));
+    violations.extend(
+        rounds.iter().find_map(|round| Some(format!("{} {}", round.time, round.intrusions.first()?))),
+    );
+    violations.extend(ServiceRequest::all().filter_map(|request| find_outage(rounds, request)));
+    violations
+}
+
+/// No two pods of one name run.
+fn find_twins(round: &Observation) -> Option<String> {
+    round.shop_containers().find_map(|first| {
+        let second = round
+            .shop_containers()
+            .find(|other| other.pod_name == first.pod_name && other.pid != first.pid)?;
+        Some(format!("{} {} runs on {} and on {}", round.time, first.pod_name, first.node, second.node))
+    })
+}
+
+/// A node that reaches a working majority loses no pod.
+fn find_lost_pods(rounds: &[Observation]) -> Vec<String> {
+    let mut violations = Vec::new();
+    for index in 1..rounds.len() {
+        let recent = &rounds[index.saturating_sub(AFTERMATH_ROUNDS)..=index];
+        let later = &rounds[index..];
+        for container in rounds[index - 1].shop_containers() {
+            if later.iter().any(|round| round.runs(container)) {
+                continue;
+            }
+            let is_restarted =
+                later.iter().flat_map(|round| &round.containers).any(|next| next.shim == container.shim);
+            // A full disk excuses an eviction, but no failed probe.
+            let is_evicted =
+                !is_restarted && recent.iter().any(|round| round.has(Impairment::FullDisk(container.node)));
+            if !is_evicted && !recent.iter().any(|round| round.endangers(container)) {
+                let fate = if is_restarted { "restarts" } else { "loses" };
+                violations
+                    .push(format!("{} {} {fate} {}", rounds[index].time, container.node, container.pod_name));
+            }
+        }
+    }
+    violations
+}
+
+/// A Service with a reachable ready pod answers.
+fn find_outage(rounds: &[Observation], request: ServiceRequest) -> Option<String> {
+    let mut failed_rounds = 0;
+    // The pods that no event has touched. A node that is cut off may know no newer ones.
+    let mut untouched: Vec<&RunningContainer> = rounds.first()?.containers.iter().collect();
+    for round in rounds {
+        untouched.retain(|container| {
+            // A system pod that Xebec itself has ended needs a successor.
+            let is_evicted = container.workload.belongs_to_shop() && !round.runs(container);
+            !is_evicted && !round.endangers(container)
+        });
+        match round.failed_requests.get(&request) {
+            Some(error) if round.could_serve(request, &untouched) => {
+                failed_rounds += 1;
+                if failed_rounds > MAX_OUTAGE_ROUNDS {
+                    let ServiceRequest { service, node } = request;
+                    return Some(format!(
+                        "{} {service:?} has failed {failed_rounds} times on {node}: {error}",
+                        round.time
+                    ));
+                }
+            }
+            _ => failed_rounds = 0,
+        }
+    }
+    None
+}
+
+impl Observation {
+    fn shop_containers(&self) -> impl Iterator<Item = &RunningContainer> {
+        self.containers.iter().filter(|container| container.workload.belongs_to_shop())
+    }
+
+    fn runs(&self, container: &RunningContainer) -> bool {
+        self.containers.iter().any(|running| running.pid == container.pid)
+    }
+
+    fn has(&self, impairment: Impairment) -> bool {
+        self.impairments.contains(&impairment)
+    }
+
+    /// Whether the host's master or agent works.
+    fn is_up(&self, host: HostName) -> bool {
+        !self.has(Impairment::Stopped(host))
+            && !self.has(Impairment::Frozen(host))
+            && !self.has(Impairment::PoweredOff(host))
+    }
+
+    fn are_linked(&self, one: HostName, other: HostName) -> bool {
+        !self.has(Impairment::CutLink { from: one, to: other })
+            && !self.has(Impairment::CutLink { from: other, to: one })
+    }
+
+    /// Whether the node's agent reaches two masters that work together.
+    fn reaches_majority(&self, node: HostName) -> bool {
+        let reaches = |master| self.is_up(master) && self.are_linked(node, master);
+        let has_partner = |master: HostName| {
+            master.other_masters().any(|other| reaches(other) && self.are_linked(master, other))
+        };
+        self.is_up(node) && MASTERS.into_iter().any(|master| reaches(master) && has_partner(master))
+    }
+
+    /// Whether the masters may give the node up. An outage of their own is no reason for that.
+    fn is_lost(&self, node: HostName) -> bool {
+        let is_intact = self.is_up(node) && MASTERS.into_iter().all(|master| self.are_linked(node, master));
+        !is_intact && !self.reaches_majority(node)
+    }
+
+    /// Whether an impairment is a reason for the container to end.
+    fn endangers(&self, container: &RunningContainer) -> bool {
+        let hits_container = |impairment: &Impairment| match impairment {
+            Impairment::KilledPod { workload, node } | Impairment::FrozenPod { workload, node } => {
+                *workload == container.workload && *node == container.node
+            }
+            Impairment::Deleted(workload) => *workload == container.workload,
+            Impairment::RolledBack { known_containers } => !known_containers.contains(&container.pid),
+            _ => false,
+        };
+        self.is_lost(container.node) || self.impairments.iter().any(hits_container)
+    }
+
+    /// Whether the request has a way to one of these pods.
+    fn could_serve(&self, request: ServiceRequest, pods: &[&RunningContainer]) -> bool {
+        let node = request.node;
+        let workload = Workload::Proxy;
+        let runs_proxy = self.containers.iter().any(|pod| pod.workload == workload && pod.node == node);
+        let has_proxy = !self.has(Impairment::FrozenPod { workload, node })
+            && (runs_proxy || self.reaches_majority(node));
+        let hosts = |node, workload| pods.iter().any(|pod| pod.workload == workload && pod.node == node);
+        let reaches =
+            |from, workload| NODES.into_iter().any(|to| hosts(to, workload) && self.are_linked(from, to));
+        has_proxy
+            && match request.service {
+                ClusterService::Web => reaches(node, Workload::Web),
+                ClusterService::Dns => reaches(node, Workload::Dns),
+                ClusterService::Ingress => NODES.into_iter().any(|via| {
+                    hosts(via, Workload::Ingress) && self.are_linked(node, via) && reaches(via, Workload::Web)
+                }),
+            }
+    }
+}

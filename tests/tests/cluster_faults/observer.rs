@@ -1,0 +1,78 @@
+//! Records what users see, in rounds of about a second. Rounds are the clock of a run: a slow machine stretches the
+//! faults and the judge's patience alike.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Condvar, Mutex};
+use std::thread;
+
+use crate::cluster::FaultCluster;
+use crate::containers::{RunningContainer, Workload};
+use crate::impairment::Impairment;
+use crate::requests::{self, ServiceRequest};
+use crate::time_of_day;
+
+/// What one round has seen.
+pub(crate) struct Observation {
+    pub(crate) time: String,
+    pub(crate) containers: Vec<RunningContainer>,
+    pub(crate) failed_requests: BTreeMap<ServiceRequest, anyhow::Error>,
+    /// Describes each forbidden connection that has passed.
+    pub(crate) intrusions: Vec<String>,
+    pub(crate) impairments: Vec<Impairment>,
+}
+
+#[derive(Default)]
+pub(crate) struct ClusterObserver {
+    observations: Mutex<Vec<Observation>>,
+    round_ended: Condvar,
+}
+
+impl ClusterObserver {
+    pub(crate) fn run(&self, cluster: &FaultCluster, is_over: &AtomicBool) {
+        while !is_over.load(Ordering::Relaxed) {
+            let observation = observe(cluster);
+            self.observations.lock().expect("lock is not poisoned").push(observation);
+            self.round_ended.notify_all();
+        }
+    }
+
+    pub(crate) fn wait_for_rounds(&self, rounds: usize) {
+        let observations = self.observations.lock().expect("lock is not poisoned");
+        let wanted = observations.len() + rounds;
+        drop(self.round_ended.wait_while(observations, |observations| observations.len() < wanted));
+    }
+
+    pub(crate) fn into_observations(self) -> Vec<Observation> {
+        self.observations.into_inner().expect("lock is not poisoned")
+    }
+}
+
+fn observe(cluster: &FaultCluster) -> Observation {
+    let time = time_of_day();
+    let containers = RunningContainer::list();
+    let mut failed_requests = BTreeMap::new();
+    let mut intrusions = Vec::new();
+    thread::scope(|scope| {
+        let allowed: Vec<_> = ServiceRequest::all()
+            .map(|request| scope.spawn(move || Some((request, request.send().err()?))))
+            .collect();
+        let mut forbidden = Vec::new();
+        for stranger in containers.iter().filter(|container| container.workload == Workload::Stranger) {
+            for address in requests::database_addresses(&containers) {
+                forbidden.push(scope.spawn(move || {
+                    requests::call_database(stranger, address).ok()?;
+                    Some(format!(
+                        "{} on {} reaches the database at {address}",
+                        stranger.pod_name, stranger.node
+                    ))
+                }));
+            }
+        }
+        // Paces the rounds in which every request ends early.
+        scope.spawn(|| thread::park_timeout(requests::TIMEOUT));
+        failed_requests.extend(allowed.into_iter().filter_map(|thread| thread.join().expect("no panic")));
+        intrusions.extend(forbidden.into_iter().filter_map(|thread| thread.join().expect("no panic")));
+    });
+    Observation { time, containers, failed_requests, intrusions, impairments: cluster.impairments.observe() }
+}
