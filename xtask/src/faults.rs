@@ -1,29 +1,68 @@
 //! `cargo xtask faults` and `cargo xtask simulate`: the seeded tests of CI, with many more seeds.
 
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use crate::commands::{WorkspaceDirs, cargo_command, named_or_release_binary, run_checked};
 use crate::release_check::previous_release;
 use crate::result_journal::ResultJournal;
-use crate::side_by_side::run_side_by_side;
+use crate::side_by_side::{default_cluster_count, run_side_by_side};
 use crate::suites::{SuiteOutcome, TestSuite};
 
 /// Arguments of `faults`.
 #[derive(Args)]
 pub(crate) struct FaultsArgs {
-    /// The first seed. An even one has three masters, and an odd one five.
+    /// What to run under faults. By default, both.
+    subjects: Vec<FaultSubject>,
+    /// The first seed.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// The number of seeds. Each has twelve faults, and a history for each.
+    /// The number of seeds.
     #[arg(long, default_value_t = 2)]
     seeds: u64,
     /// A binary to use instead of a release build.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum FaultSubject {
+    /// Three masters for an even seed, and five for an odd one, under twelve faults in turn.
+    Masters,
+    /// Three masters, three nodes and an application under two overlapping events.
+    Cluster,
+}
+
+/// How the seeds of a subject run.
+struct SeededTest {
+    name: &'static str,
+    suite: &'static str,
+    filter: &'static str,
+    at_once: NonZeroUsize,
+}
+
+impl FaultSubject {
+    fn test(self) -> Result<SeededTest> {
+        Ok(match self {
+            Self::Masters => SeededTest {
+                name: "masters",
+                suite: "history",
+                filter: "histories_are_linearizable",
+                // These clusters are under load, so each gets a core.
+                at_once: thread::available_parallelism()?,
+            },
+            Self::Cluster => SeededTest {
+                name: "cluster",
+                suite: "cluster_faults",
+                filter: "users_lose_nothing",
+                at_once: default_cluster_count(),
+            },
+        })
+    }
 }
 
 /// Arguments of `simulate`.
@@ -41,35 +80,41 @@ pub(crate) fn run(args: FaultsArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?;
     let seeds: Vec<u64> = (args.seed..).take(usize::try_from(args.seeds)?).collect();
-    run_schedules(&dirs, &binary, &seeds, &ResultJournal::default())
+    let mut outcome = Ok(());
+    for subject in if args.subjects.is_empty() { FaultSubject::value_variants() } else { &args.subjects } {
+        outcome = outcome.and(run_schedules(&dirs, &binary, *subject, &seeds, &ResultJournal::default()));
+    }
+    outcome
 }
 
-/// Each cluster begins on the last release, and is upgraded to `binary` under load.
+/// An upgrade goes from the last release to `binary`.
 pub(crate) fn run_schedules(
     dirs: &WorkspaceDirs,
     binary: &Path,
+    subject: FaultSubject,
     seeds: &[u64],
     journal: &ResultJournal,
 ) -> Result<()> {
     let previous = previous_release(dirs)?;
-    let suite = TestSuite::build_integration_test("history")?;
+    let SeededTest { name, suite, filter, at_once } = subject.test()?;
+    let suite = TestSuite::build_integration_test(suite)?;
     let run_seed = |seed: u64| {
         let mut test = suite.command_without_skips(dirs, binary);
-        test.arg("histories_are_linearizable");
+        test.arg(filter);
         test.env("XEBEC_FAULTS_SEED", seed.to_string()).env("XEBEC_FAULTS_FIRST_BINARY", &previous);
-        let outcome = SuiteOutcome::from_run(&mut test, &dirs.target.join(format!("faults/{seed}.log")))?;
+        let outcome =
+            SuiteOutcome::from_run(&mut test, &dirs.target.join(format!("faults/{name}-{seed}.log")))?;
         ensure!(outcome.has_passed, "{}", outcome.output);
-        println!("faults: seed {seed}: ok ({:.1} s)", outcome.wall_time.as_secs_f32());
+        println!("faults: {name}, seed {seed}: ok ({:.1} s)", outcome.wall_time.as_secs_f32());
         Ok(())
     };
-    // These clusters are under load, so each gets a core.
-    let failures = run_side_by_side(seeds, thread::available_parallelism()?, |&seed| {
-        let error = journal.resume(&format!("seed {seed}"), || run_seed(seed)).err()?;
-        println!("faults: seed {seed}: FAILED\n{error:#}");
+    let failures = run_side_by_side(seeds, at_once, |&seed| {
+        let error = journal.resume(&format!("{name}, seed {seed}"), || run_seed(seed)).err()?;
+        println!("faults: {name}, seed {seed}: FAILED\n{error:#}");
         Some(seed)
     });
     let failed: Vec<u64> = failures.into_iter().flatten().collect();
-    ensure!(failed.is_empty(), "the seeds {failed:?} failed");
+    ensure!(failed.is_empty(), "the seeds {failed:?} of the {name} failed");
     Ok(())
 }
 

@@ -36,7 +36,7 @@ enum Task {
     Verify,
     /// Check the release binary: its tests, the released data, conformance and the host test. Needs root.
     ReleaseCheck(release_check::ReleaseCheckArgs),
-    /// Run real masters under faults, and judge their histories. Needs root, `go`, `nft` and `strace`.
+    /// Run real masters and whole clusters under faults, and judge them. Needs root, `go`, `nft` and `strace`.
     Faults(faults::FaultsArgs),
     /// Run the deterministic simulation of Raft, the log and the state.
     Simulate(faults::SimulateArgs),

@@ -14,6 +14,7 @@ pub(crate) use self::released_data::previous_release;
 use crate::checklist::Checklist;
 use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
 use crate::conformance::ConformanceArgs;
+use crate::faults::FaultSubject;
 use crate::result_journal::ResultJournal;
 use crate::suites::TestSuite;
 use crate::{conformance, faults, package};
@@ -37,7 +38,7 @@ enum CheckPart {
     Binary,
     /// Open the data of every release.
     ReleasedData,
-    /// Run many rounds of power losses, and four schedules of `faults`.
+    /// Run many rounds of power losses, and some seeds of `faults`.
     Faults,
     /// Run Kubernetes' conformance suite.
     Conformance,
@@ -73,7 +74,10 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         CheckPart::ReleasedData => released_data::check(dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
-            power_losses.and(faults::run_schedules(dirs, binary, &[0, 1, 2, 3], journal))
+            let run_seeds = |subject, count| {
+                faults::run_schedules(dirs, binary, subject, &Vec::from_iter(0..count), journal)
+            };
+            power_losses.and(run_seeds(FaultSubject::Masters, 4)).and(run_seeds(FaultSubject::Cluster, 12))
         }
         CheckPart::Conformance => conformance::run(&ConformanceArgs::whole_suite(binary), journal),
         CheckPart::Extended => conformance::run(&ConformanceArgs::extended_suite(binary), journal),
