@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_api::json_tree::JsonTree;
 use xebec_model::admission_review::{self, request, response};
 use xebec_model::{AdmissionReview, Status, status, status_cause, status_details};
 
@@ -72,8 +73,8 @@ impl ReviewVersion {
         is_mutating: bool,
         body: &[u8],
     ) -> Result<WebhookResponse, String> {
-        let review: AdmissionReview =
-            serde_json::from_slice(body).map_err(|error| format!("it is not JSON: {error}"))?;
+        let review = serde_json::from_slice::<AdmissionReview>(body)
+            .map_err(|error| format!("it is not JSON: {error}"))?;
         if admission_review::RESPONSE.find(&review).is_none() {
             return Err("webhook response was absent".into());
         }
@@ -128,9 +129,11 @@ fn decode_patch(review: &AdmissionReview) -> Result<Option<Value>, String> {
     let Some(patch) = find_patch(review) else { return Ok(None) };
     // Go's decoder skips the line breaks that some encoders write.
     let json = patch.as_str().and_then(|text| STANDARD.decode(text.replace(['\r', '\n'], "")).ok());
-    let operations: Option<Vec<Value>> = serde_json::from_slice(&json.ok_or("response.patch is not base64")?)
-        .map_err(|error| format!("response.patch is not a JSON patch: {error}"))?;
-    Ok(operations.filter(|operations| !operations.is_empty()).map(Value::Array))
+    let operations =
+        serde_json::from_slice::<Option<Vec<JsonTree>>>(&json.ok_or("response.patch is not base64")?)
+            .map_err(|error| format!("response.patch is not a JSON patch: {error}"))?;
+    let operations: Vec<Value> = operations.into_iter().flatten().map(|operation| operation.0).collect();
+    Ok((!operations.is_empty()).then_some(Value::Array(operations)))
 }
 
 impl WebhookResponse {

@@ -273,7 +273,7 @@ impl ApiError {
     /// Parses the output of [`ApiError::to_status_json`]; `None` for anything else.
     #[must_use]
     pub fn from_status_json(json: &[u8]) -> Option<Self> {
-        let status: Value = serde_json::from_slice(json).ok()?;
+        let status = crate::json_tree::parse(json).ok()?;
         let text = |value: &Value, key: &str| Some(value.get(key)?.as_str()?.to_owned());
         let mut details = status.get("details")?.as_object()?.clone();
         let causes = match details.remove("causes") {

@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
+
+use crate::json_tree;
 
 /// The maximum size of all annotation keys and values together, in bytes.
 pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
@@ -13,9 +15,15 @@ pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration
 
 /// A Kubernetes object, with cheap accessors for `metadata`. The crate `xebec_model` has the other
 /// fields of each kind. Clones share the map until one of them changes it.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize)]
 #[serde(transparent)]
 pub struct Object(Arc<Map<String, Value>>);
+
+impl<'de> Deserialize<'de> for Object {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        json_tree::deserialize_map(deserializer).map(Self::from_map)
+    }
+}
 
 /// The input is not a JSON object.
 #[derive(Debug, thiserror::Error)]
@@ -35,8 +43,19 @@ impl Object {
     /// The input is not a JSON object.
     pub fn from_json(json: &[u8]) -> Result<Self, ObjectError> {
         // One check of the whole text is faster than one of each string.
-        let map = str::from_utf8(json).map_or_else(|_| serde_json::from_slice(json), serde_json::from_str);
-        map.map(Self::from_map).map_err(ObjectError)
+        str::from_utf8(json)
+            .map_or_else(|_| serde_json::from_slice::<Self>(json), serde_json::from_str::<Self>)
+            .map_err(ObjectError)
+    }
+
+    /// Like [`Object::from_json`], with `null` in place of what cannot be read, such as values that are nested too
+    /// deeply. Input that is no JSON object at all gives an empty object.
+    #[must_use]
+    pub fn from_json_lossy(json: &[u8]) -> Self {
+        Self::from_json(json).unwrap_or_else(|_| match json_tree::salvage(&String::from_utf8_lossy(json)) {
+            Value::Object(map) => Self::from_map(map),
+            _ => Self::default(),
+        })
     }
 
     /// Converts a value that serializes to a map, such as a `json!` literal.

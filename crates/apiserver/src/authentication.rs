@@ -20,9 +20,9 @@ use std::sync::{Arc, OnceLock};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde_json::Value;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::json_tree;
 use xebec_state::State;
 
 use crate::authentication::secret_token::SecretTokenClaims;
@@ -129,7 +129,7 @@ pub(crate) fn bearer_token(header: &str) -> Option<&str> {
 #[allow(clippy::disallowed_methods, reason = "a JWT is no Kubernetes object")]
 fn claimed_issuer(token: &str) -> Option<String> {
     let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    serde_json::from_slice::<Value>(&claims).ok()?.get("iss")?.as_str().map(str::to_owned)
+    json_tree::parse(&claims).ok()?.get("iss")?.as_str().map(str::to_owned)
 }
 
 /// The error for a request that could not be authenticated.

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
+use xebec_api::json_tree;
 
 use crate::merge_schema::TypeCursor;
 
@@ -171,7 +172,9 @@ pub(crate) fn field_step(name: &str) -> String {
 fn canonical_step(step: String) -> Option<String> {
     match step.split_at_checked(2)? {
         ("f:" | "i:", _) => Some(step),
-        (prefix @ ("k:" | "v:"), json) => Some(format!("{prefix}{}", json.parse::<Value>().ok()?)),
+        (prefix @ ("k:" | "v:"), json) => {
+            Some(format!("{prefix}{}", json_tree::parse(json.as_bytes()).ok()?))
+        }
         _ => None,
     }
 }
@@ -182,8 +185,13 @@ pub(crate) fn describe_step(step: &str) -> String {
         ("f:", name) => format!(".{name}"),
         ("v:", json) => format!("[={json}]"),
         ("k:", json) => {
-            let keys: Map<String, Value> = serde_json::from_str(json).unwrap_or_default();
-            let keys: Vec<_> = keys.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let keys = json_tree::parse(json.as_bytes()).unwrap_or_default();
+            let keys: Vec<_> = keys
+                .as_object()
+                .into_iter()
+                .flatten()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect();
             format!("[{}]", keys.join(","))
         }
         (_, index) => format!("[{index}]"),

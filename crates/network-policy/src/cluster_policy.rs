@@ -6,6 +6,7 @@
 use ipnet::IpNet;
 use serde::Deserialize;
 use serde_json::Value;
+use xebec_api::json_tree::JsonTree;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
@@ -27,9 +28,9 @@ struct ClusterPolicy {
 struct PolicySpec {
     tier: String,
     priority: i64,
-    subject: Value,
-    ingress: Vec<Value>,
-    egress: Vec<Value>,
+    subject: JsonTree,
+    ingress: Vec<JsonTree>,
+    egress: Vec<JsonTree>,
 }
 
 #[derive(Default, Deserialize)]
@@ -39,21 +40,21 @@ struct RuleSpec {
     _name: String,
     action: RuleAction,
     #[serde(alias = "from")]
-    to: Vec<Value>,
-    protocols: Vec<Value>,
+    to: Vec<JsonTree>,
+    protocols: Vec<JsonTree>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 enum PeerSpec {
-    Namespaces(Value),
+    Namespaces(JsonTree),
     Pods {
         #[serde(default)]
-        namespace_selector: Value,
+        namespace_selector: JsonTree,
         #[serde(default)]
-        pod_selector: Value,
+        pod_selector: JsonTree,
     },
-    Nodes(Value),
+    Nodes(JsonTree),
     Networks(Vec<String>),
 }
 
@@ -91,7 +92,7 @@ impl NetworkPolicy {
             _ => None,
         };
         let mut has_unknown_parts = subjects.is_none();
-        let mut read_rules = |rules: &[Value]| {
+        let mut read_rules = |rules: &[JsonTree]| {
             if rules.is_empty() || subjects.is_none() {
                 return None;
             }
@@ -138,8 +139,8 @@ fn read_rule(rule: &Value, has_unknown_parts: &mut bool) -> PolicyRule {
     }
 }
 
-fn read_peer(peer: &Value) -> Option<Vec<PeerMatch>> {
-    let selector = match PeerSpec::deserialize(peer).ok()? {
+fn read_peer(peer: &JsonTree) -> Option<Vec<PeerMatch>> {
+    let selector = match PeerSpec::deserialize(&peer.0).ok()? {
         PeerSpec::Namespaces(namespaces) => select_pods(&namespaces, &Value::Null),
         PeerSpec::Pods { namespace_selector, pod_selector } => {
             select_pods(&namespace_selector, &pod_selector)
@@ -164,8 +165,8 @@ fn select_pods(namespaces: &Value, pods: &Value) -> GroupSelector {
     }
 }
 
-fn read_ports(protocol: &Value) -> Option<Vec<PortMatch>> {
-    let (protocol, ports) = match ProtocolSpec::deserialize(protocol).ok()? {
+fn read_ports(protocol: &JsonTree) -> Option<Vec<PortMatch>> {
+    let (protocol, ports) = match ProtocolSpec::deserialize(&protocol.0).ok()? {
         ProtocolSpec::Tcp(ports) => ("TCP", ports),
         ProtocolSpec::Udp(ports) => ("UDP", ports),
         ProtocolSpec::Sctp(ports) => ("SCTP", ports),

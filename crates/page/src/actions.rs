@@ -84,7 +84,7 @@ pub(super) async fn run(
             PageFrame::new(data, route).subject().ok().context("the object is gone")?;
         anyhow::Ok(ViewedObject { session: data.session.in_namespace_of(&object), kind, object })
     };
-    let action = serde_json::from_str(form)?;
+    let action = serde_json::from_str::<PageAction>(form)?;
     // Input for the terminal leaves the dialog and the notice open.
     if let PageAction::Terminal { input } = action {
         return state.stream.send(input).await;

@@ -4,6 +4,7 @@
 use prost_types::{ListValue, Struct, Value as ProtoValue, value::Kind};
 use serde_json::{Map, Number, Value};
 use xebec_api::error::{ApiError, bad_request};
+use xebec_api::json_tree;
 use xebec_api::object::Object;
 
 use crate::encoded_struct::EncodedStruct;
@@ -42,7 +43,7 @@ pub fn decode(object: Option<v1::Object>) -> Result<Object, ApiError> {
 pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
     match object.and_then(|object| object.body) {
         Some(Body::Json(json)) => {
-            serde_json::from_slice(&json).map_err(|error| bad_request(format!("object.json: {error}")))
+            json_tree::parse(&json).map_err(|error| bad_request(format!("object.json: {error}")))
         }
         Some(Body::Struct(encoded)) => match encoded.to_struct() {
             Ok(fields) => Ok(Value::Object(from_struct(fields))),

@@ -8,6 +8,7 @@ pub mod v2_schema;
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
+use xebec_api::json_tree;
 
 use crate::schema_table::{self, FieldSchema, GroupVersionKind, ListType, Scalar, Shape, TypeSchema};
 
@@ -95,7 +96,7 @@ fn scalar_type(definition: &TypeSchema, shape: &Shape) -> Value {
 
 fn property(definition: &TypeSchema, field: &FieldSchema) -> Value {
     let mut keywords = Map::new();
-    let default = field.default.and_then(|json| serde_json::from_str(json).ok());
+    let default = field.default.and_then(|json| json_tree::parse(json.as_bytes()).ok());
     let values: Vec<&str> = field.values().collect();
     for (key, value) in [
         ("description", descriptions::for_field(definition, field).map(Value::from)),

@@ -8,6 +8,7 @@ use anyhow::{Result, anyhow};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
+use xebec_api::json_tree;
 use xebec_api::object::Object;
 use xebec_client::ApiError;
 use xebec_kinds::custom::{self, CustomKind};
@@ -186,6 +187,6 @@ fn version_entry(version: &CustomVersion, preferred: &str) -> Value {
         "storage": version.name == preferred,
         "subresources": version.subresources.iter().map(|name| (name, paths.clone())).collect::<Value>(),
         "additionalPrinterColumns": columns.collect::<Value>(),
-        "schema": {"openAPIV3Schema": version.schema.parse::<Value>().unwrap_or_default()},
+        "schema": {"openAPIV3Schema": json_tree::parse(version.schema.as_bytes()).unwrap_or_default()},
     })
 }

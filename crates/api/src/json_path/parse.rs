@@ -186,7 +186,7 @@ impl<'a> PathParser<'a> {
             Some(text) => Value::String(text),
             None => {
                 let word = self.word(|c| c != ')' && c != ' ');
-                serde_json::from_str(&word).map_err(|_| {
+                crate::json_tree::parse(word.as_bytes()).map_err(|_| {
                     format!("{:?}: {word:?} is not a valid value: put it in quotes", self.source)
                 })?
             }

@@ -8,6 +8,7 @@ use http::header::{ACCEPT, HOST};
 use http::{Method, Request, Response};
 use hyper::body::Incoming;
 use serde_json::Value;
+use xebec_api::json_tree;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::api_service::spec;
@@ -115,7 +116,7 @@ impl RemoteApi {
                 self.fetch(outbound, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
             // Some clients read every document, and fail if one is broken.
             #[allow(clippy::disallowed_methods, reason = "an OpenAPI document is no Kubernetes object")]
-            let is_valid = serde_json::from_slice::<Value>(&body).ok()?.get("openapi")?.is_string();
+            let is_valid = json_tree::parse(&body).ok()?.get("openapi")?.is_string();
             is_valid.then(|| RemoteDocument { fingerprint: xxh3_64(&body), json: body })
         };
         if self.outage.is_none() { self.openapi.get(Box::pin(fetch)).await } else { None }
@@ -150,7 +151,7 @@ impl RemoteApi {
             Availability::failed("FailedDiscoveryCheck", message)
         })?;
         // As in Kubernetes, any successful answer shows that the server is there.
-        Ok(serde_json::from_slice(&body).unwrap_or_default())
+        Ok(json_tree::parse(&body).unwrap_or_default())
     }
 
     pub(super) async fn fetch(

@@ -7,8 +7,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_api::json_tree;
 
 /// How long the tokens of a list are valid after its first page.
 pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(5);
@@ -39,7 +40,7 @@ impl ContinueToken {
 
     pub(crate) fn decode(text: &str) -> Result<Self, ApiError> {
         let parse = || {
-            let value: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
+            let value = json_tree::parse(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
             (value.get("v")? == 1).then_some(())?;
             serde_json::from_value(value).ok()
         };

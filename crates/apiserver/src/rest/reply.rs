@@ -172,7 +172,7 @@ fn chunked_body(chunks: impl Iterator<Item = io::Result<Bytes>> + Send + 'static
 
 /// The `Status` of an error. The metadata contains the `continue` token of an expired list.
 pub(super) fn status(error: &ApiError) -> Status {
-    let mut status: Status = serde_json::from_slice(&error.to_status_json()).unwrap_or_default();
+    let mut status = serde_json::from_slice::<Status>(&error.to_status_json()).unwrap_or_default();
     let details = status::DETAILS.json_mut(&mut status).and_then(Value::as_object_mut);
     #[allow(clippy::disallowed_methods, reason = "only the server's own errors have this detail")]
     let token = details.and_then(|details| details.remove("continue"));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
 use serde_json::Value;
+use xebec_api::json_tree;
 use xebec_schema::schema_table::{self, FieldSchema, Scalar, Shape};
 
 use super::{ItemIdentity, ListType, MapType, MergeSchema, SchemaBuilder, TypeRef, ValueType};
@@ -86,7 +87,7 @@ fn item_identity(field: &FieldSchema) -> Option<ItemIdentity> {
         return None;
     }
     let item = field.shape.reference().and_then(schema_table::get);
-    let default = |key| serde_json::from_str(item?.field(key)?.default?).ok();
+    let default = |key| json_tree::parse(item?.field(key)?.default?.as_bytes()).ok();
     let keys: BTreeMap<_, _> = list.keys().map(|key| (key.to_owned(), default(key))).collect();
     Some(if keys.is_empty() { ItemIdentity::Value } else { ItemIdentity::Keys(keys) })
 }

@@ -5,6 +5,7 @@
 //! merge item by item if their schema has a merge key; other lists are replaced.
 
 use serde_json::{Map, Value};
+use xebec_api::json_tree;
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_history::without_server_fields;
 use xebec_model::object::{STATUS, metadata};
@@ -165,7 +166,7 @@ fn merge_keys(field: &'static FieldSchema) -> Vec<MergeKey> {
     if !field.merge_key.is_empty() && !names.contains(&field.merge_key) {
         names = vec![field.merge_key];
     }
-    let default = |name| serde_json::from_str(element_type(field)?.field(name)?.default?).ok();
+    let default = |name| json_tree::parse(element_type(field)?.field(name)?.default?.as_bytes()).ok();
     names.into_iter().map(|name| MergeKey { name, default: default(name).unwrap_or_default() }).collect()
 }
 

@@ -46,7 +46,7 @@ pub struct GatewayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) ancestor_ref: Option<ObjectReference>,
     /// The fields that are simply replaced.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "xebec_api::json_tree::deserialize_map")]
     pub(super) details: Map<String, Value>,
 }
 

@@ -38,8 +38,8 @@ impl ConversionReview<'_> {
     /// # Errors
     /// The webhook's own message, or what is wrong with the answer.
     pub fn read_answer(&self, body: &[u8]) -> Result<Vec<Object>, String> {
-        let mut answer: xebec_model::ConversionReview =
-            serde_json::from_slice(body).map_err(|error| format!("the answer is not JSON: {error}"))?;
+        let mut answer = serde_json::from_slice::<xebec_model::ConversionReview>(body)
+            .map_err(|error| format!("the answer is not JSON: {error}"))?;
         self.check_envelope(&answer)?;
         let converted =
             review::response::CONVERTED_OBJECTS.json_mut(&mut answer).and_then(Value::as_array_mut);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::Value;
 use xebec_api::error::FieldError;
+use xebec_api::json_tree;
 use xebec_api::object::Object;
 
 use super::DerivedValues;
@@ -53,7 +54,7 @@ impl VersionSchema {
     /// Parses the schema. `Null` if the version has none.
     #[must_use]
     pub fn to_value(&self) -> Value {
-        serde_json::from_slice(&self.json).unwrap_or_default()
+        json_tree::parse(&self.json).unwrap_or_default()
     }
 
     /// The `T` of this schema. It is kept while it is used.

@@ -8,6 +8,7 @@ mod metrics;
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use xebec_api::json_tree;
 use xebec_api::object::Object;
 use xebec_model::{horizontal_pod_autoscaler as v2, horizontal_pod_autoscaler_v1 as v1, object};
 
@@ -47,7 +48,8 @@ impl Strategy for HorizontalPodAutoscalerV1 {
 fn encode(object: &mut Object) {
     object::API_VERSION.set(object, "autoscaling/v2");
     let annotated = take_annotations(object);
-    let read = |name: &str| -> Option<Value> { serde_json::from_str(annotated.get(name)?.as_str()?).ok() };
+    let read =
+        |name: &str| -> Option<Value> { json_tree::parse(annotated.get(name)?.as_str()?.as_bytes()).ok() };
     v2::SPEC.ensure(object);
     let mut all =
         read(METRICS).map(|list| metrics::from_v1(&list, metrics::MetricValue::Target)).unwrap_or_default();

@@ -47,6 +47,7 @@ impl Parent for Value {
 #[repr(transparent)]
 #[serde(transparent, bound = "")]
 pub struct Part<S> {
+    #[serde(deserialize_with = "xebec_api::json_tree::deserialize")]
     json: Value,
     #[serde(skip)]
     schema_type: PhantomData<fn() -> S>,

@@ -4,6 +4,7 @@
 //! They are used only where a patch is ambiguous, see [`super::shared_keys`].
 
 use serde_json::{Map, Value};
+use xebec_api::json_tree;
 use xebec_api::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES};
 
 use super::PatchError;
@@ -38,7 +39,7 @@ impl AppliedManifests {
         let read = |map: &Map<String, Value>| {
             let text = map.get("metadata")?.get("annotations")?.get(LAST_APPLIED)?.as_str()?;
             // A longer one is refused later.
-            (text.len() <= MAX_ANNOTATIONS_BYTES).then(|| serde_json::from_str(text).ok())?
+            (text.len() <= MAX_ANNOTATIONS_BYTES).then(|| json_tree::parse(text.as_bytes()).ok())?
         };
         let current: Option<Value> = read(patch);
         Self { previous: current.as_ref().and_then(|_| read(object)), current }

@@ -207,7 +207,7 @@ mod tests {
         leaf.prop_recursive(4, 32, 4, |inner| {
             prop_oneof![
                 prop::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
-                prop::collection::btree_map("[a-d]", inner, 0..4)
+                prop::collection::btree_map(r"[a-d]|\$serde_json::private::RawValue", inner, 0..4)
                     .prop_map(|map| Value::Object(map.into_iter().collect())),
             ]
         })
@@ -218,7 +218,7 @@ mod tests {
         fn values_are_unchanged(value in value()) {
             let text = value.to_string();
             let parsed = read(&text);
-            prop_assert_eq!(&parsed.value, &serde_json::from_str::<Value>(&text).expect("JSON"));
+            prop_assert_eq!(&parsed.value, &xebec_api::json_tree::parse(text.as_bytes()).expect("JSON"));
             prop_assert!(parsed.duplicates.is_empty());
         }
     }

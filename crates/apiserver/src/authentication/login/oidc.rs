@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use jsonwebtoken::Validation;
 use serde::Deserialize;
 use serde_json::Value;
+use xebec_api::json_tree::JsonTree;
 
 use super::provider_keys::ProviderKeys;
 use super::read_optional_file;
@@ -81,7 +82,7 @@ impl OidcProvider {
         validation.validate_exp = false;
         let mut refusal = "the provider has no such key, or cannot be reached".to_owned();
         for key in self.keys.find(clock, header.kid.as_deref()).await {
-            match jsonwebtoken::decode::<Value>(token, &key, &validation) {
+            match jsonwebtoken::decode::<JsonTree>(token, &key, &validation) {
                 Ok(verified) => return self.config.user(&verified.claims, clock.now()),
                 Err(error) => refusal = format!("it is not valid: {error}"),
             }

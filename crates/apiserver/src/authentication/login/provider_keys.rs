@@ -13,6 +13,7 @@ use jsonwebtoken::jwk::Jwk;
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::sync::{Mutex, OwnedMutexGuard};
+use xebec_api::json_tree;
 
 use super::CALL_TIMEOUT;
 use crate::authentication::service_account::DISCOVERY_PATH;
@@ -118,5 +119,5 @@ fn client(url: &str, ca_pem: &str) -> Result<WebhookClient, String> {
 
 async fn get_json(client: &WebhookClient) -> Result<Value, String> {
     let body = client.get(CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
-    serde_json::from_slice(&body).map_err(|error| format!("its answer is not JSON: {error}"))
+    json_tree::parse(&body).map_err(|error| format!("its answer is not JSON: {error}"))
 }

@@ -10,8 +10,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::Semaphore;
+use xebec_api::json_tree;
 use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_info};
 
 use super::{CALL_TIMEOUT, read_optional_file};
@@ -120,7 +121,7 @@ impl TokenWebhook {
         let spec = json!({"token": token, "audiences": [audience]});
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
         let answer = self.client.post(outbound, review.to_string().into(), CALL_TIMEOUT).await;
-        let answer = serde_json::from_slice::<Value>(&answer.map_err(|error| error.to_string())?);
+        let answer = json_tree::parse(&answer.map_err(|error| error.to_string())?);
         let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
         let status = token_review::STATUS.in_json().get(&answer);
         match (reviewed_user(status, &audience), token_review_status::ERROR.non_empty(status)) {

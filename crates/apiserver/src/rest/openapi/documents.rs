@@ -12,6 +12,7 @@ use flate2::write::GzEncoder;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
 use serde_json::value::to_raw_value;
+use xebec_api::json_tree;
 use xebec_kinds::openapi;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
@@ -106,7 +107,7 @@ fn encode_v3(rows: &[Arc<Resource>]) -> Vec<u8> {
 }
 
 fn encode_v2(rows: &[Arc<Resource>], remote: &[RemoteDocument], format: DocumentFormat) -> Vec<u8> {
-    let remote = remote.iter().filter_map(|document| serde_json::from_slice(&document.json).ok());
+    let remote = remote.iter().filter_map(|document| json_tree::parse(&document.json).ok());
     match format {
         DocumentFormat::V2Json => {
             let to_text = |value: &Value| to_raw_value(value).expect("a tree is JSON");

@@ -4,7 +4,8 @@
 //! without it a command never sees the end of its input.
 
 use bytes::{Bytes, BytesMut};
-use serde_json::{Value, json};
+use serde_json::json;
+use xebec_api::json_tree;
 use xebec_model::{Status, status};
 use xebec_rpc::v1::TerminalSize;
 
@@ -77,7 +78,7 @@ pub(super) fn decode(mut message: Bytes) -> Option<ClientInput> {
         STDIN => Some(ClientInput::Stdin(body)),
         CLOSE if body.first() == Some(&STDIN) => Some(ClientInput::StdinClosed),
         RESIZE => {
-            let size: Value = serde_json::from_slice(&body).ok()?;
+            let size = json_tree::parse(&body).ok()?;
             let number = |name: &str| size[name].as_u64().and_then(|number| u32::try_from(number).ok());
             Some(ClientInput::Resize(TerminalSize { columns: number("Width")?, rows: number("Height")? }))
         }
@@ -145,7 +146,7 @@ mod tests {
         let text = |message: Bytes| String::from_utf8(message.to_vec()).expect("text");
         assert_eq!(text(ended(Some(0))), "\u{3}{\"metadata\":{},\"status\":\"Success\"}");
         assert_eq!(text(ended(None)), text(ended(Some(0))));
-        let status: Value = serde_json::from_slice(&ended(Some(3))[1..]).expect("JSON");
+        let status = json_tree::parse(&ended(Some(3))[1..]).expect("JSON");
         assert_eq!(status["details"]["causes"][0], json!({"reason": "ExitCode", "message": "3"}));
         assert_eq!((&status["status"], &status["reason"]), (&json!("Failure"), &json!("NonZeroExitCode")));
         assert_eq!([opened(true, true)[0], opened(false, true)[0], opened(false, false)[0]], [1, 2, 3]);

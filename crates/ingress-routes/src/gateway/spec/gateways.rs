@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use xebec_api::json_tree::JsonTree;
 use xebec_api::object::Object;
 use xebec_service_routes::SOURCE_RANGES_ANNOTATION;
 
@@ -82,7 +82,7 @@ pub(crate) struct AllowedObjects {
 #[serde(default)]
 pub(crate) struct AllowedNamespaces {
     pub(crate) from: String,
-    pub(crate) selector: Option<Value>,
+    pub(crate) selector: Option<JsonTree>,
 }
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]

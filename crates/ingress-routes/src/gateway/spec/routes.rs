@@ -1,7 +1,7 @@
 //! The five kinds of routes. Each has a part of these fields.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use xebec_api::json_tree::JsonTree;
 
 use super::ObjectReference;
 
@@ -21,7 +21,7 @@ pub(crate) struct RuleSpec {
     pub(crate) backend_refs: Vec<BackendSpec>,
     pub(crate) timeouts: Option<Box<TimeoutsSpec>>,
     pub(crate) retry: Option<Box<RetrySpec>>,
-    pub(crate) session_persistence: Option<Box<Value>>,
+    pub(crate) session_persistence: Option<Box<JsonTree>>,
 }
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
