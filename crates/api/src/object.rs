@@ -30,6 +30,21 @@ impl<'de> Deserialize<'de> for Object {
 #[error("expected a JSON object: {0}")]
 pub struct ObjectError(#[source] serde_json::Error);
 
+impl ObjectError {
+    /// The message for a stored object, of which only this part can be read.
+    #[must_use]
+    pub fn describe_stored(&self, part: &Object) -> String {
+        let namespace = part.namespace();
+        let slash = if namespace.is_empty() { "" } else { "/" };
+        format!(
+            "the stored {} {namespace}{slash}{} cannot be read whole ({}): delete it, and create it again",
+            part.kind(),
+            part.name(),
+            self.0
+        )
+    }
+}
+
 impl Object {
     /// Creates an object from a map.
     #[must_use]

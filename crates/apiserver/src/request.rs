@@ -132,10 +132,10 @@ impl Page<ObjectEntry> {
         self.items.iter().map(|entry| entry.value.len()).sum()
     }
 
-    pub(crate) fn decode(self) -> Result<Page, ApiError> {
-        let items = self.items.iter().map(codec::decode).collect::<Result<_, _>>()?;
+    pub(crate) fn decode(self) -> Page {
+        let items = self.items.iter().map(codec::decode_lossy).collect();
         let Self { revision, continue_token, remaining, .. } = self;
-        Ok(Page { items, revision, continue_token, remaining })
+        Page { items, revision, continue_token, remaining }
     }
 }
 
@@ -217,8 +217,12 @@ impl StoredEvent {
         Self { is_shared: false, ..Self::new(kind, entry) }
     }
 
-    pub(crate) fn decode(self) -> Result<WatchEvent, ApiError> {
-        Ok(WatchEvent { kind: self.kind, object: codec::decode(&self.entry)?, revision: self.entry.revision })
+    pub(crate) fn decode(self) -> WatchEvent {
+        WatchEvent {
+            kind: self.kind,
+            object: codec::decode_lossy(&self.entry),
+            revision: self.entry.revision,
+        }
     }
 }
 

@@ -15,10 +15,14 @@ use xebec_api::object::Object;
 use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_state::{ObjectEntry, State, Transaction, TransactionReply};
 
-/// The API object of an entry, with its `resourceVersion`. Logs an error if the entry is not an object.
+/// The API object of an entry, with its `resourceVersion`. Logs an error if it cannot be read whole.
+///
+/// Controllers get the rest of such an object. If they took it for missing, they would collect what it owns.
 #[must_use]
 pub fn decode_entry(entry: &ObjectEntry) -> Option<Object> {
-    codec::decode(entry).inspect_err(|error| tracing::error!(revision = entry.revision, "{error}")).ok()
+    codec::decode(entry)
+        .ok()
+        .or_else(|| Some(codec::decode_lossy(entry)).filter(|part| !part.name().is_empty()))
 }
 
 /// The replicated store, as seen by one process.

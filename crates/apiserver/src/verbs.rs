@@ -31,7 +31,7 @@ use crate::history::author;
 use crate::object_rules::allocation::{self, Allocation};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
-use crate::{ServedKinds, Target};
+use crate::{RequestContext, ServedKinds, Target};
 
 pub(crate) use patch::operations as json_patch_operations;
 pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
@@ -39,7 +39,18 @@ pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
 /// The stored object of a target.
 fn read(state: &State, target: &Target) -> Result<Object, ApiError> {
     let entry = state.get(&target.key()).ok_or_else(|| target.not_found())?;
+    // A terminating object has nothing to lose, and its finalizers must be removable.
     codec::decode(entry)
+        .or_else(|error| Some(codec::decode_lossy(entry)).filter(Object::is_terminating).ok_or(error))
+}
+
+/// Like [`read`], to show or delete the object. If only a part can be read, the user gets a warning.
+fn read_lossy(ctx: &RequestContext, state: &State, target: &Target) -> Result<Object, ApiError> {
+    let entry = state.get(&target.key()).ok_or_else(|| target.not_found())?;
+    Ok(codec::decode(entry).unwrap_or_else(|error| {
+        ctx.warnings.add(error.message);
+        codec::decode_lossy(entry)
+    }))
 }
 
 /// Like [`read`], with a custom object converted to the target's version.

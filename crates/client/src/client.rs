@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
 use xebec_rpc::v1::{self, resources_client::ResourcesClient};
 
 use crate::credentials::{Credentials, TlsError};
@@ -180,19 +181,35 @@ impl Client {
     }
 
     /// The object in a response. Passes warnings to the hook.
-    pub(crate) fn decode_response(
-        &self,
-        response: v1::ObjectResponse,
-    ) -> Result<xebec_api::object::Object, ApiError> {
+    pub(crate) fn decode_response(&self, response: v1::ObjectResponse) -> Result<Object, ApiError> {
         if let Some(hook) = &self.on_warning {
             response.warnings.iter().for_each(|warning| hook(warning));
         }
         xebec_rpc::object::decode(response.object).map_err(|error| invalid_response(&error))
     }
+
+    /// An object of a list or a watch. One that cannot be read whole must not fail the others, so it is reported and
+    /// read in part. `None` if not even its name is left.
+    pub(crate) fn decode_item(&self, item: Option<v1::Object>) -> Result<Option<Object>, ApiError> {
+        let Some(v1::Object { body: Some(v1::object::Body::Json(json)) }) = &item else {
+            return xebec_rpc::object::decode(item).map(Some).map_err(|error| invalid_response(&error));
+        };
+        let error = match Object::from_json(json) {
+            Ok(object) => return Ok(Some(object)),
+            Err(error) => error,
+        };
+        let part = Object::from_json_lossy(json);
+        let message = error.describe_stored(&part);
+        match &self.on_warning {
+            Some(hook) => hook(&message),
+            None => tracing::warn!("{message}"),
+        }
+        Ok((!part.name().is_empty()).then_some(part))
+    }
 }
 
 /// The error for an invalid response, which is a fault of the server.
-pub(crate) fn invalid_response(error: &ApiError) -> ApiError {
+fn invalid_response(error: &ApiError) -> ApiError {
     ApiError::new(Reason::InternalError, format!("invalid response from the server: {}", error.message))
 }
 

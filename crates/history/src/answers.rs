@@ -148,7 +148,8 @@ impl From<HistoryRecord> for ObjectChange {
     fn from(record: HistoryRecord) -> Self {
         let key = record.key();
         let time = record.time();
-        let [before, after] = [record.before, record.after].map(|json| Object::from_json(&json?).ok());
+        let [before, after] =
+            [record.before, record.after].map(|json| json.as_deref().map(Object::from_json_lossy));
         let target = ObjectName::new(&key, after.as_ref().or(before.as_ref()).map_or("", Object::kind));
         let (action, diff) = match (before, after) {
             (Some(before), Some(after)) => (WriteAction::Update, compare(before, after)),

@@ -153,7 +153,7 @@ pub(super) fn page(
     }
     let builds_large_trees = form.encoding != v1::Encoding::Json && bytes > LARGE_BYTES;
     Ok(v1::ListResponse {
-        items: long_work::run(builds_large_trees, || page.items.iter().map(item).collect::<Result<_, _>>())?,
+        items: long_work::run(builds_large_trees, || page.items.iter().map(item).collect()),
         resource_version: page.revision.to_string(),
         r#continue: page.continue_token,
         remaining_item_count: page.remaining,
@@ -201,17 +201,16 @@ impl ObjectForm {
         stored_json::to_bytes(&ObjectEntry { value: self.projection.apply(value), revision: *revision })
     }
 
-    fn encode(&self, json: Bytes) -> Result<v1::Object, ApiError> {
-        let json = v1::Object { body: Some(v1::object::Body::Json(json)) };
+    fn encode(&self, json: Bytes) -> v1::Object {
         match self.encoding {
-            v1::Encoding::Json => Ok(json),
-            other => Ok(object::encode(&object::decode(Some(json))?, other)),
+            v1::Encoding::Json => v1::Object { body: Some(v1::object::Body::Json(json)) },
+            other => object::encode(&Object::from_json_lossy(&json), other),
         }
     }
 }
 
 /// `None` for a change that the projection hides.
-pub(super) fn event(event: &StoredEvent, form: &ObjectForm) -> Result<Option<v1::WatchEvent>, ApiError> {
+pub(super) fn event(event: &StoredEvent, form: &ObjectForm) -> Option<v1::WatchEvent> {
     let StoredEvent { kind, entry, previous, .. } = event;
     let Ok(json) = form.shared.event(event, || {
         // A bookmark has an annotation of its own.
@@ -222,9 +221,9 @@ pub(super) fn event(event: &StoredEvent, form: &ObjectForm) -> Result<Option<v1:
         Ok::<_, Infallible>(if is_hidden { Bytes::new() } else { json })
     });
     if json.is_empty() {
-        return Ok(None);
+        return None;
     }
-    Ok(Some(event_message(*kind, form.encode(json)?, entry.revision)))
+    Some(event_message(*kind, form.encode(json), entry.revision))
 }
 
 fn event_message(kind: WatchKind, object: v1::Object, revision: u64) -> v1::WatchEvent {

@@ -79,7 +79,7 @@ impl Resources for ResourcesService {
             let batches =
                 self.server.watch_stored(&ctx, &target, &options, form.narrowing_projection()).await?;
             let events = batches.map_ok(|batch| stream::iter(batch).map(Ok::<_, ApiError>)).try_flatten();
-            let events = events.try_filter_map(move |event| ready(convert::event(&event, &form)));
+            let events = events.try_filter_map(move |event| ready(Ok(convert::event(&event, &form))));
             Ok(events.map_err(|error| to_status(&error)).boxed())
         };
         to_grpc_result(call.await)

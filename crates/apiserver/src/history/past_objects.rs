@@ -54,7 +54,7 @@ pub(super) async fn list(
         if !filter.matches_key(&key.namespace, &key.name) {
             continue;
         }
-        let stored = codec::decode_at(&remembered_form(&json), 0)?;
+        let stored = codec::decode_lossy(&ObjectEntry { value: remembered_form(&json), revision: 0 });
         let is_unchanged = match moment {
             Moment::Revision(revision) => reader.state.get(&key).is_some_and(|now| now.revision <= revision),
             Moment::Time(_) => false,

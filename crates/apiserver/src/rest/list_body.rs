@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use serde_json::{Map, Value};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
 use xebec_schema::protobuf::ListEncoder;
 use xebec_schema::text_format::yaml;
 use xebec_state::ObjectEntry;
@@ -52,21 +52,21 @@ impl ListBody {
     }
 
     /// The whole list as a tree.
-    pub(super) fn into_value(mut self) -> Result<Value, ApiError> {
-        let items = self.page.items.iter().map(|entry| self.item_tree(entry).map(Value::Object));
-        let items = items.collect::<Result<Value, _>>()?;
+    pub(super) fn into_value(mut self) -> Value {
+        let items = self.page.items.iter().map(|entry| self.item_tree(entry).into_value()).collect();
         self.head.insert(self.items_key.into(), items);
-        Ok(self.head.into())
+        self.head.into()
     }
 
     /// The chunks in a media type, or as JSON if the list has no such form. YAML needs at least one item.
-    pub(super) fn into_chunks(self, media: MediaType) -> Result<ListChunks, ApiError> {
+    pub(super) fn into_chunks(self, media: MediaType) -> ListChunks {
         let head = Value::Object(self.head.clone());
         let encoder = (media == MediaType::Protobuf).then(|| ListEncoder::new(&self.head)).flatten();
         let (start, format) = if let Some(encoder) = encoder {
             // The length precedes the items, so they are encoded twice rather than kept.
-            let lengths = self.page.items.iter().map(|entry| Ok(encoder.item(&self.item_tree(entry)?).len()));
-            let length = long_work::run(true, || lengths.sum::<Result<usize, ApiError>>())?;
+            let lengths =
+                self.page.items.iter().map(|entry| encoder.item(self.item_tree(entry).as_map()).len());
+            let length = long_work::run(true, || lengths.sum::<usize>());
             (encoder.start(length), ListFormat::Protobuf(encoder))
         } else if media == MediaType::Yaml {
             (format!("{}{}:\n", yaml::to_string(&head), self.items_key).into(), ListFormat::Yaml)
@@ -76,15 +76,13 @@ impl ListBody {
             start.extend([",\"", self.items_key, "\":["]);
             (start.into(), ListFormat::Json)
         };
-        Ok(ListChunks { list: self, format, next_item: 0, start: Some(start) })
+        ListChunks { list: self, format, next_item: 0, start: Some(start) }
     }
 
-    fn item_tree(&self, entry: &ObjectEntry) -> Result<Map<String, Value>, ApiError> {
+    fn item_tree(&self, entry: &ObjectEntry) -> Object {
         let mut json = Vec::new();
-        self.representation.write_item(&mut json, &self.target, entry)?;
-        serde_json::from_slice(&json).map_err(|error| {
-            ApiError::new(Reason::InternalError, format!("a stored object cannot be read: {error}"))
-        })
+        self.representation.write_item(&mut json, &self.target, entry);
+        Object::from_json_lossy(&json)
     }
 }
 
@@ -102,35 +100,35 @@ impl ListChunks {
         self.start.is_none()
     }
 
-    fn fill(&mut self, mut chunk: Vec<u8>) -> Result<Bytes, ApiError> {
+    fn fill(&mut self, mut chunk: Vec<u8>) -> Bytes {
         let list = &self.list;
         while let Some(entry) = list.page.items.get(self.next_item) {
             if chunk.len() >= CHUNK_BYTES {
                 self.start = Some(Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 8));
-                return Ok(chunk.into());
+                return chunk.into();
             }
             match &self.format {
                 ListFormat::Json => {
                     chunk.extend((self.next_item > 0).then_some(b','));
-                    list.representation.write_item(&mut chunk, &list.target, entry)?;
+                    list.representation.write_item(&mut chunk, &list.target, entry);
                 }
                 ListFormat::Yaml => {
-                    let sequence = Value::Array(vec![list.item_tree(entry)?.into()]);
+                    let sequence = Value::Array(vec![list.item_tree(entry).into_value()]);
                     chunk.extend_from_slice(yaml::to_string(&sequence).as_bytes());
                 }
-                ListFormat::Protobuf(encoder) => chunk.extend(encoder.item(&list.item_tree(entry)?)),
+                ListFormat::Protobuf(encoder) => chunk.extend(encoder.item(list.item_tree(entry).as_map())),
             }
             self.next_item += 1;
         }
         if matches!(self.format, ListFormat::Json) {
             chunk.extend_from_slice(b"]}\n");
         }
-        Ok(chunk.into())
+        chunk.into()
     }
 }
 
 impl Iterator for ListChunks {
-    type Item = Result<Bytes, ApiError>;
+    type Item = Bytes;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.start.take().map(|start| self.fill(start))

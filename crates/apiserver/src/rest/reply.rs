@@ -126,23 +126,23 @@ impl Reply {
     }
 
     /// The response with a list. A large one is sent while it is written.
-    pub(super) fn send_list(&self, list: ListBody) -> Result<Response, ApiError> {
+    pub(super) fn send_list(&self, list: ListBody) -> Response {
         if !self.is_compact_json() && list.bytes() <= MAX_TREE_LIST_BYTES {
-            return Ok(self.send(StatusCode::OK, &list.into_value()?));
+            return self.send(StatusCode::OK, &list.into_value());
         }
-        let mut list = list.into_chunks(self.media)?;
+        let mut list = list.into_chunks(self.media);
         let content_type = list.content_type();
-        let first = list.next().transpose()?.unwrap_or_default();
+        let first = list.next().unwrap_or_default();
         if list.is_finished() {
-            return Ok(self.bytes_response(StatusCode::OK, content_type, first.into()));
+            return self.bytes_response(StatusCode::OK, content_type, first.into());
         }
-        let chunks = std::iter::once(Ok(first)).chain(list.map(|chunk| chunk.map_err(io::Error::other)));
+        let chunks = std::iter::once(first).chain(list).map(Ok);
         let body = if self.gzip {
             chunked_body(compression::compressed_chunks(chunks))
         } else {
             chunked_body(chunks)
         };
-        Ok(build_response(StatusCode::OK, content_type, body, self.gzip))
+        build_response(StatusCode::OK, content_type, body, self.gzip)
     }
 
     fn json<T: Serialize>(&self, value: &T) -> Vec<u8> {

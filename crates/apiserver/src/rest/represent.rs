@@ -3,7 +3,6 @@
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
-use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::{ListMeta, list_meta, object};
 use xebec_state::ObjectEntry;
@@ -48,12 +47,12 @@ impl Representation {
         target: &Target,
         event: &StoredEvent,
         is_first: bool,
-    ) -> Result<(), ApiError> {
+    ) {
         match self.form {
             ObjectForm::Whole => stored_json::write_object(out, &event.entry, TypeFields::Keep),
             ObjectForm::Metadata(version) => stored_json::write_partial_object(out, &event.entry, version),
             ObjectForm::Table(version) => {
-                let object = codec::decode(&event.entry)?;
+                let object = codec::decode_lossy(&event.entry);
                 let mut table = Table::new(&target.row, version, object.resource_version(), is_first);
                 if event.kind != WatchKind::Bookmark {
                     table.push(&target.row, object, self.include, self.now);
@@ -64,7 +63,6 @@ impl Representation {
                 write_json(out, &table);
             }
         }
-        Ok(())
     }
 
     /// The fields of a list apart from its items, and the key of the items.
@@ -89,12 +87,7 @@ impl Representation {
     }
 
     /// Appends an item of a list.
-    pub(super) fn write_item(
-        &self,
-        out: &mut Vec<u8>,
-        target: &Target,
-        entry: &ObjectEntry,
-    ) -> Result<(), ApiError> {
+    pub(super) fn write_item(&self, out: &mut Vec<u8>, target: &Target, entry: &ObjectEntry) {
         match self.form {
             ObjectForm::Whole => {
                 let type_fields =
@@ -103,14 +96,13 @@ impl Representation {
             }
             ObjectForm::Metadata(version) => stored_json::write_partial_object(out, entry, version),
             ObjectForm::Table(version) => {
-                let object = codec::decode(entry)?;
+                let object = codec::decode_lossy(entry);
                 write_json(
                     out,
                     &table_response::table_row(&target.row, object, version, self.include, self.now),
                 );
             }
         }
-        Ok(())
     }
 }
 

@@ -151,7 +151,7 @@ impl ResourceRequest {
 
     async fn list(self) -> Result<Response, ApiError> {
         let page = self.server.list_stored(&self.ctx, &self.target, &options::list(&self.query)?).await?;
-        self.reply.send_list(ListBody::new(self.target, self.representation, page))
+        Ok(self.reply.send_list(ListBody::new(self.target, self.representation, page)))
     }
 
     async fn watch(self) -> Result<Response, ApiError> {
@@ -244,7 +244,7 @@ impl ResourceRequest {
         let selection = options::list(&self.query)?;
         let requested = self.delete_options(request);
         let page = self.server.delete_collection(&self.ctx, &self.target, &selection, requested).await?;
-        self.reply.send_list(ListBody::new(self.target, self.representation, page))
+        Ok(self.reply.send_list(ListBody::new(self.target, self.representation, page)))
     }
 
     async fn receive(&self, request: Request) -> Result<RawBody, ApiError> {

@@ -11,6 +11,7 @@ use futures::{StreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
 use xebec_schema::protobuf;
 
 use super::negotiate::{self, ObjectForm};
@@ -87,15 +88,15 @@ impl EventEncoder {
     fn frame(&self, event: &StoredEvent, is_first: bool) -> Result<Bytes, ApiError> {
         if self.is_protobuf {
             let mut json = Vec::new();
-            self.representation.write_event(&mut json, &self.target, event, is_first)?;
-            let object = serde_json::from_slice(&json).unwrap_or_default();
+            self.representation.write_event(&mut json, &self.target, event, is_first);
+            let object = Object::from_json_lossy(&json).into_value();
             return protobuf_frame(event.kind.as_str(), &object).ok_or_else(negotiate::not_acceptable);
         }
         let mut line = format!(r#"{{"type":"{}","object":"#, event.kind.as_str()).into_bytes();
         if self.representation.form == ObjectForm::Whole {
             line.reserve(event.entry.value.len() + MAX_ADDED_BYTES);
         }
-        self.representation.write_event(&mut line, &self.target, event, is_first)?;
+        self.representation.write_event(&mut line, &self.target, event, is_first);
         line.extend_from_slice(b"}\n");
         Ok(line.into())
     }

@@ -89,7 +89,7 @@ impl ObjectFilter {
     pub(crate) fn matches(&self, entry: &ObjectEntry) -> Result<bool, ApiError> {
         match self.matches_json(&entry.value) {
             Some(matches) => Ok(matches),
-            None => self.fields.matches(&self.target.row, &codec::decode(entry)?),
+            None => self.fields.matches(&self.target.row, &codec::decode_lossy(entry)),
         }
     }
 

@@ -101,7 +101,7 @@ pub(crate) async fn convert_entries(
     if entries.is_empty() {
         return Ok(());
     }
-    let stored = entries.iter().map(|entry| codec::decode(entry)).collect::<Result<_, _>>()?;
+    let stored = entries.iter().map(|entry| codec::decode_lossy(entry)).collect();
     // Every open watch would hold the room for a webhook's call.
     let converted = Box::pin(kinds.convert(row, stored)).await?;
     for (entry, object) in entries.iter_mut().zip(converted) {

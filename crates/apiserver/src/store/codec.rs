@@ -17,10 +17,21 @@ pub(crate) fn decode(entry: &ObjectEntry) -> Result<Object, ApiError> {
 /// Decodes a value as of a revision.
 pub(crate) fn decode_at(value: &Bytes, revision: u64) -> Result<Object, ApiError> {
     let mut object = Object::from_json(value).map_err(|error| {
-        ApiError::new(Reason::InternalError, format!("a stored object cannot be read: {error}"))
+        ApiError::new(Reason::InternalError, error.describe_stored(&Object::from_json_lossy(value)))
     })?;
     set_revision(&mut object, revision);
     Ok(object)
+}
+
+/// Decodes what can be read of an entry, and logs if that is not all. It is for showing and deleting objects, where
+/// one must not fail the others. An update would lose the rest, and a rule that is read in part may allow too much.
+pub(crate) fn decode_lossy(entry: &ObjectEntry) -> Object {
+    decode(entry).unwrap_or_else(|error| {
+        tracing::error!(revision = entry.revision, "{}", error.message);
+        let mut object = Object::from_json_lossy(&entry.value);
+        set_revision(&mut object, entry.revision);
+        object
+    })
 }
 
 /// Sets the `resourceVersion` of an object.

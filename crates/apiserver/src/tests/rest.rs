@@ -22,6 +22,7 @@ mod proxy;
 mod reviews;
 mod stream_protocols;
 mod streams;
+mod unreadable_objects;
 mod verbs;
 mod warnings;
 mod watch;

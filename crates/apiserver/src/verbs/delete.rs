@@ -18,7 +18,7 @@ use xebec_model::object::metadata::{
 use xebec_model::{NamespacePhase, namespace, pod};
 use xebec_state::Precondition;
 
-use super::{method_not_allowed, read_converted, remove_object, revision, store_object, stored_form};
+use super::{method_not_allowed, read_lossy, remove_object, revision, store_object, stored_form};
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
 use crate::pipeline::{
@@ -77,7 +77,8 @@ impl ApiServer {
         let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let deleted = self.proposer().commit(ctx, |state| async move {
             let admission = write.on(&state);
-            let old = read_converted(admission.kinds, &state, admission.target).await?;
+            let stored = read_lossy(ctx, &state, admission.target)?;
+            let old = admission.kinds.convert_one(&admission.target.row, stored).await?;
             let decision = decide(&admission, &old, options).await?;
             if let Some(mut dynamic) = DynamicAdmission::new(&admission, xebec_admission::Operation::Delete) {
                 dynamic.admit_delete(&old, options).await?;

@@ -61,7 +61,7 @@ impl ApiServer {
         entry: &ObjectEntry,
         options: &DeleteOptions,
     ) -> Result<Option<ObjectEntry>, ApiError> {
-        let item = codec::decode(entry)?;
+        let item = codec::decode_lossy(entry);
         let target = Target::object(&target.row, item.namespace(), item.name());
         let options = DeleteOptions { uid: Some(item.uid().to_owned()), ..options.clone() };
         match self.delete_object(ctx, &target, &options).await {

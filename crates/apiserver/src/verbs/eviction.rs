@@ -12,7 +12,7 @@ use xebec_model::pod::{is_active, is_ready, phase};
 use xebec_model::{PodPhase, UnhealthyPodPolicy, eviction, pod_disruption_budget};
 use xebec_state::{Key, Precondition, State};
 
-use super::{delete, read, revision};
+use super::{delete, read_lossy, revision};
 use crate::pipeline::WriteRequest;
 use crate::request::option_parsing;
 use crate::store::{codec, lookup};
@@ -38,7 +38,7 @@ impl ApiServer {
         self.proposer()
             .commit(ctx, |state| async move {
                 let admission = write.on(&state);
-                let mut old = read(&state, pod)?;
+                let mut old = read_lossy(ctx, &state, pod)?;
                 let updated_budget = update_budget(&state, &old)?;
                 if is_active(&old) {
                     disruption::mark_target(
@@ -70,13 +70,13 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
         return Ok(None);
     }
     let mut budgets =
-        matching_objects(state, BUDGETS, pod.namespace(), |budget| disruption::covers(budget, pod))?;
+        matching_objects(state, BUDGETS, pod.namespace(), |budget| disruption::covers(budget, pod));
     let Some(mut budget) = budgets.pop() else { return Ok(None) };
     if !budgets.is_empty() {
         let detail = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
         return Err(ApiError::new(Reason::InternalError, detail));
     }
-    let pods = matching_objects(state, "pods", pod.namespace(), |pod| disruption::covers(&budget, pod))?;
+    let pods = matching_objects(state, "pods", pod.namespace(), |pod| disruption::covers(&budget, pod));
     let find = |resource: &str, name: &str| lookup::find(state, resource, pod.namespace(), name);
     let mut status = disruption::compute_status(&budget, &pods, find).map_err(refused)?;
     if !is_ready(pod) && may_evict_unready(&budget, &status) {
@@ -100,15 +100,12 @@ fn matching_objects(
     resource: &str,
     namespace: &str,
     is_wanted: impl Fn(&Object) -> bool,
-) -> Result<Vec<Object>, ApiError> {
-    let mut found = Vec::new();
-    for (_, _, entry) in state.list(resource, Some(namespace)) {
-        let object = codec::decode(entry)?;
-        if is_wanted(&object) {
-            found.push(object);
-        }
-    }
-    Ok(found)
+) -> Vec<Object> {
+    state
+        .list(resource, Some(namespace))
+        .map(|(.., entry)| codec::decode_lossy(entry))
+        .filter(is_wanted)
+        .collect()
 }
 
 /// Whether an unhealthy pod may be evicted without checking the budget.

@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_state::ObjectEntry;
 
-use super::{method_not_allowed, read_converted, scale, stored_form};
+use super::{method_not_allowed, read_lossy, scale, stored_form};
 use crate::pipeline::Selectors;
 use crate::selection::object_scan::{convert_entries, needing_conversion};
 use crate::{ApiServer, RequestContext, Target, Verb};
@@ -24,7 +24,9 @@ impl ApiServer {
         Box::pin(async move {
             let handler = async {
                 self.prepare_get(target).await?;
-                let object = read_converted(self.served_kinds(), &self.state(), &target.stored()).await?;
+                let stored = target.stored();
+                let object = read_lossy(ctx, &self.state(), &stored)?;
+                let object = self.served_kinds().convert_one(&stored.row, object).await?;
                 match target.part() {
                     None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
                     Some(ObjectPart::Scale) => Ok(scale::from_object(&target.row, &object)),

@@ -51,7 +51,7 @@ impl ApiServer {
         target: &'a Target,
         options: &'a ListOptions,
     ) -> BoxFuture<'a, Result<Page, ApiError>> {
-        Box::pin(async move { self.list_stored(ctx, target, options).await?.decode() })
+        Box::pin(async move { self.list_stored(ctx, target, options).await.map(Page::decode) })
     }
 
     /// Like [`ApiServer::list`], but the objects stay bytes, which they share with the state.

@@ -45,7 +45,7 @@ impl ApiServer {
         options: &WatchOptions,
     ) -> Result<WatchStream, ApiError> {
         let batches = self.watch_stored(ctx, target, options, None).await?;
-        Ok(batches.map_ok(|batch| stream::iter(batch).map(StoredEvent::decode)).try_flatten().boxed())
+        Ok(batches.map_ok(|batch| stream::iter(batch).map(StoredEvent::decode).map(Ok)).try_flatten().boxed())
     }
 
     /// Like [`ApiServer::watch`], but the objects stay bytes. Changes that the projection hides may be left out.

@@ -4,7 +4,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_rpc::v1::{Encoding, GetRequest, ListRequest, ListResponse};
 
-use crate::client::{Client, invalid_response};
+use crate::client::Client;
 use crate::failover::call::RetryPolicy;
 use crate::target;
 use xebec_model::ResourceName;
@@ -140,9 +140,7 @@ impl Client {
         loop {
             let page = self.list_page(&message).await?;
             for object in page.items {
-                let object =
-                    xebec_rpc::object::decode(Some(object)).map_err(|error| invalid_response(&error))?;
-                list.items.push(extract(object));
+                list.items.extend(self.decode_item(Some(object))?.map(&extract));
             }
             list.resource_version = page.resource_version;
             list.kind = page.kind;

@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 use xebec_rpc::v1::watch_event::Type;
 use xebec_rpc::v1::{Encoding, WatchEvent, WatchRequest};
 
-use crate::client::{Client, invalid_response, resources};
+use crate::client::{Client, resources};
 use crate::failover::call::RetryPolicy;
 use crate::failover::master_pool::PooledConnection;
 use crate::failover::request_failure::{RequestFailure, RequestOutcome};
@@ -98,7 +98,7 @@ impl WatchStream {
     pub async fn next(&mut self) -> Result<Option<(Event, String)>, ApiError> {
         match self.events.message().await {
             Ok(None) => Ok(None),
-            Ok(Some(event)) => decode_event(event).map(Some),
+            Ok(Some(event)) => decode_event(&self.client, event).map(Some),
             Err(status) => {
                 let failure = RequestFailure::from_status(&status);
                 if failure.broken {
@@ -120,13 +120,13 @@ impl WatchStream {
     }
 }
 
-fn decode_event(event: WatchEvent) -> Result<(Event, String), ApiError> {
+fn decode_event(client: &Client, event: WatchEvent) -> Result<(Event, String), ApiError> {
     let kind = event.r#type();
     let revision = event.resource_version;
     if kind == Type::Bookmark {
         return Ok((Event::Bookmark, revision));
     }
-    let object = xebec_rpc::object::decode(event.object).map_err(|error| invalid_response(&error))?;
+    let Some(object) = client.decode_item(event.object)? else { return Ok((Event::Bookmark, revision)) };
     let event = match kind {
         Type::Added => Event::Added(object),
         Type::Modified => Event::Modified(object),

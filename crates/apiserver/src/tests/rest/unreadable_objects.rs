@@ -1,0 +1,66 @@
+//! What is accepted can be read again, and a stored object that cannot be read costs only itself.
+
+use serde_json::json;
+use xebec_schema::protobuf;
+use xebec_state::{Key, Operation, Transaction};
+
+use super::{RestFixture, TABLE, TestRequest};
+use crate::store::decode_entry;
+use crate::tests::pod;
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+async fn assert_listed(rest: &RestFixture, expected: &str) {
+    for accept in ["application/json", "application/yaml", TABLE, protobuf::MEDIA_TYPE] {
+        let path = format!("{PODS}?pretty=true&fieldSelector=status.podIP=");
+        let list = rest.call(TestRequest::new("GET", &path).header("accept", accept)).await;
+        assert!(list.code == 200 && list.text().contains(expected), "{accept}: {}", list.text());
+    }
+}
+
+#[tokio::test]
+async fn a_pod_may_have_the_private_key_of_serde_json() {
+    let rest = RestFixture::new().await;
+    for text in ["x", r#"{"smuggled":"past admission"}"#] {
+        let attributes = json!({"$serde_json::private::RawValue": text});
+        let volumes = json!([{"name": "v", "csi": {"driver": "d", "volumeAttributes": attributes}}]);
+        let mut sent = pod("strange").into_value();
+        sent["spec"]["volumes"] = volumes.clone();
+        assert_eq!(rest.send("POST", PODS, &sent).await.code, 201);
+        assert_listed(&rest, "strange").await;
+        let deleted = rest.call(TestRequest::new("DELETE", &format!("{PODS}/strange"))).await;
+        let deleted = xebec_api::json_tree::parse(&deleted.body).expect("JSON");
+        assert_eq!(deleted["spec"]["volumes"][0], volumes[0]);
+    }
+}
+
+#[tokio::test]
+async fn an_unreadable_object_is_listed_reported_and_deleted_but_not_changed() {
+    let rest = RestFixture::new().await;
+    let path = format!("{PODS}/broken");
+    let key = Key::new("pods", "default", "broken");
+    let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
+    for (unreadable, deleted) in [(deep.as_str(), path.as_str()), ("1e999", PODS), (r#""\ud800""#, PODS)] {
+        rest.api.create("pods", pod("broken")).await;
+        let stored = || rest.api.0.state().get(&key).cloned();
+        let mut json = stored().expect("created").value.to_vec();
+        json.pop();
+        json.extend(format!(r#","z":{unreadable}}}"#).bytes());
+        let operations = vec![Operation::Put(key.clone(), json.into())];
+        rest.api
+            .0
+            .store()
+            .propose(Transaction { operations, ..Transaction::default() })
+            .await
+            .expect("stored");
+
+        assert_listed(&rest, "broken").await;
+        assert_eq!(decode_entry(&stored().expect("stored")).expect("controllers see it").name(), "broken");
+        let report = "the stored Pod default/broken cannot be read whole";
+        assert!(rest.get(&format!("{path}?pretty=true")).await.header("warning").contains(report));
+        let patch = TestRequest::new("PATCH", &path).body("application/merge-patch+json", "{}");
+        assert!(rest.call(patch).await.failure().contains(report));
+        assert_eq!(rest.call(TestRequest::new("DELETE", deleted)).await.code, 200);
+        assert_eq!(stored(), None);
+    }
+}
