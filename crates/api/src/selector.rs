@@ -8,6 +8,9 @@ use serde_json::Value;
 use crate::name;
 use crate::object::Object;
 
+/// The only white space in Kubernetes' grammar of selectors.
+const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
+
 /// A label selector: all requirements must match. An empty selector matches everything. Each kind
 /// defines the meaning of a missing selector.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -43,10 +46,12 @@ impl LabelSelector {
     /// # Errors
     /// [`SelectorError`] with the reason.
     pub fn parse(text: &str) -> Result<Self, SelectorError> {
-        let clauses = split_outside_parentheses(text);
-        let requirements = clauses.into_iter().filter(|clause| !clause.trim().is_empty());
-        let requirements = requirements
-            .map(|clause| parse_clause(clause.trim()))
+        if text.trim_matches(SPACES).is_empty() {
+            return Ok(Self::default());
+        }
+        let requirements = split_outside_parentheses(text)
+            .into_iter()
+            .map(|clause| parse_clause(clause.trim_matches(SPACES)))
             .collect::<Result<_, _>>()
             .map_err(|why| SelectorError { text: text.to_owned(), why })?;
         Ok(Self { requirements })
@@ -173,6 +178,10 @@ fn split_outside_parentheses(text: &str) -> Vec<&str> {
 }
 
 fn parse_clause(clause: &str) -> Result<LabelRequirement, String> {
+    // It usually comes from an empty shell variable. Skipping it would select more than was meant.
+    if clause.is_empty() {
+        return Err("a comma needs a requirement on both sides".to_owned());
+    }
     let (key, operator) = if let Some(key) = clause.strip_prefix('!') {
         (key, LabelOperator::DoesNotExist)
     } else if let Some((key, value)) = clause.split_once("!=") {
@@ -186,7 +195,7 @@ fn parse_clause(clause: &str) -> Result<LabelRequirement, String> {
     } else {
         (clause, LabelOperator::Exists)
     };
-    let key = key.trim();
+    let key = key.trim_matches(SPACES);
     if key.is_empty() || key.contains(|c: char| c.is_whitespace() || "()=!,".contains(c)) {
         return Err(format!("{clause:?} has no label key; write key=value, key in (a,b), key or !key"));
     }
@@ -195,13 +204,13 @@ fn parse_clause(clause: &str) -> Result<LabelRequirement, String> {
 }
 
 fn parse_value(value: &str) -> Result<String, String> {
-    let value = value.trim();
+    let value = value.trim_matches(SPACES);
     name::label_value(value).map_err(|why| format!("value {value:?}: {why}"))?;
     Ok(value.to_owned())
 }
 
 fn parse_values(values: &str) -> Result<Vec<String>, String> {
-    let inner = values.trim().strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    let inner = values.trim_matches(SPACES).strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     let inner = inner.ok_or_else(|| format!("{values:?}: put the values in parentheses"))?;
     inner.split(',').map(parse_value).collect()
 }

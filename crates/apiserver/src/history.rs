@@ -12,7 +12,7 @@ mod undo_plan;
 use std::pin::pin;
 
 use serde::Serialize;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::HistoryRequest;
 
 use self::reader::HistoryReader;
@@ -57,6 +57,12 @@ impl ApiServer {
             let _slot = self.user_slots().acquire_large_slot(ctx, true).await?;
             let _seat = self.priority_levels().acquire_seat(ctx, &attributes).await?;
             let reader = HistoryReader::authorize(self, ctx, &target, request).await?;
+            let has_selectors = !request.label_selector.is_empty() || !request.field_selector.is_empty();
+            if has_selectors && question != HistoryQuestion::Objects {
+                return Err(bad_request(
+                    "only the list of past objects takes selectors: name a kind or an object",
+                ));
+            }
             match question {
                 HistoryQuestion::Changes => changes::list(reader, request).await.map(to_json),
                 HistoryQuestion::Objects => past_objects::list(reader, request).await.map(to_json),

@@ -28,9 +28,13 @@ impl FieldSelector {
     pub fn parse(text: &str) -> Result<Self, ApiError> {
         let clauses = split_unescaped(text);
         let clauses = clauses.iter().filter(|clause| !clause.is_empty());
-        let requirements = clauses
+        let requirements: Vec<_> = clauses
             .map(|clause| parse_clause(clause).ok_or_else(|| malformed(text)))
             .collect::<Result<_, _>>()?;
+        // client-go joins empty selectors with others, so a stray comma passes. Commas alone would select everything.
+        if requirements.is_empty() && !text.is_empty() {
+            return Err(malformed(text));
+        }
         Ok(Self { requirements })
     }
 

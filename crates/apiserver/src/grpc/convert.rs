@@ -18,6 +18,7 @@ use xebec_state::ObjectEntry;
 
 use crate::pipeline::ReceivedBody;
 use crate::pipeline::received_body::{LARGE_BYTES, MAX_BODY_BYTES, max_body_bytes};
+use crate::request::option_parsing::invalid;
 use crate::selection::projection::FieldProjection;
 use crate::store::stored_json;
 use crate::watch_hub::shared_results::SharedResults;
@@ -74,18 +75,23 @@ pub(super) fn watch_options(request: &v1::WatchRequest) -> WatchOptions {
     }
 }
 
-pub(super) fn delete_options(request: &v1::DeleteRequest) -> DeleteOptions {
+/// The value of an enum field. prost's accessors would read an unknown number as the default, which may do more.
+fn known_value<T: TryFrom<i32>>(field: &str, number: i32) -> Result<T, ApiError> {
+    T::try_from(number).map_err(|_| invalid(field, format!("Unsupported value: {number}")))
+}
+
+pub(super) fn delete_options(request: &v1::DeleteRequest) -> Result<DeleteOptions, ApiError> {
     let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-    DeleteOptions {
+    Ok(DeleteOptions {
         grace_seconds: request.grace_period_seconds.map(u64::from),
         uid: non_empty(&request.precondition_uid),
         resource_version: non_empty(&request.precondition_resource_version),
-        propagation: match request.propagation() {
+        propagation: match known_value("propagation", request.propagation)? {
             v1::delete_request::Propagation::Foreground => Propagation::Foreground,
             v1::delete_request::Propagation::Orphan => Propagation::Orphan,
             _ => Propagation::Background,
         },
-    }
+    })
 }
 
 /// The object of a request, not yet decoded.
@@ -102,10 +108,10 @@ pub(super) fn object_body(
 
 /// The patch of a request, not yet decoded.
 pub(super) fn patch_body(
-    kind: v1::patch_request::Type,
+    kind: i32,
     body: Option<v1::Object>,
 ) -> Result<ReceivedBody<'static, Patch>, ApiError> {
-    let patch = match kind {
+    let patch = match known_value("type", kind)? {
         v1::patch_request::Type::Json => Patch::Json,
         v1::patch_request::Type::Strategic => Patch::Strategic,
         _ => Patch::Merge,

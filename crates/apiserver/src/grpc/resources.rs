@@ -115,7 +115,7 @@ impl Resources for ResourcesService {
         let call = async {
             let (ctx, request) = self.open(request)?;
             let encoding = request.encoding();
-            let kind = request.r#type();
+            let kind = request.r#type;
             let target = convert::target(&self.server, request.target).await?;
             let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
             let body = async { convert::patch_body(kind, request.patch) };
@@ -143,7 +143,7 @@ impl Resources for ResourcesService {
         let call = async {
             let (ctx, request) = self.open(request)?;
             let encoding = request.encoding();
-            let options = convert::delete_options(&request);
+            let options = convert::delete_options(&request)?;
             let ctx = convert::with_write_options(ctx, String::new(), request.dry_run);
             let target = convert::target(&self.server, request.target).await?;
             let object = self.server.delete(&ctx, &target, &options).await?;

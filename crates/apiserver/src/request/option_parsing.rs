@@ -1,6 +1,7 @@
 //! Delete options in request bodies, and the errors for invalid options.
 
 use xebec_api::error::{ApiError, FieldError, bad_request};
+pub(crate) use xebec_model::delete_options::IGNORE_STORE_READ_ERROR_WITH_CLUSTER_BREAKING_POTENTIAL as ONLY_IF_UNREADABLE;
 use xebec_model::delete_options::{self, preconditions};
 use xebec_model::field::{Field, FieldType};
 
@@ -27,6 +28,8 @@ pub(crate) fn parse_delete_options(
     for field in [delete_options::PROPAGATION_POLICY, preconditions::UID, preconditions::RESOURCE_VERSION] {
         check_type(body, field, "a string")?;
     }
+    check_type(body, ONLY_IF_UNREADABLE, "a boolean")?;
+    refuse_only_if_unreadable(ONLY_IF_UNREADABLE.get(body))?;
     let dry_run_values = delete_options::DRY_RUN.get(body);
     if dry_run_values.clone().count() != dry_run_values.len() {
         let detail = "Invalid value: must be a list, such as [\"All\"]";
@@ -42,9 +45,9 @@ pub(crate) fn parse_delete_options(
     let orphan = delete_options::ORPHAN_DEPENDENTS.find(body);
     let options = DeleteOptions {
         grace_seconds,
-        uid: preconditions::UID.non_empty(body).map(str::to_owned),
-        resource_version: preconditions::RESOURCE_VERSION.non_empty(body).map(str::to_owned),
-        propagation: propagation(delete_options::PROPAGATION_POLICY.get(body), orphan)?,
+        uid: preconditions::UID.find(body).map(str::to_owned),
+        resource_version: preconditions::RESOURCE_VERSION.find(body).map(str::to_owned),
+        propagation: propagation(delete_options::PROPAGATION_POLICY.find(body), orphan)?,
     };
     Ok((options, dry_run(dry_run_values)?))
 }
@@ -61,18 +64,29 @@ fn check_type<T: FieldType>(
     Ok(())
 }
 
+/// With this option, Kubernetes deletes only an object that it cannot read. Ignoring it would delete a sound one.
+pub(crate) fn refuse_only_if_unreadable(is_set: bool) -> Result<(), ApiError> {
+    if is_set {
+        return Err(invalid(
+            ONLY_IF_UNREADABLE.name(),
+            "Forbidden: an ordinary delete also removes an unreadable object",
+        ));
+    }
+    Ok(())
+}
+
 /// The propagation policy, from `propagationPolicy` or the deprecated `orphanDependents`.
-pub(crate) fn propagation(policy: &str, orphan: Option<bool>) -> Result<Propagation, ApiError> {
+pub(crate) fn propagation(policy: Option<&str>, orphan: Option<bool>) -> Result<Propagation, ApiError> {
     match (policy, orphan) {
-        ("", None) => Ok(Propagation::Unspecified),
-        ("Background", None) | ("", Some(false)) => Ok(Propagation::Background),
-        ("Foreground", None) => Ok(Propagation::Foreground),
-        ("Orphan", None) | ("", Some(true)) => Ok(Propagation::Orphan),
-        (_, Some(_)) => {
+        (None, None) => Ok(Propagation::Unspecified),
+        (Some("Background"), None) | (None, Some(false)) => Ok(Propagation::Background),
+        (Some("Foreground"), None) => Ok(Propagation::Foreground),
+        (Some("Orphan"), None) | (None, Some(true)) => Ok(Propagation::Orphan),
+        (Some(_), Some(_)) => {
             let detail = "Invalid value: orphanDependents and deletionPropagation cannot be both set";
             Err(invalid("propagationPolicy", detail))
         }
-        (other, None) => {
+        (Some(other), None) => {
             Err(not_supported("propagationPolicy", other, &["Foreground", "Background", "Orphan"]))
         }
     }
@@ -83,7 +97,6 @@ pub(crate) fn dry_run<'a>(values: impl Iterator<Item = &'a str>) -> Result<bool,
     let mut dry = false;
     for value in values {
         match value {
-            "" => {}
             "All" => dry = true,
             other => return Err(not_supported("dryRun", other, &["All"])),
         }

@@ -60,7 +60,7 @@ fn parse(uri: &Uri) -> Result<(HistoryQuestion, HistoryRequest), ApiError> {
         encoding: v1::Encoding::Json.into(),
         at,
         limit: query.number("limit")?.unwrap_or(0),
-        r#continue: query.number("continue")?.unwrap_or(0),
+        r#continue: if query.get("continue").is_empty() { 0 } else { query.number("continue")?.unwrap_or(0) },
         label_selector,
         field_selector,
         earlier_namespaces: query.flag("earlierNamespaces"),

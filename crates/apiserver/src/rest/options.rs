@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 
 use super::query::Query;
 use crate::request::option_parsing::{
-    check_manager_length, dry_run, invalid, not_supported, parse_delete_options, propagation,
+    ONLY_IF_UNREADABLE, check_manager_length, dry_run, invalid, not_supported, parse_delete_options,
+    propagation, refuse_only_if_unreadable,
 };
 use crate::{DeleteOptions, FieldValidation, ListOptions, RequestContext, WatchOptions};
 
@@ -28,6 +29,14 @@ pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
         ("Exact", _) => true,
         (other, _) => return Err(not_supported("resourceVersionMatch", other, &["Exact", "NotOlderThan"])),
     };
+    if !query.get("continue").is_empty() && !matches!(resource_version, "" | "0") {
+        return Err(bad_request("a continue token has its own revision: leave resourceVersion out"));
+    }
+    if query.has("sendInitialEvents") {
+        return Err(invalid("sendInitialEvents", "Forbidden: only a watch has initial events"));
+    }
+    // It limits only a watch, but must be a number here too.
+    query.number("timeoutSeconds")?;
     Ok(ListOptions {
         label_selector: query.get("labelSelector").to_owned(),
         field_selector: query.get("fieldSelector").to_owned(),
@@ -83,13 +92,18 @@ pub(super) fn write(ctx: RequestContext, query: &Query) -> Result<RequestContext
 /// whether this is a dry run.
 pub(super) fn delete(query: &Query, body: Option<Object>) -> Result<(DeleteOptions, bool), ApiError> {
     let Some(body) = body else {
+        refuse_only_if_unreadable(query.flag(ONLY_IF_UNREADABLE.name()))?;
         let options = DeleteOptions {
             grace_seconds: query.number("gracePeriodSeconds")?,
             propagation: propagation(
-                query.get("propagationPolicy"),
+                query.first("propagationPolicy"),
                 query.optional_flag("orphanDependents"),
             )?,
-            ..DeleteOptions::default()
+            uid: query.first("uid").map(str::to_owned),
+            resource_version: query
+                .first("resourceVersion")
+                .filter(|version| !version.is_empty())
+                .map(str::to_owned),
         };
         return Ok((options, dry_run(query.all("dryRun"))?));
     };

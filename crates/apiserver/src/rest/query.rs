@@ -29,8 +29,14 @@ impl Query {
         self.first(name).is_some()
     }
 
-    fn first(&self, name: &str) -> Option<&str> {
+    /// The first value of a parameter, which may be empty.
+    pub(super) fn first(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(found, _)| found == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Removes all values of a parameter.
+    pub(super) fn remove(&mut self, name: &str) {
+        self.0.retain(|(found, _)| found != name);
     }
 
     /// All values of a parameter.
@@ -55,9 +61,9 @@ impl Query {
     /// # Errors
     /// `Invalid`, with the name of the parameter.
     pub fn number(&self, name: &str) -> Result<Option<u64>, ApiError> {
-        match self.get(name) {
-            "" => Ok(None),
-            text => match text.parse() {
+        match self.first(name) {
+            None => Ok(None),
+            Some(text) => match text.parse() {
                 Ok(number) => Ok(Some(number)),
                 Err(_) => {
                     let detail = format!("Invalid value: {text:?}: must be a non-negative integer");

@@ -240,8 +240,12 @@ impl ResourceRequest {
         Ok(self.reply.send(StatusCode::OK, &deleted_status(&self.target, &object)))
     }
 
-    async fn delete_collection(self, request: Request) -> Result<Response, ApiError> {
-        let selection = options::list(&self.query)?;
+    async fn delete_collection(mut self, request: Request) -> Result<Response, ApiError> {
+        let mut selection = options::list(&self.query)?;
+        // Here a `resourceVersion` is that of the list, not of each object. As in Kubernetes, newer objects stay.
+        selection.exact |= self.query.get("resourceVersionMatch").is_empty()
+            && !matches!(selection.resource_version.as_str(), "" | "0");
+        self.query.remove("resourceVersion");
         let requested = self.delete_options(request);
         let page = self.server.delete_collection(&self.ctx, &self.target, &selection, requested).await?;
         Ok(self.reply.send_list(ListBody::new(self.target, self.representation, page)))

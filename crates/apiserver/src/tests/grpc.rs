@@ -257,3 +257,19 @@ async fn a_node_reads_of_other_pods_only_what_policies_need() {
         );
     }
 }
+
+#[tokio::test]
+async fn unknown_enum_values_are_not_read_as_the_default() {
+    let api = api().await;
+    api.create("configmaps", config_map("a", "1")).await;
+    let service = ResourcesService::new(api.0.clone());
+    let delete =
+        v1::DeleteRequest { target: target("configmaps", "a"), propagation: 9, ..Default::default() };
+    let refused = service.delete(admin_request(delete)).await.expect_err("unknown");
+    assert!(refused.message().contains("propagation: Unsupported value: 9"), "{refused}");
+    let patch = Some(encode(&config_map("a", "2"), v1::Encoding::Json));
+    let patch =
+        v1::PatchRequest { target: target("configmaps", "a"), r#type: 9, patch, ..Default::default() };
+    let refused = service.patch(admin_request(patch)).await.expect_err("unknown");
+    assert!(refused.message().contains("type: Unsupported value: 9"), "{refused}");
+}

@@ -11,6 +11,7 @@ mod discovery;
 mod large_lists;
 mod limits;
 mod login;
+mod malformed_options;
 mod matrix;
 mod metadata;
 mod metrics;

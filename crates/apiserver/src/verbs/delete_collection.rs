@@ -1,5 +1,5 @@
 //! Deletecollection: deletes the objects that the selectors match, one by one. An object that was
-//! deleted or replaced meanwhile is not an error.
+//! deleted or replaced meanwhile is not an error. The preconditions of the request apply to each object.
 
 use futures::future::try_join_all;
 use xebec_api::error::{ApiError, Reason};
@@ -40,9 +40,13 @@ impl ApiServer {
         };
         let handler = move |(matcher, (options, dry_run)): (ObjectFilter, (DeleteOptions, bool))| async move {
             let ctx = &RequestContext { dry_run, ..ctx.clone() };
-            self.store().barrier().await?;
+            // A list may ask for this master's own state, but a delete must not select by outdated labels.
+            if !selection.resource_version.is_empty() {
+                self.store().barrier().await?;
+            }
+            let (state, after) = self.start_position(target, selection).await?;
             let limit = PageLimit { bytes: usize::MAX, ..PageLimit::new(selection.limit) };
-            let page = self.read_page(&self.state(), &matcher, None, limit).await?;
+            let page = self.read_page(&state, &matcher, after.as_ref(), limit).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for batch in page.items.chunks(MAX_CONCURRENT_DELETES) {
                 let deletes: Vec<_> =
@@ -63,13 +67,16 @@ impl ApiServer {
     ) -> Result<Option<ObjectEntry>, ApiError> {
         let item = codec::decode_lossy(entry);
         let target = Target::object(&target.row, item.namespace(), item.name());
-        let options = DeleteOptions { uid: Some(item.uid().to_owned()), ..options.clone() };
+        let has_preconditions = options.uid.is_some() || options.resource_version.is_some();
+        let uid = options.uid.as_deref().unwrap_or(item.uid());
+        let options = DeleteOptions { uid: Some(uid.to_owned()), ..options.clone() };
         match self.delete_object(ctx, &target, &options).await {
             Ok(object) => {
                 let revision = object.resource_version().parse().unwrap_or(entry.revision);
                 Ok(Some(ObjectEntry { value: codec::encode(&object), revision }))
             }
-            Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(None),
+            Err(error) if error.reason == Reason::NotFound => Ok(None),
+            Err(error) if error.reason == Reason::Conflict && !has_preconditions => Ok(None),
             Err(error) => Err(error),
         }
     }

@@ -139,7 +139,7 @@ impl ApiServer {
     }
 
     /// The state to read and the position to continue from.
-    async fn start_position(
+    pub(super) async fn start_position(
         &self,
         target: &Target,
         options: &ListOptions,

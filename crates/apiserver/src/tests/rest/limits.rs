@@ -136,7 +136,7 @@ async fn a_stored_object_over_the_limits_can_change_but_not_grow() {
 async fn selectors_are_bounded() {
     let rest = RestFixture::new().await;
     for (label_selector, expected) in [
-        ("!a,".repeat(257), "the selectors have 257 requirements; the limit is 256"),
+        (["!a"; 257].join(","), "the selectors have 257 requirements; the limit is 256"),
         ("!a,".repeat(30_000), "the selectors have 90000 bytes; the limit is 65536"),
     ] {
         let options = ListOptions { label_selector, ..ListOptions::default() };
