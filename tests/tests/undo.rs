@@ -21,6 +21,7 @@ fn main() -> ExitCode {
         || Some(Masters::three_with_settings("[cluster]\nhistory_size = \"16Mi\"\n")),
         test_cases![
             rest_names_the_user_and_the_client,
+            empty_arguments_widen_no_command,
             deleted_namespace_comes_back_after_a_question,
             history_outlives_kills_damage_and_encryption,
             busy_object_leaves_the_others_their_history,
@@ -60,6 +61,19 @@ fn rest_names_the_user_and_the_client(masters: &Masters) {
         .run_with_input(&["replace", "--validate=false", "-f", "-"], &body)
         .expect("an ordinary write");
     assert_eq!(xctl(masters, "get configmap paint -o jsonpath={.data.color}"), "red");
+}
+
+fn empty_arguments_widen_no_command(masters: &Masters) {
+    xctl(masters, "create secret generic bystander -n kube-public");
+    let manifest = xctl(masters, "get secret/bystander -n kube-public -o json");
+    let selector = "--field-selector=metadata.name=bystander";
+    masters.xctl().run(&["delete", "secrets", selector, "-n", ""]).expect("nothing to delete");
+    let file = masters.dir().join("bystander.json");
+    std::fs::write(&file, &manifest).expect("the file is written");
+    xctl(masters, &format!("delete -l app=other -f {}", file.display()));
+    assert_eq!(xctl(masters, "get secret/bystander -n kube-public -o json"), manifest);
+    let refusal = masters.xctl().expect_failure(&["undo", "configmap", "", "--to", "1s", "--yes"]);
+    assert!(refusal.contains("an argument is empty"), "{refusal}");
 }
 
 fn deleted_namespace_comes_back_after_a_question(masters: &Masters) {

@@ -8,6 +8,7 @@ pub(crate) mod dry_run_output;
 pub(crate) mod help;
 pub(crate) mod kubeconfig_paths;
 pub(crate) mod pairs;
+pub(crate) mod selectors;
 pub(crate) mod usage_errors;
 
 use std::path::PathBuf;

@@ -7,6 +7,7 @@ use xebec_client::{ListParams, Patch};
 use xebec_model::node;
 
 use crate::cli::dry_run::DryRunArgs;
+use crate::cli::selectors;
 use crate::output::Output;
 use crate::selection::resource_arg;
 use crate::session::Session;
@@ -18,7 +19,7 @@ pub(crate) struct NodeArgs {
     #[arg(required_unless_present = "selector")]
     pub(crate) nodes: Vec<String>,
     /// Select nodes by label
-    #[arg(short = 'l', long, conflicts_with = "nodes")]
+    #[arg(short = 'l', long, conflicts_with = "nodes", value_parser = selectors::parse_labels)]
     pub(crate) selector: Option<String>,
 }
 

@@ -113,7 +113,7 @@ fn grace_period_seconds(args: &DeleteArgs) -> Option<u32> {
         return Some(1);
     }
     let seconds = args.grace_period.or(args.force.then_some(0));
-    seconds.and_then(|seconds| u32::try_from(seconds).ok())
+    seconds.and_then(|seconds| u32::try_from(seconds.min(u32::MAX.into())).ok())
 }
 
 async fn delete_object(

@@ -14,6 +14,7 @@ use xebec_model::{eviction, object, pod};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::durations;
+use crate::cli::selectors;
 use crate::commands::cordon::{self, NodeArgs};
 use crate::commands::create::new_object;
 use crate::output::Output;
@@ -45,7 +46,7 @@ pub(crate) struct DrainArgs {
     #[arg(long, value_parser = durations::parse_limit, default_value = "0s")]
     pub(crate) timeout: Duration,
     /// Evict only pods with these labels
-    #[arg(long, default_value = "")]
+    #[arg(long, default_value = "", value_parser = selectors::parse_optional_labels)]
     pub(crate) pod_selector: String,
     #[command(flatten)]
     pub(crate) dry_run: DryRunArgs,

@@ -47,6 +47,9 @@ pub(crate) struct HistorySubject {
 
 impl HistorySubject {
     pub(crate) async fn request(&self, session: &Session, at: Option<&str>) -> Result<HistoryRequest> {
+        if self.words.iter().any(String::is_empty) {
+            bail!("an argument is empty: name an object, or leave the argument out");
+        }
         let args =
             if self.words.is_empty() { Vec::new() } else { session.resource_args(&self.words).await? };
         let request = match &args[..] {

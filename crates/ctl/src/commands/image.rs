@@ -11,6 +11,7 @@ use xebec_model::node;
 use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
+use crate::cli::selectors;
 use crate::output::Output;
 use crate::session::Session;
 
@@ -23,7 +24,7 @@ pub(crate) enum ImageCommand {
         /// The output of `docker save`, or an OCI archive
         archive: PathBuf,
         /// Select nodes by label, such as kubernetes.io/arch=arm64
-        #[arg(short = 'l', long, default_value = "")]
+        #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
         selector: String,
     },
 }

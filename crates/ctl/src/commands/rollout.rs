@@ -16,6 +16,7 @@ use xebec_model::deployment;
 use xebec_session::workloads::restart;
 
 use crate::cli::durations;
+use crate::cli::selectors;
 use crate::output::Output;
 use crate::selection::resource_arg::distinct_plural;
 use crate::session::update::update_with_retry;
@@ -44,7 +45,7 @@ pub(crate) struct WorkloadArgs {
     #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// Select workloads by label, such as app=web
-    #[arg(short = 'l', long, default_value = "")]
+    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
     pub(crate) selector: String,
 }
 

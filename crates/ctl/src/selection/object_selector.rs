@@ -3,9 +3,11 @@
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
 use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 
+use crate::cli::selectors;
 use crate::manifest::{self, ManifestArgs};
 use crate::output::error_hints::is_forbidden;
 use crate::session::Session;
@@ -16,10 +18,10 @@ pub(crate) struct ObjectSelector {
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
     /// Select objects by label, such as app=web
-    #[arg(short = 'l', long, default_value = "")]
+    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
     pub(crate) selector: String,
     /// Select objects by field, such as status.phase=Failed
-    #[arg(long, default_value = "")]
+    #[arg(long, default_value = "", value_parser = selectors::parse_fields)]
     pub(crate) field_selector: String,
     /// Select all objects of the kind in the namespace
     #[arg(long)]
@@ -94,10 +96,15 @@ async fn select_objects(
     object_selector: &ObjectSelector,
 ) -> Result<Vec<Result<SelectedObject, String>>> {
     if !object_selector.files.is_empty() {
+        if !object_selector.field_selector.is_empty() {
+            bail!("-f cannot be combined with --field-selector: use -l, or name a kind");
+        }
+        let labels = LabelSelector::parse(&object_selector.selector)?;
         let named = |(resource, object): (&'static Resource, Object)| {
             SelectedObject::Named(object_ref(resource, &object))
         };
-        let documents = manifest::read_documents(session, &object_selector.files).await?;
+        let mut documents = manifest::read_documents(session, &object_selector.files).await?;
+        documents.retain(|document| document.as_ref().ok().is_none_or(|(_, object)| labels.matches(object)));
         return Ok(documents.into_iter().map(|document| document.map(named)).collect());
     }
     if object_selector.all_namespaces && !object_selector.has_query() {

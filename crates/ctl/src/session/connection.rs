@@ -32,10 +32,12 @@ pub(crate) fn open_session_with_warning(global: &GlobalArgs) -> Result<(Session,
         .with_settings(settings)
         .with_program_name("xctl")
         .on_warning(deduplicated(output::warning));
+    // As in kubectl, `-n ""` chooses nothing. In a request, it would mean all namespaces.
+    let chosen = global.namespace.clone().filter(|namespace| !namespace.is_empty());
     let session = Session {
         client,
-        namespace: global.namespace.clone().unwrap_or(config.namespace),
-        namespace_is_forced: global.namespace.is_some(),
+        namespace_is_forced: chosen.is_some(),
+        namespace: chosen.unwrap_or(config.namespace),
         custom_kinds: Default::default(),
         time_zone: jiff::tz::TimeZone::system,
         now: || jiff::Timestamp::now().as_second(),

@@ -11,6 +11,7 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
 use crate::cli::dry_run::DryRunArgs;
+use crate::cli::selectors;
 use crate::output::warning;
 use crate::session::Session;
 
@@ -44,7 +45,7 @@ pub(crate) struct PruneArgs {
     #[arg(long, conflicts_with = "selector")]
     pub(crate) all: bool,
     /// Apply and prune only objects with these labels
-    #[arg(short = 'l', long, default_value = "")]
+    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
     pub(crate) selector: String,
     /// Prune only these kinds, such as apps/v1/Deployment or core/v1/ConfigMap
     #[arg(long, value_name = "GROUP/VERSION/KIND", value_delimiter = ',')]

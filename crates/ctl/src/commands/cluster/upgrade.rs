@@ -21,6 +21,7 @@ use self::health::HealthCheck;
 use self::member::ClusterMember;
 use self::plan::{HostUpgrade, PackageFile, plan_upgrade};
 use crate::cli::durations;
+use crate::cli::selectors;
 use crate::output::Output;
 use crate::session::Session;
 
@@ -34,7 +35,7 @@ pub(crate) struct UpgradeArgs {
     #[arg(required = true, value_name = "PACKAGE")]
     packages: Vec<PathBuf>,
     /// Upgrade the masters, and only the nodes with these labels
-    #[arg(short = 'l', long, default_value = "")]
+    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
     selector: String,
     /// How long a host may take to receive its package, and again to come back healthy
     #[arg(long, value_parser = durations::parse, default_value = "5m")]
