@@ -138,8 +138,12 @@ impl Authorizer {
     /// Whether a user may do something, by the roles and bindings of a state.
     #[must_use]
     pub fn allows(&self, state: &State, user: &User, attributes: &AccessRequest<'_>) -> bool {
+        node::allows(state, user, attributes) || self.allows_by_role(state, user, attributes)
+    }
+
+    /// Like [`Authorizer::allows`], without what a node may do for the pods that it runs now.
+    pub(crate) fn allows_by_role(&self, state: &State, user: &User, attributes: &AccessRequest<'_>) -> bool {
         user.is_in(MASTERS_GROUP)
-            || node::allows(state, user, attributes)
             || ingress_account::allows_request(user, attributes) && self.grants(state).allow(user, attributes)
     }
 

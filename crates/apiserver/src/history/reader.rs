@@ -2,6 +2,8 @@
 //!
 //! A user may see the records of the objects that the user may read now. A deleted namespace of the same name may
 //! have been another tenant's, so its records need the right to read in all namespaces.
+//!
+//! Only roles count. A node's own rights follow its present pods, and say nothing of earlier objects of the same name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -207,7 +209,7 @@ fn readable_resources(
     target: Option<&Target>,
     namespace: &str,
 ) -> Result<Option<Vec<String>>, ApiError> {
-    let allows = |request: &AccessRequest<'_>| server.authorizer().allows(state, &ctx.user, request);
+    let allows = |request: &AccessRequest<'_>| server.authorizer().allows_by_role(state, &ctx.user, request);
     if let Some(target) = target {
         let verb = if target.name.is_empty() { "list" } else { "get" };
         let request = AccessRequest {

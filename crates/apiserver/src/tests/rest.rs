@@ -16,6 +16,7 @@ mod matrix;
 mod metadata;
 mod metrics;
 mod monitoring;
+mod node_reads;
 mod object_forms;
 mod openapi;
 mod priority_levels;

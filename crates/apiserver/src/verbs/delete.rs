@@ -22,7 +22,7 @@ use super::{method_not_allowed, read_lossy, remove_object, revision, store_objec
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
 use crate::pipeline::{
-    AdmissionContext, DynamicAdmission, ReceivedBody, Selectors, WriteDecision, WriteRequest,
+    AdmissionContext, DynamicAdmission, ReceivedBody, Selectors, WriteDecision, WriteRequest, forbidden,
 };
 use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb};
 
@@ -95,6 +95,7 @@ pub(super) async fn decide(
     old: &Object,
     options: &DeleteOptions,
 ) -> Result<WriteDecision<Object>, ApiError> {
+    refuse_foreign_pod(admission, old)?;
     metadata::check_uid(admission, options.uid.as_deref(), old)?;
     metadata::check_version(admission, options.resource_version.as_deref(), old)?;
     refuse_protected_namespace(admission, old)?;
@@ -109,6 +110,17 @@ pub(super) async fn decide(
     }
     let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     store_object(admission, admission.target.key(), new, condition, Default::default()).await
+}
+
+/// A node is authorized to delete a pod that does not exist, but the pod may have been created since.
+fn refuse_foreign_pod(admission: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {
+    let row = &admission.target.row;
+    match admission.ctx.user.node() {
+        Some(node) if row.built_in_kind() == Some("Pod") && pod::node_name(old) != Some(node) => {
+            Err(forbidden(row, old.name(), &format!("node {node:?} may delete only its own pods")))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn refuse_protected_namespace(admission: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {

@@ -1,13 +1,15 @@
 //! Get: a linearizable read of one object.
 
+use std::sync::Arc;
+
 use futures::future::BoxFuture;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
-use xebec_state::ObjectEntry;
+use xebec_state::{ObjectEntry, State};
 
 use super::{method_not_allowed, read_lossy, scale, stored_form};
-use crate::pipeline::Selectors;
+use crate::pipeline::{Selectors, attributes, refused};
 use crate::selection::object_scan::{convert_entries, needing_conversion};
 use crate::{ApiServer, RequestContext, Target, Verb};
 
@@ -23,9 +25,9 @@ impl ApiServer {
     ) -> BoxFuture<'a, Result<Object, ApiError>> {
         Box::pin(async move {
             let handler = async {
-                self.prepare_get(target).await?;
+                let state = self.prepare_get(ctx, target).await?;
                 let stored = target.stored();
-                let object = read_lossy(ctx, &self.state(), &stored)?;
+                let object = read_lossy(ctx, &state, &stored)?;
                 let object = self.served_kinds().convert_one(&stored.row, object).await?;
                 match target.part() {
                     None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
@@ -44,9 +46,9 @@ impl ApiServer {
         target: &Target,
     ) -> Result<ObjectEntry, ApiError> {
         let handler = async {
-            self.prepare_get(target).await?;
+            let state = self.prepare_get(ctx, target).await?;
             let stored = target.stored();
-            let mut entry = self.state().get(&stored.key()).cloned().ok_or_else(|| stored.not_found())?;
+            let mut entry = state.get(&stored.key()).cloned().ok_or_else(|| stored.not_found())?;
             let mut foreign = needing_conversion(&target.row, std::iter::once(&mut entry));
             convert_entries(self.served_kinds(), &target.row, &mut foreign).await?;
             Ok(entry)
@@ -54,9 +56,19 @@ impl ApiServer {
         self.run(ctx, Verb::Get, target, Selectors::default(), handler).await
     }
 
-    async fn prepare_get(&self, target: &Target) -> Result<(), ApiError> {
+    async fn prepare_get(&self, ctx: &RequestContext, target: &Target) -> Result<Arc<State>, ApiError> {
         target.check_scope(true)?;
         target.check_name()?;
-        Ok(self.store().barrier().await?)
+        self.store().barrier().await?;
+        let state = self.state();
+        // A node may ask for any pod that does not exist. Another node's pod may have arrived with the barrier.
+        if ctx.user.node().is_some() && target.row.built_in_kind() == Some("Pod") {
+            let resource = target.resource();
+            let request = attributes(Verb::Get.as_str(), target, &resource, Selectors::default());
+            if !self.authorizer().allows(&state, &ctx.user, &request) {
+                return Err(refused(ctx, &request));
+            }
+        }
+        Ok(state)
     }
 }
