@@ -74,7 +74,7 @@ impl WriteAction {
 }
 
 /// Names an object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ObjectName {
     /// The API group.
     pub group: String,

@@ -122,11 +122,11 @@ fn stored_namespace<'a>(state: &'a State, name: &str) -> Option<&'a Bytes> {
     state.find(NAMESPACES, ("", name)).map(|(.., entry)| &entry.value)
 }
 
-fn uid(object: &[u8]) -> Option<&str> {
+pub(crate) fn uid(object: &[u8]) -> Option<&str> {
     json_scan::plain_text(object, UID.path().iter().copied())
 }
 
-fn is_terminating(object: &[u8]) -> bool {
+pub(crate) fn is_terminating(object: &[u8]) -> bool {
     json_scan::find_rare(object, DELETION_TIMESTAMP.path())
         .is_some_and(|value| json_scan::plain_text(value, []).is_some())
 }

@@ -5,19 +5,22 @@
 
 #![allow(clippy::disallowed_methods, reason = "reverts JSON of any shape")]
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use serde_json::{Map, Value};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::{
     CREATION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, OWNER_REFERENCES, RESOURCE_VERSION, UID,
 };
-use xebec_model::{persistent_volume, pod, service, stateful_set};
-use xebec_state::{Key, State};
+use xebec_model::{owner_reference, persistent_volume, pod, service, stateful_set};
+use xebec_state::{Key, State, json_scan};
 
 use crate::answers::{ObjectDiff, ObjectName, UndoStep, WriteAction, embed};
 use crate::diff::compare;
 use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
 use crate::recreate::{self, CLAIMS, DEFINITIONS, VOLUMES};
+use crate::references::ReferenceTargets;
 
 /// The resources that an undo never deletes, because the history could not bring their content back.
 const NEVER_DELETED: [&str; 5] = [NAMESPACES, CLAIMS, VOLUMES, DEFINITIONS, "nodes"];
@@ -87,7 +90,12 @@ fn revert_fields(present: &mut Map<String, Value>, after: &Map<String, Value>, b
 
 /// Decides how to get from the `present` object to the `wanted` one. Both have the same API version.
 #[must_use]
-pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<Object>) -> UndoDecision {
+pub fn decide(
+    targets: &ReferenceTargets<'_>,
+    key: &Key,
+    present: Option<Object>,
+    wanted: Option<Object>,
+) -> UndoDecision {
     let write = |action, object: Object, diff, warnings| {
         let target = ObjectName::new(key, object.kind());
         UndoDecision::Write(Box::new(UndoStep { action, target, object: embed(&object), diff, warnings }))
@@ -107,7 +115,8 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
             UndoDecision::Refused("comes back when its host joins again")
         }
         (None, Some(wanted)) => {
-            let (object, warnings) = recreate::prepare(state, &key.resource, &wanted);
+            let (mut object, mut warnings) = recreate::prepare(targets.state, &key.resource, &wanted);
+            warnings.extend(targets.remove_dangling(&Object::default(), &mut object));
             write(WriteAction::Create, object, ObjectDiff::default(), warnings)
         }
         (Some(_), None) if NEVER_DELETED.contains(&&*key.resource) => {
@@ -130,8 +139,13 @@ pub fn decide(state: &State, key: &Key, present: Option<Object>, wanted: Option<
             if wanted == present {
                 return UndoDecision::Unchanged;
             }
-            let warnings =
-                Vec::from_iter(danger_to_data(&key.resource, &present, &wanted).map(str::to_owned));
+            let mut warnings = targets.remove_dangling(&present, &mut wanted);
+            if wanted == present {
+                return UndoDecision::Refused(
+                    "stays: the object that it referred to is gone, and a reference to that could get it deleted",
+                );
+            }
+            warnings.extend(danger_to_data(&key.resource, &present, &wanted).map(str::to_owned));
             write(WriteAction::Update, wanted.clone(), compare(present, wanted), warnings)
         }
     }
@@ -178,6 +192,27 @@ fn keep_identity(resource: &str, present: &Object, wanted: &mut Object) {
             None => drop(wanted.remove(path)),
         }
     }
+}
+
+/// The uids of the objects that an undo must not delete, because the garbage collector would then delete a claim, a
+/// volume, or one of the `older` objects that the undo takes back.
+#[must_use]
+pub fn indispensable_owners<'a>(
+    state: &State,
+    namespace: &str,
+    older: impl Iterator<Item = &'a Key>,
+) -> BTreeSet<String> {
+    // An owner without a namespace can own objects in all of them.
+    let scope = (!namespace.is_empty()).then_some(namespace);
+    let storage = state.list(CLAIMS, scope).chain(state.list(VOLUMES, scope)).map(|(.., entry)| entry);
+    let mut owners = BTreeSet::new();
+    for entry in storage.chain(older.filter_map(|key| state.get(key))) {
+        if json_scan::find_rare(&entry.value, OWNER_REFERENCES.path()).is_some() {
+            let dependent = Object::from_json_lossy(&entry.value);
+            owners.extend(OWNER_REFERENCES.get(&dependent).map(|it| owner_reference::UID.get(it).to_owned()));
+        }
+    }
+    owners
 }
 
 /// Sorts the steps of a plan. Deletions come first, since they free quota and ports.

@@ -183,7 +183,7 @@ impl ViewedObject {
 }
 
 async fn carry_out(session: &Session, request: &HistoryRequest, mut plan: UndoPlan) -> Result<String> {
-    undo::renew_preconditions(&mut plan, session.plan_undo(request).await?);
+    undo::renew_preconditions(&mut plan, session.plan_undo(request).await?)?;
     let mut errors = Vec::new();
     for step in &plan.steps {
         if let Err(error) = undo::execute(session, step).await {

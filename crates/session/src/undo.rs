@@ -22,7 +22,20 @@ struct SpecVersion {
 /// Replaces each step by that of a newer plan, if only the status of its object has changed.
 ///
 /// A workload in trouble gets a new status while the user reads the plan, which would make its write conflict.
-pub fn renew_preconditions(plan: &mut UndoPlan, newer: UndoPlan) {
+///
+/// # Errors
+/// An update is no longer planned like that, perhaps because an owner that it restores is gone by now. Its
+/// precondition would not notice that.
+pub fn renew_preconditions(plan: &mut UndoPlan, newer: UndoPlan) -> Result<()> {
+    let by_target: BTreeMap<_, _> = newer.steps.iter().map(|step| (&step.target, step)).collect();
+    for step in plan.steps.iter().filter(|step| step.action == WriteAction::Update) {
+        if by_target.get(&step.target).is_none_or(|same| same.warnings != step.warnings) {
+            bail!(
+                "nothing was changed: {} or what it refers to has changed since the plan was made; try again",
+                object_reference(&step.target)
+            );
+        }
+    }
     let spec_version = |step: &UndoStep| {
         let object = Object::from_json(step.object.get().as_bytes()).ok().filter(|it| it.generation() > 0)?;
         Some(SpecVersion { uid: object.uid().to_owned(), generation: object.generation() })
@@ -37,6 +50,7 @@ pub fn renew_preconditions(plan: &mut UndoPlan, newer: UndoPlan) {
             *step = same;
         }
     }
+    Ok(())
 }
 
 /// Sends the write of one step. It fails if the object has changed since the plan was made.

@@ -1,11 +1,13 @@
 //! Plans the writes that take an object or a namespace back.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_history::answers::UndoPlan;
 use xebec_history::undo::{self, UndoDecision};
-use xebec_history::{HistoryQuery, Moment, NAMESPACES, RecordSelection};
+use xebec_history::{HistoryQuery, KindStorage, Moment, NAMESPACES, RecordSelection, ReferenceTargets};
 use xebec_state::Key;
 
 use super::check_size;
@@ -32,9 +34,12 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
             .iter()
             .map(|key| format!("{} stays: the history lacks changes of it", describe_key(key))),
     );
+    let older = past.known.iter().filter(|(_, wanted)| wanted.is_some()).map(|(key, _)| key);
+    let namespace = reader.query.namespace.as_deref().unwrap_or_default();
+    let indispensable = undo::indispensable_owners(&reader.state, namespace, older);
     for (key, wanted) in past.known {
         tokio::task::consume_budget().await;
-        match decide(&reader, &key, wanted).await {
+        match decide(&reader, &key, wanted, &indispensable).await {
             Ok(UndoDecision::Unchanged) => {}
             Ok(UndoDecision::Refused(why)) => plan.notes.push(format!("{} {why}", describe_key(&key))),
             // The conversion webhook of one kind must not keep the others from coming back.
@@ -86,6 +91,7 @@ async fn decide(
     reader: &HistoryReader<'_>,
     key: &Key,
     wanted: Option<Bytes>,
+    indispensable: &BTreeSet<String>,
 ) -> Result<UndoDecision, ApiError> {
     let mut present = reader.state.get(key).map(codec::decode).transpose()?;
     let mut wanted = wanted.map(|json| codec::decode_at(&json, 0)).transpose()?;
@@ -93,6 +99,11 @@ async fn decide(
     let is_controlled = |object: &Object| reader.target.is_none() && object.controller_uid().is_some();
     if present.iter().chain(&wanted).all(is_controlled) {
         return Ok(UndoDecision::Unchanged);
+    }
+    if wanted.is_none() && present.as_ref().is_some_and(|it| indispensable.contains(it.uid())) {
+        return Ok(UndoDecision::Refused(
+            "is newer, but stays: it owns a claim, a volume or an older object",
+        ));
     }
     let kinds = reader.server.kinds(&reader.state);
     let (group, plural) = key.resource.split_once('/').unwrap_or(("", &key.resource));
@@ -107,7 +118,12 @@ async fn decide(
     let is_new_service = present.is_none() && row.built_in_kind() == Some("Service");
     let is_moved =
         is_new_service && wanted.as_mut().is_some_and(|it| allocation::give_up_taken(&reader.state, it));
-    let mut decision = undo::decide(&reader.state, key, present, wanted);
+    let find_kind = |api_version: &str, kind: &str| {
+        let row = kinds.stored_by_kind(api_version, kind)?;
+        Some(KindStorage { resource: row.storage_name(), is_namespaced: row.namespaced })
+    };
+    let targets = ReferenceTargets { state: &reader.state, find_kind: &find_kind };
+    let mut decision = undo::decide(&targets, key, present, wanted);
     if is_moved && let UndoDecision::Write(step) = &mut decision {
         step.warnings
             .push("another Service has its address or a node port now, so it gets a new one".to_owned());

@@ -53,7 +53,7 @@ pub(crate) async fn run(session: &Session, args: &UndoArgs, out: &mut Output) ->
     let is_risky = !is_named || plan.steps.iter().any(may_destroy);
     if is_risky && !args.yes && !args.dry_run.is_enabled() {
         confirm(out).await?;
-        renew_preconditions(&mut plan, session.plan_undo(&request).await?);
+        renew_preconditions(&mut plan, session.plan_undo(&request).await?)?;
     }
     let session = args.dry_run.writing_session(session);
     let mut failed = 0;

@@ -1,5 +1,7 @@
 //! `history`, `undo` and `get --at`, on the real API server.
 
+mod references;
+
 use expect_test::expect;
 use serde_json::json;
 use xebec_apiserver::fake::FakeApiServer;
@@ -430,7 +432,8 @@ async fn a_new_status_does_not_outdate_a_plan_and_why_knows_the_undo() {
     let request = session.history_request(None, "", Some("9:15")).expect("valid");
     let mut plan = session.plan_undo(&request).await.expect("a plan");
     patch_as_controller(&fixture, "status", json!({"status": {"replicas": 5}})).await;
-    undo::renew_preconditions(&mut plan, session.plan_undo(&request).await.expect("a plan"));
+    undo::renew_preconditions(&mut plan, session.plan_undo(&request).await.expect("a plan"))
+        .expect("the same plan");
     undo::execute(&session, &plan.steps[0]).await.expect("written");
     expect![[r#"
         Deployment web was changed, but its controller has not observed the change yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader. A recent change concerns it: at 09:30, ann changed replicas in Deployment web back to what it was before.
