@@ -39,6 +39,16 @@ pub struct UndoPlan {
     pub notes: Vec<String>,
 }
 
+impl UndoPlan {
+    /// A sentence that counts the steps with a security warning, if there are any among several.
+    #[must_use]
+    pub fn security_summary(&self) -> Option<String> {
+        let marked = self.steps.iter().filter(|step| step.security_warning.is_some()).count();
+        let all = self.steps.len();
+        (marked > 0 && all > 1).then(|| format!("{marked} of {all} steps may loosen a protection: to leave them out, undo single kinds or objects"))
+    }
+}
+
 /// What a write does to its object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -174,6 +184,9 @@ pub struct UndoStep {
     pub diff: ObjectDiff,
     /// What the write does not bring back, or does besides.
     pub warnings: Vec<String>,
+    /// How the write may allow more than is allowed now, such as by lifting a quota.
+    #[serde(rename = "securityWarning", skip_serializing_if = "Option::is_none")]
+    pub security_warning: Option<String>,
 }
 
 /// Serializes an object for an answer. As text, it takes far less memory than as a tree.

@@ -16,6 +16,7 @@ pub mod answers;
 mod capture;
 mod diff;
 mod index;
+mod protections;
 mod query;
 mod record;
 mod recreate;

@@ -18,6 +18,7 @@ use xebec_state::{Key, State, json_scan};
 
 use crate::answers::{ObjectDiff, ObjectName, UndoStep, WriteAction, embed};
 use crate::diff::compare;
+use crate::protections::describe_loosening;
 use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
 use crate::recreate::{self, CLAIMS, DEFINITIONS, VOLUMES};
 use crate::references::ReferenceTargets;
@@ -96,9 +97,18 @@ pub fn decide(
     present: Option<Object>,
     wanted: Option<Object>,
 ) -> UndoDecision {
+    let security_warning =
+        describe_loosening(&key.resource, present.as_ref(), wanted.as_ref()).map(str::to_owned);
     let write = |action, object: Object, diff, warnings| {
         let target = ObjectName::new(key, object.kind());
-        UndoDecision::Write(Box::new(UndoStep { action, target, object: embed(&object), diff, warnings }))
+        UndoDecision::Write(Box::new(UndoStep {
+            action,
+            target,
+            object: embed(&object),
+            diff,
+            warnings,
+            security_warning,
+        }))
     };
     let is_terminating = present.as_ref().is_some_and(Object::is_terminating);
     let present = if is_terminating { None } else { present };

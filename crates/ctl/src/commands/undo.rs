@@ -81,7 +81,9 @@ fn print_plan(plan: &UndoPlan, out: &mut Output) -> Result<()> {
         out.line(format!("{} {}", step.action.verb(), object_reference(&step.target)))?;
         print_diff(&step.diff, out)?;
         out.lines(step.warnings.iter().map(|warning| format!("    ! {warning}")))?;
+        out.lines(step.security_warning.iter().map(|warning| format!("    ! SECURITY: {warning}")))?;
     }
+    out.lines(plan.security_summary().iter().map(|summary| format!("! {summary}")))?;
     Ok(out.lines(plan.notes.iter().map(|note| format!("! {note}")))?)
 }
 

@@ -1,5 +1,6 @@
 //! `history`, `undo` and `get --at`, on the real API server.
 
+mod protections;
 mod references;
 
 use expect_test::expect;

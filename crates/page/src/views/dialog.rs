@@ -55,9 +55,11 @@ fn dialog(title: &str, details: Markup, verb: Option<&str>) -> Markup {
 
 fn steps(plan: &UndoPlan) -> Markup {
     html! {
+        @if let Some(summary) = plan.security_summary() { p.banner.bad { (summary) } }
         @for step in &plan.steps { div.step {
             p.row { span.badge.(tone(step.action)) { (step.action.verb()) } b { (step.target.kind) " " (step.target.name) } small { (step.target.namespace) } }
             (field_diff(&step.diff))
+            @if let Some(warning) = &step.security_warning { p.banner.bad { "Security: " (warning) } }
             @for warning in &step.warnings { p.banner.waiting { (warning) } }
         } }
         @for note in &plan.notes { p.banner.waiting { (note) } }
@@ -73,4 +75,18 @@ fn line_diff(before: &str, after: &str) -> Markup {
             ChangeTag::Insert => ins { "+ " (line.value()) },
         } }
     } } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_that_loosens_a_protection_is_marked() {
+        let plan = r#"{"notes": [], "steps": [{"action": "delete", "object": {}, "diff": {"fields": [], "moreFields": 0},
+            "target": {"group": "", "resource": "resourcequotas", "kind": "ResourceQuota", "namespace": "a", "name": "b"},
+            "warnings": [], "securityWarning": "it lifts these limits"}]}"#;
+        let page = steps(&serde_json::from_str(plan).expect("a plan")).into_string();
+        assert!(page.contains(r#"<p class="banner bad">Security: it lifts these limits</p>"#), "{page}");
+    }
 }
