@@ -103,6 +103,8 @@ pub struct ListOptions {
     pub label_selector: String,
     /// The field selector, such as `spec.nodeName=n1`.
     pub field_selector: String,
+    /// If there are any, the caller sends the user only the fields at these paths.
+    pub read_fields: Vec<String>,
     /// The most objects of a page, which also ends at a size in bytes. 0 for all.
     pub limit: usize,
     /// The `continue` token of the previous page.
@@ -146,6 +148,8 @@ pub struct WatchOptions {
     pub label_selector: String,
     /// The field selector, such as `spec.nodeName=n1`.
     pub field_selector: String,
+    /// If there are any, the caller sends the user only the fields at these paths.
+    pub read_fields: Vec<String>,
     /// `""` or `"0"` to start with the existing objects as ADDED events, otherwise the revision to
     /// start after.
     pub resource_version: String,

@@ -56,6 +56,7 @@ pub(super) fn list_options(request: &v1::ListRequest) -> ListOptions {
     ListOptions {
         label_selector: request.label_selector.clone(),
         field_selector: request.field_selector.clone(),
+        read_fields: request.fields.clone(),
         limit: request.limit as usize,
         continue_token: request.r#continue.clone(),
         resource_version: request.resource_version.clone(),
@@ -68,6 +69,7 @@ pub(super) fn watch_options(request: &v1::WatchRequest) -> WatchOptions {
     WatchOptions {
         label_selector: request.label_selector.clone(),
         field_selector: request.field_selector.clone(),
+        read_fields: request.fields.clone(),
         resource_version: request.resource_version.clone(),
         initial_events: None,
         bookmarks: request.allow_bookmarks,

@@ -62,7 +62,6 @@ impl Resources for ResourcesService {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
             let form = ObjectForm::new(&self.server, &target, &request.fields, request.encoding())?;
-            let ctx = RequestContext { read_fields: request.fields.clone(), ..ctx };
             let page = self.server.list_stored(&ctx, &target, &convert::list_options(&request)).await?;
             convert::page(page, &target.row, &form)
         };
@@ -74,7 +73,6 @@ impl Resources for ResourcesService {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
             let form = ObjectForm::new(&self.server, &target, &request.fields, request.encoding())?;
-            let ctx = RequestContext { read_fields: request.fields.clone(), ..ctx };
             let options = convert::watch_options(&request);
             let batches =
                 self.server.watch_stored(&ctx, &target, &options, form.narrowing_projection()).await?;

@@ -14,6 +14,8 @@ use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, Verb};
 pub(crate) struct Selectors<'a> {
     pub(crate) field: &'a str,
     pub(crate) label: &'a str,
+    /// The only fields that the answer has; none for whole objects.
+    pub(crate) read_fields: &'a [String],
 }
 
 /// The attributes of a request for a target, whose [`Target::resource`] is `resource`.
@@ -25,7 +27,12 @@ pub(crate) fn attributes<'a>(
 ) -> AccessRequest<'a> {
     let request =
         AccessRequest::new(verb, target.row.group(), resource, target.rbac_namespace(verb), &target.name);
-    AccessRequest { field_selector: selectors.field, label_selector: selectors.label, ..request }
+    AccessRequest {
+        field_selector: selectors.field,
+        label_selector: selectors.label,
+        fields: selectors.read_fields,
+        ..request
+    }
 }
 
 /// Decides what a user may do, by the roles in the store.
@@ -58,7 +65,6 @@ impl AccessControl<'_> {
         ctx: &RequestContext,
         attributes: &AccessRequest<'_>,
     ) -> Result<(), ApiError> {
-        let attributes = &AccessRequest { fields: &ctx.read_fields, ..*attributes };
         let is_allowed = || self.authorizer.allows(&self.store.state(), &ctx.user, attributes);
         if !is_allowed() {
             let _slot = self.user_slots.acquire_recheck_slot(ctx).await?;

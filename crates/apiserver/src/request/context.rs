@@ -79,8 +79,6 @@ pub struct RequestContext {
     pub fence: Option<u64>,
     /// Whether a master makes the request for its own needs. Webhooks and policies do not see it.
     pub is_internal: bool,
-    /// If there are any, the answer to a list or watch has only the fields at these paths.
-    pub read_fields: Vec<String>,
     /// The owner of the fields that a write changes.
     pub field_manager: String,
     /// How the client names itself.
@@ -147,7 +145,6 @@ impl RequestContext {
             audit: AuditTrail::default(),
             fence: None,
             is_internal: false,
-            read_fields: Vec::new(),
             field_manager,
             user_agent: None,
             dry_run: false,

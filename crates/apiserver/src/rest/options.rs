@@ -40,6 +40,7 @@ pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
     Ok(ListOptions {
         label_selector: query.get("labelSelector").to_owned(),
         field_selector: query.get("fieldSelector").to_owned(),
+        read_fields: Vec::new(),
         limit: usize::try_from(query.number("limit")?.unwrap_or(0)).unwrap_or(usize::MAX),
         continue_token: query.get("continue").to_owned(),
         resource_version: resource_version.to_owned(),
@@ -64,6 +65,7 @@ pub(super) fn watch(query: &Query) -> Result<WatchOptions, ApiError> {
     Ok(WatchOptions {
         label_selector: query.get("labelSelector").to_owned(),
         field_selector: query.get("fieldSelector").to_owned(),
+        read_fields: Vec::new(),
         resource_version: query.get("resourceVersion").to_owned(),
         initial_events,
         bookmarks: query.flag("allowWatchBookmarks"),

@@ -28,7 +28,11 @@ impl ApiServer {
         selection: &ListOptions,
         requested: impl Future<Output = Result<(DeleteOptions, bool), ApiError>>,
     ) -> Result<Page<ObjectEntry>, ApiError> {
-        let selectors = Selectors { field: &selection.field_selector, label: &selection.label_selector };
+        let selectors = Selectors {
+            field: &selection.field_selector,
+            label: &selection.label_selector,
+            read_fields: &[],
+        };
         let requested = async {
             target.check_scope(true)?;
             let whole = target.subresource.is_empty() && target.name.is_empty();

@@ -61,7 +61,11 @@ impl ApiServer {
         target: &Target,
         options: &ListOptions,
     ) -> Result<Page<ObjectEntry>, ApiError> {
-        let selectors = Selectors { field: &options.field_selector, label: &options.label_selector };
+        let selectors = Selectors {
+            field: &options.field_selector,
+            label: &options.label_selector,
+            read_fields: &options.read_fields,
+        };
         let handler = async {
             target.check_scope(false)?;
             if !target.subresource.is_empty() {

@@ -69,7 +69,11 @@ impl ApiServer {
             });
             Ok(Box::pin(batches) as EventBatches)
         };
-        let selectors = Selectors { field: &options.field_selector, label: &options.label_selector };
+        let selectors = Selectors {
+            field: &options.field_selector,
+            label: &options.label_selector,
+            read_fields: &options.read_fields,
+        };
         self.run(ctx, Verb::Watch, target, selectors, handler).await
     }
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::authentication::revocation::{REVOCATION_CHECK_INTERVAL, StreamCredentials};
 use crate::clock::Clock;
 use crate::pipeline::{AccessControl, Selectors, attributes};
-use crate::{AccessRequest, RequestContext, Target, Verb, WatchOptions};
+use crate::{RequestContext, Target, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -33,7 +33,7 @@ impl WatchPermission {
             target: target.clone(),
             field_selector: options.field_selector.clone(),
             label_selector: options.label_selector.clone(),
-            fields: ctx.read_fields.clone(),
+            fields: options.read_fields.clone(),
             next_revocation_check: Instant::now() + REVOCATION_CHECK_INTERVAL,
             next_check: Instant::now() + PERMISSION_CHECK_INTERVAL,
         }
@@ -52,9 +52,9 @@ impl WatchPermission {
         }
         self.next_check = now + PERMISSION_CHECK_INTERVAL;
         let resource = self.target.resource();
-        let selectors = Selectors { field: &self.field_selector, label: &self.label_selector };
+        let selectors =
+            Selectors { field: &self.field_selector, label: &self.label_selector, read_fields: &self.fields };
         let attributes = attributes(Verb::Watch.as_str(), &self.target, &resource, selectors);
-        let attributes = AccessRequest { fields: &self.fields, ..attributes };
         !access.authorizer.allows(&access.store.state(), &self.credentials.user, &attributes)
     }
 }
