@@ -269,6 +269,12 @@ pub fn find(group: &str, plural: &str) -> Option<&'static Arc<Resource>> {
     TABLE.iter().find(|row| row.group() == group && row.plural() == plural)
 }
 
+/// The kind as which the objects of this one are stored, if that is another one.
+#[must_use]
+pub fn stored_as(row: &Resource) -> Option<&'static Arc<Resource>> {
+    row.stored_as.and_then(|form| find(form.group, form.plural))
+}
+
 /// A kind by `apiVersion` and `kind`, such as `("apps/v1", "Deployment")`.
 #[must_use]
 pub fn by_kind(api_version: &str, kind: &str) -> Option<&'static Arc<Resource>> {

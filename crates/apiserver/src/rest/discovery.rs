@@ -177,8 +177,7 @@ fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
 
 /// Changes with the stored version, which tells a migrator to write the objects again.
 fn storage_version_hash(row: &Resource) -> String {
-    let stored =
-        row.stored_as.and_then(|form| resource_table::find(form.group, form.plural)).map_or(row, Arc::as_ref);
+    let stored = resource_table::stored_as(row).map_or(row, Arc::as_ref);
     let version = row.custom.as_ref().map_or(stored.version(), |custom| &custom.definition.storage_version);
     let hash = digest(&SHA256, format!("{}/{version}/{}", stored.group(), stored.kind()).as_bytes());
     BASE64_STANDARD.encode(&hash.as_ref()[..8])

@@ -12,7 +12,7 @@ use crate::Target;
 impl Target {
     /// The target of the same objects in their stored version.
     pub(crate) fn stored(&self) -> Self {
-        let form = self.row.stored_as.and_then(|form| resource_table::find(form.group, form.plural));
+        let form = resource_table::stored_as(&self.row);
         Self { row: form.unwrap_or(&self.row).clone(), ..self.clone() }
     }
 }
