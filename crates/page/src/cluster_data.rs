@@ -121,8 +121,11 @@ impl ClusterData {
 
     fn watch(&self, kind: &Resource, namespace: &str) -> WatchedKind {
         let selection = CacheSelection { namespace: namespace.to_owned(), ..CacheSelection::all(kind) };
-        let (cache, mut changes) =
-            Cache::start_with(self.session.client.clone(), selection, without_managed_fields);
+        let extract: fn(Object) -> Object = match kind.built_in_kind() {
+            Some("Secret") => |secret| xebec_why::without_unread_values(without_managed_fields(secret)),
+            _ => without_managed_fields,
+        };
+        let (cache, mut changes) = Cache::start_with(self.session.client.clone(), selection, extract);
         let changed = self.changed.clone();
         let mut list_state = cache.list_state();
         let signal = tokio::spawn(async move {

@@ -7,3 +7,4 @@ pub mod event_time;
 pub(crate) mod indexed_objects;
 pub(crate) mod log_tail;
 pub(crate) mod pod_references;
+pub(crate) mod secret_values;

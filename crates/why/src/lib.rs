@@ -28,6 +28,7 @@ pub use causes::unresolved_name::outside_names;
 use causes::{preemption, recent_change, terminating};
 pub use evidence::cluster_facts::{ClusterFacts, LogKey};
 pub use evidence::pod_references::{ObjectReference, spec_references};
+pub use evidence::secret_values::without_unread_values;
 pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
 use kinds::generic::built_in_kind;

@@ -132,6 +132,14 @@ impl CredentialSource {
     }
 }
 
+impl CredentialKind {
+    /// Whether an entry of a Secret's `data` can serve as a credential of any kind.
+    #[must_use]
+    pub fn can_use(key: &str, base64: &str) -> bool {
+        matches!(key, "auth" | "ca.crt" | "ca.crl") || HashScheme::of(decode(base64).trim()).is_some()
+    }
+}
+
 impl IngressTable {
     /// The leader's copy.
     #[must_use]
