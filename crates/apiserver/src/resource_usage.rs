@@ -88,9 +88,10 @@ pub fn node_metrics<'a>(
     ctx: &'a RequestContext,
     agents: &'a dyn NodeUsage,
     name: &'a str,
+    label_selector: &'a str,
 ) -> BoxFuture<'a, Result<Vec<node_metrics_response::Node>, ApiError>> {
     Box::pin(async move {
-        let nodes = measured(server, ctx, node::KIND, "", name, "").await?;
+        let nodes = measured(server, ctx, node::KIND, "", name, label_selector).await?;
         let names: Vec<&str> = nodes.iter().map(Object::name).collect();
         let results = server.usage_cache().nodes_usage(agents, &names, true).await;
         let reported = names.into_iter().zip(results).map(|(name, result)| {
@@ -224,7 +225,7 @@ mod tests {
             )
             .await;
         }
-        let nodes = node_metrics(&server, &admin, &FakeAgents, "").await.expect("measured");
+        let nodes = node_metrics(&server, &admin, &FakeAgents, "", "").await.expect("measured");
         let output: Vec<(&str, bool, &str)> = nodes
             .iter()
             .map(|node| (node.name.as_str(), node.usage.is_some(), node.error.as_str()))

@@ -33,8 +33,9 @@ pub(crate) async fn node_metrics_list(
     server: &ApiServer,
     ctx: &RequestContext,
     name: &str,
+    labels: &str,
 ) -> Result<Value, ApiError> {
-    let measured = node_metrics(server, ctx, agents(server)?, name).await?;
+    let measured = node_metrics(server, ctx, agents(server)?, name, labels).await?;
     let now = rfc3339(server.settings().clock.now());
     let items = measured.iter().filter_map(|node: &node_metrics_response::Node| {
         let usage = amounts(node.usage.as_ref()?);

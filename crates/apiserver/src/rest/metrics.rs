@@ -54,8 +54,10 @@ async fn read_metrics(
     let labels = query.get("labelSelector");
     let segments: Vec<&str> = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).collect();
     let value = match segments.get(3..).unwrap_or_default() {
-        ["nodes"] => node_metrics_list(&api.server, ctx, "").await?,
-        ["nodes", name] => only_item(node_metrics_list(&api.server, ctx, name).await?, "nodes", name)?,
+        ["nodes"] => node_metrics_list(&api.server, ctx, "", labels).await?,
+        ["nodes", name] => {
+            only_item(node_metrics_list(&api.server, ctx, name, labels).await?, "nodes", name)?
+        }
         ["pods"] => pod_metrics_list(&api.server, ctx, ["", ""], labels).await?,
         ["namespaces", namespace, "pods"] => {
             pod_metrics_list(&api.server, ctx, [*namespace, ""], labels).await?

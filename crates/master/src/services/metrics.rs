@@ -34,7 +34,7 @@ impl Metrics for MetricsService {
         request: Request<NodeMetricsRequest>,
     ) -> Result<Response<NodeMetricsResponse>, Status> {
         let context = self.context(&request)?;
-        let nodes = node_metrics(&self.0.api, &context, &self.agents(), &request.into_inner().name).await;
+        let nodes = node_metrics(&self.0.api, &context, &self.agents(), &request.into_inner().name, "").await;
         Ok(Response::new(NodeMetricsResponse { nodes: nodes.map_err(|error| to_status(&error))? }))
     }
 

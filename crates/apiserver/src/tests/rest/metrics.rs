@@ -49,6 +49,7 @@ async fn known_usage_is_reported_and_unknown_usage_omitted() {
         rest.get(&format!("{METRICS}/nodes")).await.json(),
         json!({"kind": "NodeMetricsList", "apiVersion": "metrics.k8s.io/v1beta1", "metadata": {}, "items": [node]})
     );
+    assert_eq!(rest.get(&format!("{METRICS}/nodes?labelSelector=gpu")).await.json()["items"], json!([]));
     let missing = rest.get(&format!("{METRICS}/nodes/n2")).await.failure();
     assert_eq!(missing, "404 NotFound: nodes.metrics.k8s.io \"n2\" not found");
     let pod = json!({"metadata": {"name": "web", "namespace": "default", "creationTimestamp": now},
