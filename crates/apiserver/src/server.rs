@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`Authentication`] | store, settings, token keys, outbound |
 //! | [`AccessControl`] | store, authorizer, user slots |
-//! | [`AdmissionControl`] | store, settings, authorizer, kinds, webhooks and policies, token keys |
+//! | [`AdmissionControl`] | store, settings, authorizer, kinds, webhooks and policies, measured objects, token keys |
 //! | [`Proposer`] | store, ids |
 //!
 //! A part with state of its own, such as [`Outbound`], [`ServedKinds`], [`ApiAggregator`] or
@@ -21,6 +21,7 @@ use crate::aggregation::ApiAggregator;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::pagination::history::RevisionHistory;
+use crate::pipeline::quota::MeasuredObjects;
 use crate::pipeline::{
     AccessControl, AdmissionControl, AdmissionRegistry, Authentication, Proposer, UserSlots,
 };
@@ -37,6 +38,7 @@ pub struct ApiServer {
     outbound: Arc<Outbound>,
     kinds: ServedKinds,
     admission: AdmissionRegistry,
+    measured: MeasuredObjects,
     authorizer: Authorizer,
     user_slots: UserSlots,
     priority_levels: PriorityLevels,
@@ -62,6 +64,7 @@ impl ApiServer {
         Self {
             kinds: ServedKinds::new(store.clone(), settings.ids.clone(), outbound.clone()),
             admission: AdmissionRegistry::new(outbound.clone()),
+            measured: MeasuredObjects::default(),
             authorizer: Authorizer::new(settings.ingress_rules.clone()),
             user_slots: UserSlots::new(settings.max_in_flight),
             priority_levels: PriorityLevels::new(store.clone(), settings.seats),
@@ -144,8 +147,16 @@ impl ApiServer {
     /// The stage that changes or refuses a write: plugins, webhooks and policies.
     #[must_use]
     pub fn admission_control(&self) -> AdmissionControl<'_> {
-        let Self { store, settings, authorizer, kinds, admission, token_keys, .. } = self;
-        AdmissionControl { store: &**store, settings, authorizer, kinds, registry: admission, token_keys }
+        let Self { store, settings, authorizer, kinds, admission, measured, token_keys, .. } = self;
+        AdmissionControl {
+            store: &**store,
+            settings,
+            authorizer,
+            kinds,
+            registry: admission,
+            measured,
+            token_keys,
+        }
     }
 
     pub(crate) fn proposer(&self) -> Proposer<'_> {

@@ -17,6 +17,7 @@ mod outbound;
 mod outcomes;
 mod pod_certificates;
 mod pod_security;
+mod quotas;
 mod rbac;
 mod rbac_limits;
 mod rest;

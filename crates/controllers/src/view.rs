@@ -51,6 +51,9 @@ pub trait ClusterView {
     /// The names of all objects of a resource, in key order. Decodes nothing.
     fn names(&self, resource: &str) -> Vec<String>;
 
+    /// The number of objects of a resource in a namespace. Decodes nothing.
+    fn count_in_namespace(&self, resource: &str, namespace: &str) -> usize;
+
     /// The kinds of the cluster, including the custom ones.
     fn kinds(&self) -> Arc<KindRegistry>;
 

@@ -2,19 +2,26 @@
 //!
 //! The usage of the namespace is counted from the state that the write is decided on. The same
 //! transaction writes it to the quota's status, so the second of two concurrent writes is decided
-//! again.
+//! again. Only the resources that the object uses are counted.
+
+mod measured_objects;
+
+use std::sync::Arc;
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_kinds::admission::quota::{self, ResourceList};
+use xebec_kinds::admission::quota::{self, QuotaMeter, ResourceList, sum_usage};
 use xebec_model::messages::pod_rejection::EXCEEDED_QUOTA;
 use xebec_state::{Key, Precondition};
 
+pub(crate) use self::measured_objects::MeasuredObjects;
 use super::{AdmissionContext, forbidden};
+use crate::long_work;
 use crate::object_rules::allocation::Allocation;
 use crate::store::{codec, lookup};
 
-const QUOTAS: &str = "resourcequotas";
+pub(super) const QUOTAS: &str = "resourcequotas";
+const DEVICE_CLASSES: &str = "resource.k8s.io/deviceclasses";
 
 /// The conditions and operations that update the quotas; empty if no quota counts the object.
 pub(crate) fn charge(
@@ -25,14 +32,9 @@ pub(crate) fn charge(
     let row = &admission.target.row;
     let namespace = admission.target.namespace.as_str();
     let mut charged = Allocation::default();
-    let before = old.map(|old| quota::usage(row, old)).unwrap_or_default();
-    let after = quota::usage(row, new);
-    if !row.namespaced || !has_increased(&before, &after) {
+    if !row.namespaced || old.is_some_and(|old| !quota::may_use_more(row, old, new)) {
         return Ok(charged);
     }
-    let list = |resource: &str| -> Vec<Object> {
-        lookup::list(admission.state, resource, Some(namespace)).collect()
-    };
     for (_, name, entry) in admission.state.list(QUOTAS, Some(namespace)) {
         let mut quota = codec::decode(entry)?;
         if !quota::counts_kind(&quota, row) || !quota::covers(&quota, row, new) {
@@ -44,12 +46,10 @@ pub(crate) fn charge(
         {
             return Err(forbidden(row, new.name(), &format!("failed quota: {name}: {detail}")));
         }
-        let used = quota::count_usage(&admission.kinds.registry(admission.state), &quota, list);
-        let updated = quota::charge(&quota, used.clone(), &before, &after)
-            .map_err(|detail| forbidden(row, new.name(), &format!("{EXCEEDED_QUOTA}{name}, {detail}")))?;
-        if updated != used {
+        // A small request can get here, and the namespace can be large.
+        if let Some(used) = long_work::run(true, || count_with_write(admission, &quota, new, old))? {
             let key = Key::new(QUOTAS, namespace, name);
-            quota::set_used(&mut quota, &updated);
+            quota::set_used(&mut quota, &used);
             charged.preconditions.push(Precondition::AtRevision(key.clone(), entry.revision));
             charged.operations.push(codec::put(key, &quota));
         }
@@ -57,7 +57,41 @@ pub(crate) fn charge(
     Ok(charged)
 }
 
-/// Whether any resource has increased.
-fn has_increased(before: &ResourceList, after: &ResourceList) -> bool {
-    after.iter().any(|(name, amount)| before.get(name).is_none_or(|before| amount > before))
+/// The usage of a quota after the write. `None` if the write adds nothing to it.
+fn count_with_write(
+    admission: &AdmissionContext<'_>,
+    quota: &Object,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<Option<ResourceList>, ApiError> {
+    let AdmissionContext { state, target, .. } = *admission;
+    let row = &target.row;
+    let meter = QuotaMeter::new(quota, lookup::list(state, DEVICE_CLASSES, None));
+    let before = old.map(|old| meter.measure_unscoped(row, old)).unwrap_or_default();
+    let after = Arc::new(meter.measure_unscoped(row, new));
+    if before == *after {
+        return Ok(None);
+    }
+    let mut limits = quota::hard(quota);
+    let mut used = quota::reported_usage(quota);
+    used.retain(|name, _| limits.contains_key(name) && !after.amounts.contains_key(name));
+    limits.retain(|name, _| !used.contains_key(name));
+    let objects = admission.measured.in_namespace(state, &target.namespace);
+    let mut usages = meter.measure_namespace(&admission.kinds.registry(state), &limits, &objects);
+    used.extend(sum_usage(&limits, &usages));
+
+    let exceeded =
+        |detail| forbidden(row, new.name(), &format!("{EXCEEDED_QUOTA}{}, {detail}", quota.name()));
+    if before.claimed_for.is_none() && after.claimed_for.is_none() {
+        let updated =
+            quota::charge(quota, used.clone(), &before.amounts, &after.amounts).map_err(exceeded)?;
+        return Ok((updated != used).then_some(updated));
+    }
+    // What a pod's claim adds depends on the pod and its other claims. So the sums are compared, and the quota is
+    // written even if they are equal: two claims must not both count as the pod's first.
+    match usages.iter_mut().find(|usage| ***usage == before) {
+        Some(replaced) => *replaced = after,
+        None => usages.push(after),
+    }
+    quota::charge(quota, used.clone(), &used, &sum_usage(&limits, &usages)).map(Some).map_err(exceeded)
 }

@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use xebec_state::State;
 
 use super::dynamic_admission::{AdmissionRegistry, ResponseCache};
+use super::quota::MeasuredObjects;
 use crate::authentication::service_account::TokenKeys;
 use crate::{ApiServerSettings, Authorizer, RequestContext, ServedKinds, Store, Target};
 
@@ -21,6 +22,7 @@ pub struct AdmissionControl<'a> {
     pub(crate) authorizer: &'a Authorizer,
     pub(crate) kinds: &'a ServedKinds,
     pub(crate) registry: &'a AdmissionRegistry,
+    pub(crate) measured: &'a MeasuredObjects,
     pub(crate) token_keys: &'a ArcSwapOption<TokenKeys>,
 }
 
@@ -45,12 +47,13 @@ impl<'a> WriteRequest<'a> {
     /// The context for deciding the write on a state.
     pub(crate) fn on(&'a self, state: &'a Arc<State>) -> AdmissionContext<'a> {
         let Self { control, ctx, requested, stored, now, responses } = self;
-        let AdmissionControl { settings, authorizer, kinds, registry, token_keys, .. } = *control;
+        let AdmissionControl { settings, authorizer, kinds, registry, measured, token_keys, .. } = *control;
         AdmissionContext {
             settings,
             authorizer,
             kinds,
             registry,
+            measured,
             token_keys,
             ctx,
             target: stored,
@@ -69,6 +72,7 @@ pub(crate) struct AdmissionContext<'a> {
     pub(crate) authorizer: &'a Authorizer,
     pub(crate) kinds: &'a ServedKinds,
     pub(super) registry: &'a AdmissionRegistry,
+    pub(super) measured: &'a MeasuredObjects,
     pub(super) token_keys: &'a ArcSwapOption<TokenKeys>,
     pub(crate) ctx: &'a RequestContext,
     /// The target in the form that the stages work on.

@@ -1,13 +1,17 @@
 //! Updates the usage in the status of ResourceQuotas. The status is informational: the API server
 //! counts again whenever an object is created or changed.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_kinds::admission::quota;
+use xebec_kinds::admission::quota::{self, CountedObjects, ObjectUsage, QuotaMeter};
+use xebec_kinds::resource::Resource;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::object_update::ObjectUpdate;
 use crate::plan::Plan;
+use crate::resources::DEVICE_CLASSES;
 use crate::view::ClusterView;
 
 const QUOTAS: &str = "resourcequotas";
@@ -21,6 +25,9 @@ impl Controller for ResourceQuota {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        if resource == DEVICE_CLASSES {
+            return view.object_keys(QUOTAS);
+        }
         let kinds = view.kinds();
         let Some(row) = kinds.by_storage_name(resource).filter(|row| row.namespaced) else {
             return Vec::new();
@@ -30,10 +37,8 @@ impl Controller for ResourceQuota {
         if !quotas.is_empty() {
             let update = ObjectUpdate::read(view, resource, object);
             quotas.retain(|quota| {
-                update.changes(|object| {
-                    let only_it = |other: &str| Vec::from_iter((other == resource).then(|| object.clone()));
-                    quota::count_usage(&kinds, quota, only_it)
-                })
+                let meter = QuotaMeter::new(quota, view.scan(DEVICE_CLASSES, None));
+                update.changes(|object| meter.measure(row, object))
             });
         }
         let own = (resource == QUOTAS).then(|| ObjectKey::from_object(QUOTAS, object));
@@ -43,9 +48,8 @@ impl Controller for ResourceQuota {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         if let Some(old) = view.get(QUOTAS, &key.namespace, &key.name) {
-            let used = quota::count_usage(&view.kinds(), &old, |resource| {
-                view.list(resource, Some(key.namespace.as_str()))
-            });
+            let meter = QuotaMeter::new(&old, view.scan(DEVICE_CLASSES, None));
+            let used = meter.count_usage(&view.kinds(), &ViewedNamespace { view, name: &key.namespace });
             let mut updated = old.clone();
             quota::set_used(&mut updated, &used);
             plan.update_status(&old, updated);
@@ -55,6 +59,22 @@ impl Controller for ResourceQuota {
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         view.object_keys(QUOTAS)
+    }
+}
+
+struct ViewedNamespace<'a> {
+    view: &'a dyn ClusterView,
+    name: &'a str,
+}
+
+impl CountedObjects for ViewedNamespace<'_> {
+    fn count(&self, row: &Resource) -> usize {
+        self.view.count_in_namespace(&row.storage_name(), self.name)
+    }
+
+    fn measure(&self, row: &Resource, meter: &QuotaMeter<'_>) -> Vec<Arc<ObjectUsage>> {
+        let resource = row.storage_name();
+        self.view.scan(&resource, Some(self.name)).map(|object| meter.measure(row, &object).into()).collect()
     }
 }
 

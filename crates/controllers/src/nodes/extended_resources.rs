@@ -6,6 +6,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_kinds::admission::quota::{CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM};
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
 use xebec_model::resources::requests;
@@ -22,10 +23,6 @@ use crate::view::ClusterView;
 
 const COMPONENT: &str = "extended-resources";
 const FAILURE_REASON: &str = "FailedResourceClaimCreation";
-/// Every class provides the resource with this prefix and the class's name.
-const IMPLICIT_PREFIX: &str = "deviceclass.resource.kubernetes.io/";
-/// The annotation that tells drivers what kind of claim this is.
-const EXTENDED_CLAIM: &str = "resource.kubernetes.io/extended-resource-claim";
 
 /// The controller of the claims for extended resources.
 pub(crate) struct ExtendedResources;
@@ -148,7 +145,7 @@ impl DeviceRequests {
 fn find_class<'a>(classes: &'a [Object], resource: &str) -> Option<&'a Object> {
     let provides = |class: &&Object| {
         device_class::spec::EXTENDED_RESOURCE_NAME.get(class) == resource
-            || resource.strip_prefix(IMPLICIT_PREFIX) == Some(class.name())
+            || resource.strip_prefix(CLASS_RESOURCE_PREFIX) == Some(class.name())
     };
     classes.iter().rev().filter(provides).max_by_key(|class| metadata::CREATION_TIMESTAMP.find(class))
 }

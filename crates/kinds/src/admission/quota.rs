@@ -2,6 +2,8 @@
 //!
 //! This module is pure. Resource names and messages are those of Kubernetes.
 
+mod meter;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
@@ -19,12 +21,17 @@ use xebec_model::{
     resource_quota, scoped_resource_selector_requirement as requirement, service, weighted_pod_affinity_term,
 };
 
+pub use self::meter::{CountedObjects, ObjectUsage, QuotaMeter, sum_usage};
 use crate::admission::limit_range::{Requirement, add, amounts, raise_to, total};
-use crate::registry::KindRegistry;
 use crate::resource::Resource;
 
 /// Resource names and quantities.
 pub type ResourceList = BTreeMap<String, Quantity>;
+
+/// Every DeviceClass provides the extended resource with this prefix and the class's name.
+pub const CLASS_RESOURCE_PREFIX: &str = "deviceclass.resource.kubernetes.io/";
+/// The annotation of a ResourceClaim that provides the extended resources of the pod that owns it.
+pub const EXTENDED_CLAIM: &str = "resource.kubernetes.io/extended-resource-claim";
 
 const DEVICE_CLAIMS: &str = "resource.k8s.io/resourceclaims";
 const DEVICES_OF_CLASS: &str = ".deviceclass.resource.k8s.io/devices";
@@ -45,24 +52,10 @@ pub fn hard(quota: &Object) -> ResourceList {
     amounts(&resource_quota::spec::HARD.get(quota))
 }
 
-/// The usage of the limited resources. `list` returns the objects of the quota's namespace by storage
-/// name.
+/// The usage in the status of a quota.
 #[must_use]
-pub fn count_usage(kinds: &KindRegistry, quota: &Object, list: impl Fn(&str) -> Vec<Object>) -> ResourceList {
-    let hard = hard(quota);
-    let mut used: ResourceList = hard.keys().map(|name| (name.clone(), Quantity::from_value(0))).collect();
-    for row in kinds.stored().filter(|row| limits_kind(&hard, row)) {
-        let objects = list(&row.storage_name());
-        for (name, amount) in
-            objects.iter().filter(|item| covers(quota, row, item)).flat_map(|item| usage(row, item))
-        {
-            // Resources without a limit are not counted.
-            if let Some(sum) = used.get_mut(&name) {
-                *sum = *sum + amount;
-            }
-        }
-    }
-    used
+pub fn reported_usage(quota: &Object) -> ResourceList {
+    amounts(&resource_quota::status::USED.get(quota))
 }
 
 /// Whether a quota counts objects of a kind.
@@ -84,7 +77,7 @@ fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
             *name == count_name(row)
                 || match row.storage_name().as_str() {
                     "pods" => is_pod_resource(name),
-                    DEVICE_CLAIMS => name.ends_with(DEVICES_OF_CLASS),
+                    DEVICE_CLAIMS => name.ends_with(DEVICES_OF_CLASS) || is_extended_request(name),
                     "services" => name == "services" || name.starts_with("services."),
                     "persistentvolumeclaims" => name == row.plural() || is_claim_resource(name),
                     "configmaps" | "secrets" | "replicationcontrollers" | "resourcequotas" => {
@@ -93,6 +86,11 @@ fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
                     _ => false,
                 }
         })
+}
+
+/// Whether a name is like `requests.example.com/gpu`.
+fn is_extended_request(name: &str) -> bool {
+    name.starts_with("requests.") && name.contains('/')
 }
 
 /// The name of the object count: `count/pods` or `count/deployments.apps`.
@@ -104,9 +102,22 @@ fn count_name(row: &Resource) -> String {
     }
 }
 
-/// The usage of one object.
+/// Whether the [`usage`] of this kind differs between its objects.
+fn is_counted_by_content(row: &Resource) -> bool {
+    matches!(row.storage_name().as_str(), "pods" | "services" | "persistentvolumeclaims" | DEVICE_CLAIMS)
+}
+
+/// Whether an update can increase the usage of any quota.
 #[must_use]
-pub fn usage(row: &Resource, object: &Object) -> ResourceList {
+pub fn may_use_more(row: &Resource, old: &Object, new: &Object) -> bool {
+    let before = usage(row, old);
+    // A claim counts more once it no longer belongs to a pod.
+    row.storage_name() == DEVICE_CLAIMS
+        || usage(row, new).iter().any(|(name, amount)| before.get(name).is_none_or(|before| amount > before))
+}
+
+/// The usage of one object.
+fn usage(row: &Resource, object: &Object) -> ResourceList {
     let one = Quantity::from_value(1);
     let mut usage = ResourceList::from([(count_name(row), one)]);
     match row.storage_name().as_str() {

@@ -108,6 +108,10 @@ impl ClusterView for StateView {
         self.state.list(resource, None).map(|(_, name, _)| name.to_string()).collect()
     }
 
+    fn count_in_namespace(&self, resource: &str, namespace: &str) -> usize {
+        self.state.list(resource, Some(namespace)).count()
+    }
+
     fn kinds(&self) -> Arc<KindRegistry> {
         self.kinds.clone()
     }

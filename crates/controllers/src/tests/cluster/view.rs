@@ -74,6 +74,10 @@ impl ClusterView for TestCluster {
         self.objects.keys().filter(|key| key.0 == resource).map(|key| key.2.clone()).collect()
     }
 
+    fn count_in_namespace(&self, resource: &str, namespace: &str) -> usize {
+        self.objects.keys().filter(|key| key.0 == resource && key.1 == namespace).count()
+    }
+
     fn kinds(&self) -> Arc<KindRegistry> {
         let from = self.objects.range((DEFINITIONS.to_owned(), String::new(), String::new())..);
         let definitions = from.take_while(|(key, _)| key.0 == DEFINITIONS);

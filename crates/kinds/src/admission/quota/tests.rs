@@ -1,8 +1,11 @@
 //! Usage by resource name and scope, and the errors for exceeded quotas.
 
+use std::sync::Arc;
+
 use serde_json::{Map, Value};
 
 use super::*;
+use crate::registry::KindRegistry;
 use crate::resource_table;
 
 fn object(value: &Value) -> Object {
@@ -37,13 +40,29 @@ fn list_objects(resource: &str) -> Vec<Object> {
         "persistentvolumeclaims" => vec![object(
             &json!({"spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "2Gi"}}}}),
         )],
-        "apps/deployments" | "secrets" => vec![Object::default()],
-        other => panic!("{other} is not counted"),
+        other => panic!("{other} must not be read"),
     }
 }
 
+/// The objects of [`list_objects`], and one of every other kind.
+struct SampleNamespace;
+
+impl CountedObjects for SampleNamespace {
+    fn count(&self, _row: &Resource) -> usize {
+        1
+    }
+
+    fn measure(&self, row: &Resource, meter: &QuotaMeter<'_>) -> Vec<Arc<ObjectUsage>> {
+        list_objects(&row.storage_name()).iter().map(|object| meter.measure(row, object).into()).collect()
+    }
+}
+
+fn count_usage(quota: &Object) -> ResourceList {
+    QuotaMeter::new(quota, std::iter::empty()).count_usage(&KindRegistry::default(), &SampleNamespace)
+}
+
 fn format_usage(quota: &Object) -> String {
-    let used = count_usage(&KindRegistry::default(), quota, list_objects);
+    let used = count_usage(quota);
     used.iter().map(|(name, amount)| format!("{name}={amount}")).collect::<Vec<_>>().join(" ")
 }
 
@@ -166,7 +185,7 @@ fn scopes_select_pods_with_cross_namespace_affinity() {
 #[test]
 fn exceeded_quotas_report_usage_and_limits() {
     let quota = quota(json!({"hard": {"pods": "2", "requests.cpu": "1", "limits.memory": "1Gi"}}));
-    let used = count_usage(&KindRegistry::default(), &quota, list_objects);
+    let used = count_usage(&quota);
     let row = resource_table::find("", "pods").expect("a row");
     let usage = |cpu: &str| usage(row, &pod(json!({"cpu": cpu}), json!({}), "Pending"));
     let error = charge(&quota, used.clone(), &ResourceList::new(), &usage("950m"))
@@ -185,7 +204,7 @@ fn exceeded_quotas_report_usage_and_limits() {
 #[test]
 fn status_has_limits_and_usage() {
     let mut output = quota(json!({"hard": {"pods": "5"}}));
-    let used = count_usage(&KindRegistry::default(), &output, list_objects);
+    let used = count_usage(&output);
     set_used(&mut output, &used);
     assert_eq!(output.get(&["status"]), Some(&json!({"hard": {"pods": "5"}, "used": {"pods": "2"}})));
 }
