@@ -10,6 +10,7 @@ pub(crate) mod decode;
 pub(crate) mod defaulting;
 mod dynamic_admission;
 mod mutating_admission;
+mod namespace_reads;
 mod plugins;
 mod proposal_outcome;
 mod propose;
@@ -228,6 +229,11 @@ impl ApiServer {
             Verb::DeleteCollection => true,
             // They are compared with all that the writer may do.
             Verb::Create | Verb::Update | Verb::Patch if target.row.group() == RBAC_GROUP => true,
+            Verb::Create | Verb::Update | Verb::Patch
+                if namespace_reads::are_large(&self.state(), target) =>
+            {
+                true
+            }
             _ if target.name.is_empty() => false,
             _ => {
                 let state = self.state();

@@ -21,7 +21,8 @@ use xebec_model::{BuiltInKind, node, pod};
 use xebec_rpc::node::v1::UsageResponse;
 use xebec_rpc::v1::{PodMetricsResponse, node_metrics_response, pod_metrics_response};
 
-use crate::{ApiServer, ListOptions, RequestContext, Target};
+use crate::selection::projection::FieldProjection;
+use crate::{ApiServer, ListOptions, RequestContext, Target, long_work};
 
 /// The timeout for one node, including one second for the measurement.
 const NODE_TIMEOUT: Duration = Duration::from_secs(4);
@@ -152,7 +153,7 @@ pub fn pod_metrics<'a>(
     })
 }
 
-/// The requested objects, after the permission check.
+/// The requested objects, after the permission check. Beside their names they have only a pod's node and phase.
 async fn measured(
     server: &ApiServer,
     ctx: &RequestContext,
@@ -165,11 +166,12 @@ async fn measured(
     let field_selector = if name.is_empty() { String::new() } else { format!("metadata.name={name}") };
     let options =
         ListOptions { label_selector: label_selector.to_owned(), field_selector, ..ListOptions::default() };
-    let found = server.list(ctx, &Target::collection(row, namespace), &options).await?.items;
+    let found = server.list_stored(ctx, &Target::collection(row, namespace), &options).await?.items;
     if found.is_empty() && !name.is_empty() {
         return Err(ApiError::not_found("", kind.plural, name));
     }
-    Ok(found)
+    let fields = FieldProjection::from_paths(&[pod::spec::NODE_NAME.path(), pod::status::PHASE.path()]);
+    long_work::run(found.len() > 1, || found.iter().map(|entry| fields.decode(entry)).collect())
 }
 
 #[cfg(test)]

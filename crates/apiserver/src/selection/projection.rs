@@ -6,8 +6,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use xebec_api::error::{ApiError, bad_request};
+use xebec_api::object::Object;
 use xebec_model::object::{API_VERSION, KIND, metadata};
+use xebec_state::ObjectEntry;
 use xebec_state::json_scan::{skip_value, split_key};
+
+use crate::store::codec;
 
 /// The maximum length of all paths together.
 const MAX_PATH_BYTES: usize = 1024;
@@ -33,11 +37,28 @@ impl FieldProjection {
             projection.add(&path);
         }
         if !paths.is_empty() {
-            for field in [API_VERSION, KIND, metadata::NAME, metadata::NAMESPACE, metadata::UID] {
-                projection.add(field.path());
-            }
+            projection.add_identity();
         }
         Ok(projection)
+    }
+
+    /// Keeps what identifies an object, and the fields at these paths.
+    pub(crate) fn from_paths(paths: &[&[&str]]) -> Self {
+        let mut projection = Self::default();
+        paths.iter().for_each(|path| projection.add(path));
+        projection.add_identity();
+        projection
+    }
+
+    /// Decodes only the fields that are kept.
+    pub(crate) fn decode(&self, entry: &ObjectEntry) -> Result<Object, ApiError> {
+        codec::decode(&ObjectEntry { value: self.apply(&entry.value), revision: entry.revision })
+    }
+
+    fn add_identity(&mut self) {
+        for field in [API_VERSION, KIND, metadata::NAME, metadata::NAMESPACE, metadata::UID] {
+            self.add(field.path());
+        }
     }
 
     fn add(&mut self, path: &[&str]) {

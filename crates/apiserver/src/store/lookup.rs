@@ -4,7 +4,8 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_state::{Key, State};
+use xebec_api::selector::LabelSelector;
+use xebec_state::{Key, ObjectEntry, State, json_scan};
 
 use super::codec;
 
@@ -28,6 +29,17 @@ pub(crate) fn list<'a>(
     namespace: Option<&'a str>,
 ) -> impl Iterator<Item = Object> + use<'a> {
     state.list(resource, namespace).filter_map(|(_, _, entry)| codec::decode(entry).ok())
+}
+
+/// The entries of a namespace whose labels match. Decodes nothing.
+pub(crate) fn select<'a>(
+    state: &'a State,
+    resource: &str,
+    namespace: &'a str,
+    selector: &'a LabelSelector,
+) -> impl Iterator<Item = &'a ObjectEntry> + use<'a> {
+    let entries = state.list(resource, Some(namespace)).map(|(_, _, entry)| entry);
+    entries.filter(|entry| selector.matches_labels(json_scan::labels(&entry.value)))
 }
 
 pub(crate) fn try_list(

@@ -8,13 +8,15 @@ use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
-use xebec_model::pod::{is_active, is_ready, phase};
+use xebec_model::object::metadata;
+use xebec_model::pod::{self, is_active, is_ready, phase};
 use xebec_model::{PodPhase, UnhealthyPodPolicy, eviction, pod_disruption_budget};
 use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read_lossy, revision};
 use crate::pipeline::WriteRequest;
 use crate::request::option_parsing;
+use crate::selection::projection::FieldProjection;
 use crate::store::{codec, lookup};
 use crate::{ApiServer, RequestContext, Target};
 
@@ -69,14 +71,16 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
     if !is_active(pod) || phase(pod) == PodPhase::Pending {
         return Ok(None);
     }
-    let mut budgets =
-        matching_objects(state, BUDGETS, pod.namespace(), |budget| disruption::covers(budget, pod));
-    let Some(mut budget) = budgets.pop() else { return Ok(None) };
-    if !budgets.is_empty() {
+    let mut budgets = state
+        .list(BUDGETS, Some(pod.namespace()))
+        .map(|(_, _, entry)| codec::decode_lossy(entry))
+        .filter(|budget| disruption::covers(budget, pod));
+    let Some(mut budget) = budgets.next() else { return Ok(None) };
+    if budgets.next().is_some() {
         let detail = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
         return Err(ApiError::new(Reason::InternalError, detail));
     }
-    let pods = matching_objects(state, "pods", pod.namespace(), |pod| disruption::covers(&budget, pod));
+    let pods = covered_pods(state, &budget)?;
     let find = |resource: &str, name: &str| lookup::find(state, resource, pod.namespace(), name);
     let mut status = disruption::compute_status(&budget, &pods, find).map_err(refused)?;
     if !is_ready(pod) && may_evict_unready(&budget, &status) {
@@ -94,18 +98,16 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
     Ok(Some((Key::new(BUDGETS, budget.namespace(), budget.name()), budget)))
 }
 
-/// All objects of a namespace that match a condition.
-fn matching_objects(
-    state: &State,
-    resource: &str,
-    namespace: &str,
-    is_wanted: impl Fn(&Object) -> bool,
-) -> Vec<Object> {
-    state
-        .list(resource, Some(namespace))
-        .map(|(.., entry)| codec::decode_lossy(entry))
-        .filter(is_wanted)
-        .collect()
+/// The pods of a budget, with only the fields that its status depends on.
+fn covered_pods(state: &State, budget: &Object) -> Result<Vec<Object>, ApiError> {
+    let fields = FieldProjection::from_paths(&[
+        metadata::DELETION_TIMESTAMP.path(),
+        metadata::OWNER_REFERENCES.path(),
+        pod::status::CONDITIONS.path(),
+        pod::status::PHASE.path(),
+    ]);
+    let selector = pod_disruption_budget::spec::SELECTOR.get(budget).parse();
+    lookup::select(state, "pods", budget.namespace(), &selector).map(|entry| fields.decode(entry)).collect()
 }
 
 /// Whether an unhealthy pod may be evicted without checking the budget.

@@ -8,9 +8,9 @@ use xebec_state::State;
 
 use super::DynamicAdmission;
 use super::request_objects::RequestObjects;
-use crate::Target;
 use crate::pipeline::AdmissionContext;
-use crate::store::lookup;
+use crate::store::{codec, lookup};
+use crate::{Target, long_work};
 
 /// The number of parameters that one binding may select.
 const MAX_PARAMS: usize = 1000;
@@ -69,6 +69,9 @@ fn select(state: &State, target: &Target, reference: &ParamReference) -> Vec<Obj
     if !target.name.is_empty() {
         return Vec::from_iter(lookup::find(state, &resource, &target.namespace, &target.name));
     }
-    let all = lookup::list(state, &resource, Some(&target.namespace));
-    all.filter(|object| reference.selector.matches(object)).take(MAX_PARAMS + 1).collect()
+    let selected = lookup::select(state, &resource, &target.namespace, &reference.selector);
+    // A small request can get here, and the namespace can be large.
+    long_work::run(true, || {
+        selected.filter_map(|entry| codec::decode(entry).ok()).take(MAX_PARAMS + 1).collect()
+    })
 }
