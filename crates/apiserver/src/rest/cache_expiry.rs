@@ -9,7 +9,7 @@ use super::RestApi;
 use crate::long_work;
 
 /// An unused schema stays compiled for between one and two times this long.
-const EXPIRY_INTERVAL: Duration = Duration::from_secs(20);
+pub(super) const EXPIRY_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Runs for as long as the API is served.
 pub(super) async fn run(api: Weak<RestApi>) {
@@ -20,9 +20,7 @@ pub(super) async fn run(api: Weak<RestApi>) {
         long_work::run(state.count(DEFINITIONS) > 0, || {
             let kinds = api.server.kinds(&state);
             kinds.drop_unused_schemas();
-            if let Ok(mut documents) = api.openapi.try_lock()
-                && !documents.is_empty()
-            {
+            if let Ok(mut documents) = api.openapi.try_lock() {
                 documents.drop_outdated(&kinds);
             }
         });

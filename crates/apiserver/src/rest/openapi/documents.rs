@@ -2,6 +2,7 @@
 //! changes.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io::{Read as _, Write as _};
 use std::sync::Arc;
 
@@ -43,25 +44,30 @@ struct GroupDocument {
 }
 
 impl DocumentCache {
-    /// Whether nobody has asked for a document yet.
-    pub(in crate::rest) fn is_empty(&self) -> bool {
-        self.v3.is_empty()
-    }
-
     /// Keeps only the documents that describe these kinds.
     pub(in crate::rest) fn drop_outdated(&mut self, kinds: &KindRegistry) {
-        let mut cached = std::mem::take(&mut self.v3);
+        let current = openapi::resources_by_path(kinds);
+        self.v3.retain(|path, group| match current.get(path) {
+            Some(rows) if fingerprints(&group.rows).eq(fingerprints(rows)) => {
+                // Rows of an earlier registry would keep their definitions in memory.
+                group.rows.clone_from(rows);
+                true
+            }
+            _ => {
+                self.v2.clear();
+                false
+            }
+        });
+    }
+
+    /// Makes the groups those of these kinds. A new group has no document yet.
+    fn update_groups(&mut self, kinds: &KindRegistry) {
+        self.drop_outdated(kinds);
         for (path, rows) in openapi::resources_by_path(kinds) {
-            let current =
-                cached.remove(&path).filter(|group| fingerprints(&group.rows).eq(fingerprints(&rows)));
-            if current.is_none() {
+            if let Entry::Vacant(missing) = self.v3.entry(path) {
+                missing.insert(GroupDocument { rows, hash: None, document: None });
                 self.v2.clear();
             }
-            let (hash, document) = current.map(|group| (group.hash, group.document)).unwrap_or_default();
-            self.v3.insert(path, GroupDocument { rows, hash, document });
-        }
-        if !cached.is_empty() {
-            self.v2.clear();
         }
     }
 
@@ -72,7 +78,7 @@ impl DocumentCache {
         remote: &[RemoteDocument],
         format: DocumentFormat,
     ) -> Document {
-        self.drop_outdated(kinds);
+        self.update_groups(kinds);
         let fingerprints: Vec<u64> = remote.iter().map(|document| document.fingerprint).collect();
         self.v2.retain(|_, (known, _)| *known == fingerprints);
         let (_, document) = self.v2.entry(format).or_insert_with(|| {
@@ -84,14 +90,14 @@ impl DocumentCache {
 
     /// The document at a path such as `apis/apps/v1`.
     pub(super) fn v3(&mut self, kinds: &KindRegistry, path: &str) -> Option<Document> {
-        self.drop_outdated(kinds);
+        self.update_groups(kinds);
         let GroupDocument { rows, document, .. } = self.v3.get_mut(path)?;
         Some(document.get_or_insert_with(|| Document::new(&encode_v3(rows))).clone())
     }
 
     /// The path and the hash of each document.
     pub(super) fn v3_hashes(&mut self, kinds: &KindRegistry) -> impl Iterator<Item = (&str, &str)> {
-        self.drop_outdated(kinds);
+        self.update_groups(kinds);
         self.v3.iter_mut().map(|(path, GroupDocument { rows, hash, .. })| {
             (path.as_str(), hash.get_or_insert_with(|| hash_content(&encode_v3(rows))).as_str())
         })
@@ -155,6 +161,8 @@ mod tests {
     use xebec_kinds::custom::CustomKind;
 
     use super::*;
+    use crate::fake::FakeApiServer;
+    use crate::rest::{RestApi, cache_expiry};
 
     fn boats(schema: &Value) -> KindRegistry {
         let names = json!({"plural": "boats", "singular": "boat", "kind": "Boat", "listKind": "Fleet"});
@@ -217,5 +225,23 @@ mod tests {
         assert!(
             decoded.definitions.by_name.keys().eq(document["definitions"].as_object().expect("a map").keys())
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn documents_of_a_deleted_kind_expire_without_a_request() {
+        let server = FakeApiServer::new().await.server;
+        let api = Arc::new(RestApi { server, proxy_pools: Default::default(), openapi: Arc::default() });
+        let expiry = tokio::spawn(cache_expiry::run(Arc::downgrade(&api)));
+        let later_paths = async || {
+            tokio::time::sleep(cache_expiry::EXPIRY_INTERVAL * 2).await;
+            let cache = api.openapi.lock().await;
+            ["api/v1", "apis/example.com/v1"].map(|path| cache.v3.contains_key(path))
+        };
+        assert_eq!(later_paths().await, [false, false], "an expiry adds nothing");
+        let kinds = boats(&json!({"type": "object"}));
+        api.openapi.lock().await.v3(&kinds, "apis/example.com/v1").expect("it is served");
+        assert_eq!(later_paths().await, [true, false]);
+        drop(api);
+        expiry.await.expect("the task ends with the API");
     }
 }
