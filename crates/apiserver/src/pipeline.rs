@@ -41,7 +41,7 @@ pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use plugins::token_volume;
 pub(crate) use propose::{Proposer, WriteDecision};
 pub(crate) use received_body::ReceivedBody;
-pub(crate) use user_slots::UserSlots;
+pub(crate) use user_slots::{UserSlots, too_many_requests};
 pub use write_request::AdmissionControl;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
@@ -203,7 +203,7 @@ impl ApiServer {
                 is_large = true;
                 _large_slot = self.user_slots().acquire_large_slot(ctx, is_large).await?;
             }
-            // The queue of the priority level bounds the request from here on.
+            let _running_slot = self.user_slots().acquire_running_slot(ctx).await?;
             drop(body_slot);
             let _seat = self.priority_levels().acquire_seat(ctx, &attributes).await?;
             long_work::drive(is_large, pin!(handler(body))).await

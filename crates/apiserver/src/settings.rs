@@ -55,7 +55,7 @@ pub struct ApiServerSettings {
     /// The number of concurrent requests that the priority levels share.
     pub seats: usize,
     /// The maximum number of bodies that are being received, and separately of refusals that are decided
-    /// again. More requests wait and are then refused.
+    /// again and of the running requests of ordinary users. More requests wait and are then refused.
     pub max_in_flight: usize,
     /// Ends every watch.
     pub shutdown: CancellationToken,

@@ -10,10 +10,10 @@ use std::time::Duration;
 use axum::Error;
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep_until};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::error::to_status;
+use xebec_shares::SharePermit;
 
 /// The prefix of each message: a compression flag and the length in four bytes.
 const PREFIX_BYTES: usize = 5;
@@ -25,8 +25,8 @@ pub(super) struct MessageLimits {
     pub(super) time: Duration,
 }
 
-/// The slots of the sender while its message arrives.
-type BodySlot = Option<[OwnedSemaphorePermit; 2]>;
+/// The slot of the sender while its message arrives.
+type BodySlot = Option<SharePermit>;
 
 /// A request body with a deadline for its first message.
 pub(super) struct AwaitedMessage {

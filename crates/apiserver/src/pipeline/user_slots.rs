@@ -1,124 +1,76 @@
 //! Stage 3, flow control, has two halves. [`crate::priority_levels`] hands out the seats for processing
-//! requests. This module has the three limits that apply earlier, each with a share per user:
+//! requests. This module has the limits that apply before or without a seat, each with a share for every tenant.
 //!
-//! - bodies that are being received, so that slow senders do not block others;
-//! - refusals that are decided again, so that unauthorized users do not overload the leader;
-//! - large requests, so that few of their trees are in memory at once.
-//!
-//! The cluster's own components are exempt from these: without them the cluster could not
-//! recover from the overload.
+//! Administrators and nodes wait for no slot: without them the cluster could not recover from the overload.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xebec_api::error::{ApiError, Reason};
+use xebec_shares::{ShareExceeded, SharePermit, SharedLimit, TenantShare};
 
 use crate::{MASTERS_GROUP, NODES_GROUP, RequestContext, Verb};
 
-/// How long a request waits for a slot.
+/// How long a request waits for a slot before it gets `TooManyRequests`.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// A user gets at most a quarter of the slots.
-const MAX_SHARE_DIVISOR: usize = 4;
 /// How many large requests a master processes at once.
 const LARGE_REQUEST_SLOTS: usize = 16;
 
-/// The slots that a request takes before it asks for a seat.
+/// `None` if the request needs no slot.
+type SlotResult = Result<Option<SharePermit>, ApiError>;
+
+/// The slots that a request takes apart from its seat.
 pub(crate) struct UserSlots {
-    bodies: FairShareLimit,
-    refusals: FairShareLimit,
-    large_requests: FairShareLimit,
+    bodies: SharedLimit,
+    refusals: SharedLimit,
+    large_requests: SharedLimit,
+    running: SharedLimit,
 }
 
 impl UserSlots {
     pub(crate) fn new(max_in_flight: usize) -> Self {
-        let slots = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
-        let bodies = FairShareLimit::new(slots);
-        let refusals = FairShareLimit::new(slots);
-        Self { bodies, refusals, large_requests: FairShareLimit::new(LARGE_REQUEST_SLOTS) }
-    }
-
-    /// Takes a slot for receiving a request body, or returns `TooManyRequests` after a timeout.
-    pub(crate) async fn acquire_body_slot(
-        &self,
-        ctx: &RequestContext,
-        verb: Verb,
-    ) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
-        if is_exempt(ctx) || verb.is_read() {
-            return Ok(None);
+        Self {
+            bodies: SharedLimit::new("request bodies in transit", max_in_flight, TenantShare::Quarter),
+            refusals: SharedLimit::new("forbidden requests", max_in_flight, TenantShare::Quarter),
+            large_requests: SharedLimit::new("large requests", LARGE_REQUEST_SLOTS, TenantShare::Quarter),
+            running: SharedLimit::new("running requests", max_in_flight, TenantShare::Half),
         }
-        self.bodies.take(&ctx.user.name).await
     }
 
-    /// Takes a slot if the request `is_large`, or returns `TooManyRequests` after a timeout.
-    pub(crate) async fn acquire_large_slot(
-        &self,
-        ctx: &RequestContext,
-        is_large: bool,
-    ) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
-        if !is_large || is_exempt(ctx) {
-            return Ok(None);
-        }
-        self.large_requests.take(tenant(&ctx.user.name)).await
+    /// Takes a slot for receiving a request body, so that slow senders do not block others.
+    pub(crate) async fn acquire_body_slot(&self, ctx: &RequestContext, verb: Verb) -> SlotResult {
+        if verb.is_read() { Ok(None) } else { wait_for_slot(&self.bodies, ctx).await }
     }
 
-    /// Takes a slot for deciding a refusal again, or returns `TooManyRequests` after a timeout.
-    pub(crate) async fn acquire_recheck_slot(
-        &self,
-        ctx: &RequestContext,
-    ) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
-        if is_exempt(ctx) {
-            return Ok(None);
-        }
-        self.refusals.take(&ctx.user.name).await
+    /// Takes a slot if the request `is_large`, so that few large trees are in memory at once.
+    pub(crate) async fn acquire_large_slot(&self, ctx: &RequestContext, is_large: bool) -> SlotResult {
+        if is_large { wait_for_slot(&self.large_requests, ctx).await } else { Ok(None) }
+    }
+
+    /// Takes a slot for deciding a refusal again, so that unauthorized users do not overload the leader.
+    pub(crate) async fn acquire_recheck_slot(&self, ctx: &RequestContext) -> SlotResult {
+        wait_for_slot(&self.refusals, ctx).await
+    }
+
+    /// Takes a slot for asking for a seat and holding it. A priority level is fair only while seats become free, and
+    /// requests that wait for a hanging webhook free none.
+    pub(crate) async fn acquire_running_slot(&self, ctx: &RequestContext) -> SlotResult {
+        if ctx.user.is_ordinary() { wait_for_slot(&self.running, ctx).await } else { Ok(None) }
     }
 }
 
-/// Slots of which each user gets a limited share.
-struct FairShareLimit {
-    all: Arc<Semaphore>,
-    share: usize,
-    /// The shares of users that hold or wait for a slot.
-    shares: Mutex<HashMap<String, Arc<Semaphore>>>,
+async fn wait_for_slot(limit: &SharedLimit, ctx: &RequestContext) -> SlotResult {
+    if ctx.user.is_in(MASTERS_GROUP) || ctx.user.is_in(NODES_GROUP) {
+        return Ok(None);
+    }
+    limit.take_within(ctx.user.tenant(), 1, SLOT_TIMEOUT).await.map(Some).map_err(too_many_requests)
 }
 
-impl FairShareLimit {
-    fn new(slots: usize) -> Self {
-        let all = Arc::new(Semaphore::new(slots));
-        let share = slots.div_ceil(MAX_SHARE_DIVISOR);
-        Self { all, share, shares: Mutex::default() }
-    }
-
-    async fn take(&self, user: &str) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
-        let own = self.user_share(user);
-        let all = self.all.clone();
-        // The user's own share comes first: waiting for it does not block others.
-        let slots = async { Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?]) };
-        tokio::time::timeout(SLOT_TIMEOUT, slots).await.map_err(|_| {
-            let message = "too many concurrent requests on this master: try again, or use another master";
-            ApiError::new(Reason::TooManyRequests, message)
-        })
-    }
-
-    fn user_share(&self, user: &str) -> Arc<Semaphore> {
-        let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
-        shares.retain(|_, share| Arc::strong_count(share) > 1);
-        shares.entry(user.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(self.share))).clone()
-    }
-}
-
-/// The ServiceAccounts of a namespace have one share, since whoever edits it can create any number.
-fn tenant(user: &str) -> &str {
-    match user.rsplit_once(':') {
-        Some((namespace, _)) if user.starts_with("system:serviceaccount:") => namespace,
-        _ => user,
-    }
-}
-
-fn is_exempt(ctx: &RequestContext) -> bool {
-    ctx.user.is_in(MASTERS_GROUP) || ctx.user.is_in(NODES_GROUP)
+/// The answer to a tenant that is beyond its share.
+pub(crate) fn too_many_requests(exceeded: ShareExceeded) -> ApiError {
+    ApiError::new(
+        Reason::TooManyRequests,
+        format!("{exceeded}; end some requests to this master, or try again"),
+    )
 }
 
 #[cfg(test)]
@@ -134,7 +86,7 @@ mod tests {
     async fn each_user_has_a_share_of_the_body_slots() {
         let flow = UserSlots::new(8);
         let mut held = Vec::new();
-        for name in ["a", "a", "b", "b", "c", "c", "d"] {
+        for name in ["a", "a", "b", "c", "d", "f", "g"] {
             held.push(
                 flow.acquire_body_slot(&user_context(name), Verb::Create).await.expect("within the share"),
             );
@@ -145,7 +97,7 @@ mod tests {
             .expect_err("a quarter is its share");
         assert_eq!(refused.reason, Reason::TooManyRequests);
         held.push(flow.acquire_body_slot(&user_context("e"), Verb::Create).await.expect("the last slot"));
-        flow.acquire_body_slot(&user_context("d"), Verb::Create).await.expect_err("all slots are held");
+        flow.acquire_body_slot(&user_context("h"), Verb::Create).await.expect_err("all slots are held");
         assert!(flow.acquire_body_slot(&RequestContext::internal("test"), Verb::Create).await.is_ok());
         assert!(
             flow.acquire_body_slot(&user_context("a"), Verb::Get).await.is_ok(),
@@ -153,8 +105,7 @@ mod tests {
         );
         held.clear();
         assert!(flow.acquire_body_slot(&user_context("a"), Verb::Create).await.is_ok());
-        let known = flow.bodies.shares.lock().expect("lock is not poisoned").len();
-        assert_eq!(known, 1, "idle users are removed");
+        assert_eq!(flow.bodies.held(), 0, "idle users hold nothing");
     }
 
     #[tokio::test(start_paused = true)]

@@ -9,6 +9,7 @@ use xebec_api::excerpt::shorten;
 use xebec_model::user_info;
 
 use crate::audit::AuditTrail;
+use crate::authentication::account_name;
 
 /// The timeout of a request without a deadline.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,6 +49,27 @@ impl User {
         user_info::UID.in_json().set_or_omit(&mut info, &self.uid);
         user_info::EXTRA.in_json().set_or_omit(&mut info, json!(self.extra));
         info
+    }
+
+    /// Whose share of a limit this user takes. The ServiceAccounts of a namespace have one share, since whoever edits
+    /// the namespace can create any number of them.
+    #[must_use]
+    pub fn tenant(&self) -> &str {
+        let without_name = |(_, name): (&str, &str)| self.name.strip_suffix(name)?.strip_suffix(':');
+        account_name(&self.name).and_then(without_name).unwrap_or(&self.name)
+    }
+
+    /// Whether this is a node or a ServiceAccount of `kube-system`. What they need grows with the cluster, and all
+    /// tenants depend on them.
+    #[must_use]
+    pub fn is_cluster_component(&self) -> bool {
+        self.is_in(NODES_GROUP) || matches!(account_name(&self.name), Some(("kube-system", _)))
+    }
+
+    /// Whether this is neither an administrator nor a component of the cluster.
+    #[must_use]
+    pub fn is_ordinary(&self) -> bool {
+        !self.is_in(MASTERS_GROUP) && !self.is_cluster_component()
     }
 
     /// The node's name, if this is a node agent.

@@ -61,12 +61,14 @@ async fn serve(
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
+    let mut _running_slot = None;
     let mut _seat = None;
     if let Some(context) = context {
         if !attributes.path.is_empty() {
             if !is_public(attributes.path) {
                 let path = AccessRequest::for_path(attributes.verb, attributes.path);
                 api.server.access_control().check_access(&context, &path).await?;
+                _running_slot = api.server.user_slots().acquire_running_slot(&context).await?;
             }
             _seat = api.server.priority_levels().acquire_seat(&context, attributes).await?;
         }

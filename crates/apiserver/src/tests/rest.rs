@@ -22,6 +22,7 @@ mod openapi;
 mod priority_levels;
 mod proxy;
 mod reviews;
+mod shares;
 mod stream_protocols;
 mod streams;
 mod unreadable_objects;
