@@ -36,6 +36,7 @@ mod history;
 pub mod ingress_rules;
 mod long_work;
 mod object_rules;
+mod open_requests;
 mod outbound;
 mod pagination;
 mod pipeline;

@@ -20,6 +20,7 @@ use xebec_state::State;
 use crate::aggregation::ApiAggregator;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
+use crate::open_requests::OpenRequests;
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::quota::MeasuredObjects;
 use crate::pipeline::{
@@ -41,6 +42,7 @@ pub struct ApiServer {
     measured: MeasuredObjects,
     authorizer: Authorizer,
     user_slots: UserSlots,
+    open_requests: OpenRequests,
     priority_levels: PriorityLevels,
     history: RevisionHistory,
     watch_hub: WatchHub,
@@ -67,6 +69,7 @@ impl ApiServer {
             measured: MeasuredObjects::default(),
             authorizer: Authorizer::new(settings.ingress_rules.clone()),
             user_slots: UserSlots::new(settings.max_in_flight),
+            open_requests: OpenRequests::new(&settings),
             priority_levels: PriorityLevels::new(store.clone(), settings.seats),
             history: RevisionHistory::start(),
             watch_hub: WatchHub::start(store.clone()),
@@ -195,6 +198,10 @@ impl ApiServer {
 
     pub(crate) fn user_slots(&self) -> &UserSlots {
         &self.user_slots
+    }
+
+    pub(crate) fn open_requests(&self) -> &OpenRequests {
+        &self.open_requests
     }
 
     pub(crate) fn priority_levels(&self) -> &PriorityLevels {

@@ -57,6 +57,10 @@ pub struct ApiServerSettings {
     /// The maximum number of bodies that are being received, and separately of refusals that are decided
     /// again and of the running requests of ordinary users. More requests wait and are then refused.
     pub max_in_flight: usize,
+    /// The maximum number of open requests of ordinary users, most of which are watches.
+    pub max_open_requests: usize,
+    /// The maximum size of the answers that clients have not read yet.
+    pub max_unread_bytes: usize,
     /// Ends every watch.
     pub shutdown: CancellationToken,
 }
@@ -91,6 +95,8 @@ impl Default for ApiServerSettings {
             audit_log: None,
             seats: 800,
             max_in_flight: 400,
+            max_open_requests: 32_768,
+            max_unread_bytes: 384 << 20,
             shutdown: CancellationToken::new(),
         }
     }

@@ -17,12 +17,13 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::CLIENT_STREAMING;
 use xebec_rpc::error::{from_status, to_status};
 
-use super::anonymous_calls::{AnonymousCall, AnonymousCalls};
+use super::anonymous_calls::AnonymousCalls;
 use super::awaited_message::{AwaitedMessage, MessageLimits};
 use super::identity::timeout;
 use crate::audit::AuditTrail;
 use crate::authentication::impersonation;
 use crate::authentication::request_identity;
+use crate::open_requests::LazyAnswer;
 use crate::{ApiServer, RequestContext, Verb};
 
 /// Methods without authentication. A node that joins has no identity yet; its message contains a token.
@@ -52,6 +53,9 @@ const USER_TIME: Duration = Duration::from_secs(30);
 const DISCOVER: &str = "/xebec.v1.Resources/Discover";
 const DISCOVER_BYTES: usize = 256 << 10;
 
+/// How the names of methods that change nothing begin.
+const READING_VERBS: [&str; 6] = ["Discover", "Get", "List", "Logs", "Plan", "Watch"];
+
 struct CallGate {
     server: Arc<ApiServer>,
     anonymous: Arc<AnonymousCalls>,
@@ -68,17 +72,11 @@ async fn admit(State(gate): State<Arc<CallGate>>, request: Request, next: Next) 
     let (parts, body) = request.into_parts();
     let audit = AuditTrail::begin(gate.server.settings(), &parts);
     let anonymous = ANONYMOUS.into_iter().find(|method| *method == parts.uri.path());
-    let admitted = match anonymous {
-        Some(method) => {
-            gate.admit_anonymous(method, parts, body).map(|(request, call)| (request, Some(call)))
-        }
-        None => gate.admit_user(parts, body, &audit).await.map(|request| (request, None)),
+    let served = match anonymous {
+        Some(method) => gate.serve_anonymous(method, parts, body, next).await,
+        None => gate.serve_user(parts, body, &audit, next).await,
     };
-    let response = match admitted {
-        Ok((request, None)) => next.run(request).await,
-        Ok((request, Some(call))) => call.hold_during_response(next.run(request).await),
-        Err(error) => to_status(&error).into_http(),
-    };
+    let response = served.unwrap_or_else(|error| to_status(&error).into_http());
     if let Some(status) =
         Status::from_header_map(response.headers()).filter(|status| status.code() != Code::Ok)
     {
@@ -88,25 +86,27 @@ async fn admit(State(gate): State<Arc<CallGate>>, request: Request, next: Next) 
 }
 
 impl CallGate {
-    fn admit_anonymous(
+    async fn serve_anonymous(
         &self,
         method: &'static str,
         parts: Parts,
         body: Body,
-    ) -> Result<(Request, AnonymousCall), ApiError> {
+        next: Next,
+    ) -> Result<Response, ApiError> {
         let source = request_identity::peer(&parts.extensions).map(|address| address.ip());
         let call = self.anonymous.begin(method, source)?;
         let limits = MessageLimits { bytes: ANONYMOUS_BYTES, time: ANONYMOUS_TIME };
         let body = AwaitedMessage::whole(body, limits, None);
-        Ok((Request::from_parts(parts, Body::new(body)), call))
+        Ok(call.hold_during_response(next.run(Request::from_parts(parts, Body::new(body))).await))
     }
 
-    async fn admit_user(
+    async fn serve_user(
         &self,
         mut parts: Parts,
         body: Body,
         audit: &AuditTrail,
-    ) -> Result<Request, ApiError> {
+        next: Next,
+    ) -> Result<Response, ApiError> {
         let path = parts.uri.path();
         let headers = &parts.headers;
         let authentication = self.server.authentication();
@@ -126,16 +126,27 @@ impl CallGate {
                 "node agents cannot be impersonated: use the node's certificate",
             ));
         }
+        let open = self.server.open_requests().open(&context.user, is_read(path))?;
+        let is_reflection = path == REFLECTION;
         // The sender holds a slot until the message has arrived.
         let slot = self.server.user_slots().acquire_body_slot(&context, Verb::Create).await?;
         let bytes = if path == DISCOVER { DISCOVER_BYTES } else { USER_BYTES };
         let limits = MessageLimits { bytes, time: USER_TIME.min(context.timeout / 10 * 9) };
-        let body = if path == REFLECTION || CLIENT_STREAMING.contains(&path) {
+        let body = if is_reflection || CLIENT_STREAMING.contains(&path) {
             AwaitedMessage::first(body, limits, slot)
         } else {
             AwaitedMessage::whole(body, limits, slot)
         };
         parts.extensions.insert::<RequestContext>(context);
-        Ok(Request::from_parts(parts, Body::new(body)))
+        let mut response = next.run(Request::from_parts(parts, Body::new(body))).await;
+        if is_reflection {
+            response.extensions_mut().insert(LazyAnswer::Stream);
+        }
+        open.count_answer(response)
     }
+}
+
+fn is_read(path: &str) -> bool {
+    let (service, method) = path.rsplit_once('/').unwrap_or_default();
+    service == "/xebec.v1.Metrics" || READING_VERBS.iter().any(|verb| method.starts_with(verb))
 }

@@ -11,6 +11,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
 use super::identity::authenticate;
+use crate::open_requests::LazyAnswer;
 use crate::{ApiServer, RequestContext, pod_streams};
 
 /// The service `xebec.v1.Pods`.
@@ -51,7 +52,9 @@ fn respond<M: 'static, R: 'static>(
     wrap: fn(M) -> R,
 ) -> Result<Response<ResponseStream<R>>, Status> {
     let messages = opened.map_err(|error| to_status(&error))?;
-    Ok(Response::new(messages.map_ok(wrap).map_err(|error| to_status(&error)).boxed()))
+    let mut response = Response::new(messages.map_ok(wrap).map_err(|error| to_status(&error)).boxed());
+    response.extensions_mut().insert(LazyAnswer::Stream);
+    Ok(response)
 }
 
 #[tonic::async_trait]

@@ -14,6 +14,7 @@ use xebec_rpc::v1::resources_server::Resources;
 use super::convert::ObjectForm;
 use super::identity::authenticate;
 use super::{convert, resource_info};
+use crate::open_requests::LazyAnswer;
 use crate::{AccessRequest, ApiServer, RequestContext};
 
 type GrpcResult<T> = Result<Response<T>, Status>;
@@ -80,7 +81,9 @@ impl Resources for ResourcesService {
             let events = events.try_filter_map(move |event| ready(Ok(convert::event(&event, &form))));
             Ok(events.map_err(|error| to_status(&error)).boxed())
         };
-        to_grpc_result(call.await)
+        let mut response = to_grpc_result(call.await)?;
+        response.extensions_mut().insert(LazyAnswer::Stream);
+        Ok(response)
     }
 
     async fn create(&self, request: Request<v1::CreateRequest>) -> GrpcResult<v1::ObjectResponse> {

@@ -61,20 +61,20 @@ async fn serve(
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
+    let Some(context) = context else { return Ok(next.run(request).await) };
+    let open = api.server.open_requests().open(&context.user, request.method().is_safe())?;
     let mut _running_slot = None;
     let mut _seat = None;
-    if let Some(context) = context {
-        if !attributes.path.is_empty() {
-            if !is_public(attributes.path) {
-                let path = AccessRequest::for_path(attributes.verb, attributes.path);
-                api.server.access_control().check_access(&context, &path).await?;
-                _running_slot = api.server.user_slots().acquire_running_slot(&context).await?;
-            }
-            _seat = api.server.priority_levels().acquire_seat(&context, attributes).await?;
+    if !attributes.path.is_empty() {
+        if !is_public(attributes.path) {
+            let path = AccessRequest::for_path(attributes.verb, attributes.path);
+            api.server.access_control().check_access(&context, &path).await?;
+            _running_slot = api.server.user_slots().acquire_running_slot(&context).await?;
         }
-        request.extensions_mut().insert(context);
+        _seat = api.server.priority_levels().acquire_seat(&context, attributes).await?;
     }
-    Ok(next.run(request).await)
+    request.extensions_mut().insert(context);
+    open.count_answer(next.run(request).await)
 }
 
 async fn identify(

@@ -18,6 +18,7 @@ use xebec_api::error::{ApiError, Reason, bad_request};
 
 use self::revocable_body::RevocableBody;
 use super::websocket_token;
+use crate::open_requests::LazyAnswer;
 use crate::outbound::{ConnectionPool, Destination};
 use crate::{ApiServer, RequestContext};
 
@@ -92,6 +93,7 @@ impl ForwardedRequest {
         }
         let (mut parts, body) = answer.into_parts();
         remove_hop_by_hop(&mut parts.headers, is_upgraded);
+        parts.extensions.insert(LazyAnswer::Stream);
         parts.version = http::Version::default();
         Ok(Response::from_parts(parts, Body::new(RevocableBody::new(body, revoked))))
     }

@@ -14,6 +14,8 @@ use crate::{Page, Target, long_work};
 
 /// A chunk ends with the item that reaches this size.
 const CHUNK_BYTES: usize = 128 << 10;
+/// About this many chunks wait in the HTTP server for a slow client.
+const QUEUED_CHUNKS: usize = 4;
 
 /// A list before it is encoded.
 pub(super) struct ListBody {
@@ -98,6 +100,16 @@ impl ListChunks {
     /// Whether all chunks were taken.
     pub(super) fn is_finished(&self) -> bool {
         self.start.is_none()
+    }
+
+    /// About the most memory that the list holds while its client does not read.
+    pub(super) fn held_bytes(&self) -> usize {
+        let items = &self.list.page.items;
+        let values = items.iter().map(|entry| &entry.value);
+        // Converted items share nothing with the state.
+        let own: usize = values.clone().filter(|value| value.is_unique()).map(Bytes::len).sum();
+        let largest_chunk = CHUNK_BYTES + values.map(Bytes::len).max().unwrap_or(0);
+        size_of_val(items.as_slice()) + own + QUEUED_CHUNKS * largest_chunk
     }
 
     fn fill(&mut self, mut chunk: Vec<u8>) -> Bytes {

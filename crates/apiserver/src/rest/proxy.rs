@@ -78,7 +78,8 @@ pub(super) async fn serve(
     );
     let links = LinkRewriter { prefix: &path.prefix, hosts: [host, destination.authority()] };
     let pool = if address.is_https { &*api.proxy_pools.https } else { &api.proxy_pools.http };
-    links.rewrite_response(request.send(server, ctx, pool, destination).await?, has_body).await
+    let answer = request.send(server, ctx, pool, destination).await?;
+    links.rewrite_response(answer, has_body, server.open_requests().begin_buffer(&ctx.user)).await
 }
 
 async fn authorized_object<'a>(

@@ -23,6 +23,7 @@ use super::list_body::ListBody;
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use crate::Warnings;
+use crate::open_requests::LazyAnswer;
 use crate::store::stored_json::{self, MAX_ADDED_BYTES, TypeFields};
 
 /// The `Retry-After` of errors that do not specify one.
@@ -136,13 +137,16 @@ impl Reply {
         if list.is_finished() {
             return self.bytes_response(StatusCode::OK, content_type, first.into());
         }
+        let answer = LazyAnswer::Bounded { bytes: list.held_bytes() };
         let chunks = std::iter::once(first).chain(list).map(Ok);
         let body = if self.gzip {
             chunked_body(compression::compressed_chunks(chunks))
         } else {
             chunked_body(chunks)
         };
-        build_response(StatusCode::OK, content_type, body, self.gzip)
+        let mut response = build_response(StatusCode::OK, content_type, body, self.gzip);
+        response.extensions_mut().insert(answer);
+        response
     }
 
     fn json<T: Serialize>(&self, value: &T) -> Vec<u8> {

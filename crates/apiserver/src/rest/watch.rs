@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -17,6 +18,7 @@ use xebec_schema::protobuf;
 use super::negotiate::{self, ObjectForm};
 use super::reply;
 use super::represent::Representation;
+use crate::open_requests::LazyAnswer;
 use crate::store::stored_json::MAX_ADDED_BYTES;
 use crate::watch_hub::shared_results::SharedResults;
 use crate::{ApiServer, EventBatches, StoredEvent, Target};
@@ -52,7 +54,8 @@ impl EventEncoder {
             Err(error) if error.reason == Reason::Expired => Body::from(self.error_frame(&error)),
             Err(error) => return Err(error),
         };
-        Ok(([(CONTENT_TYPE, HeaderValue::from_static(media_type))], body).into_response())
+        Ok(([(CONTENT_TYPE, HeaderValue::from_static(media_type))], Extension(LazyAnswer::Stream), body)
+            .into_response())
     }
 
     fn into_body(self, batches: EventBatches) -> Body {

@@ -1,14 +1,16 @@
 //! Rewrites the redirects and HTML links of a proxied server, so that they lead through the proxy again.
 //! All other bytes stay as they are.
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody as _};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use xebec_api::error::ApiError;
+use xebec_shares::SharePermit;
 
+use crate::open_requests::LazyAnswer;
 use crate::rest::forward;
 
 /// A page that is larger, before or after rewriting, passes unchanged.
@@ -41,10 +43,12 @@ pub(super) struct LinkRewriter<'a> {
 }
 
 impl LinkRewriter<'_> {
+    /// A page counts against `buffer` while it arrives.
     pub(super) async fn rewrite_response(
         &self,
         response: Response,
         has_body: bool,
+        buffer: SharePermit,
     ) -> Result<Response, ApiError> {
         let (mut parts, mut body) = response.into_parts();
         let headers = &mut parts.headers;
@@ -56,16 +60,19 @@ impl LinkRewriter<'_> {
         let is_whole = has_body && parts.status != StatusCode::PARTIAL_CONTENT;
         if is_html && is_whole && !headers.contains_key(CONTENT_ENCODING) {
             headers.remove(CONTENT_LENGTH);
-            body = self.rewrite_body(body).await?;
+            body = self.rewrite_body(body, buffer).await?;
+            let bytes = body.size_hint().exact().map_or(MAX_PAGE_BYTES, |bytes| bytes as usize);
+            parts.extensions.insert(LazyAnswer::Bounded { bytes });
         }
         Ok(Response::from_parts(parts, body))
     }
 
-    async fn rewrite_body(&self, body: Body) -> Result<Body, ApiError> {
+    async fn rewrite_body(&self, body: Body, mut buffer: SharePermit) -> Result<Body, ApiError> {
         let mut chunks = body.into_data_stream();
         let mut page = Vec::new();
         while let Some(chunk) = chunks.next().await {
             page.extend_from_slice(&chunk.map_err(forward::unreachable)?);
+            buffer.try_resize(page.len()).map_err(|exceeded| forward::unavailable(exceeded.to_string()))?;
             if page.len() > MAX_PAGE_BYTES {
                 return Ok(Body::from_stream(stream::iter([Ok(Bytes::from(page))]).chain(chunks)));
             }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use xebec_rpc::v1;
 use super::StreamRequest;
 use super::socket::{self, SocketReader, StreamProtocols};
 use crate::ApiServer;
+use crate::open_requests::LazyAnswer;
 use crate::pod_streams::{self, LogStream};
 use crate::request::option_parsing::invalid;
 
@@ -29,7 +31,8 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await?;
         return Ok(upgrade.open(|incoming, outgoing| send_messages(logs, incoming, outgoing).boxed()));
     }
-    Ok(([(CONTENT_TYPE, "text/plain")], Body::from_stream(logs.flat_map(body_chunks))).into_response())
+    let body = Body::from_stream(logs.flat_map(body_chunks));
+    Ok(([(CONTENT_TYPE, "text/plain")], Extension(LazyAnswer::Stream), body).into_response())
 }
 
 /// Sends the log until it ends or the client disconnects. An empty message says that it is open.
