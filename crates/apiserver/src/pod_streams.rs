@@ -9,6 +9,8 @@ mod pod;
 mod ports;
 mod requests;
 
+use std::sync::Arc;
+
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
@@ -22,6 +24,7 @@ use xebec_model::pod::{node_name, phase};
 use xebec_rpc::error::from_status;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
+use xebec_shares::SharePermit;
 
 use crate::{ApiServer, Outbound, RequestContext};
 
@@ -51,6 +54,7 @@ pub async fn logs(
     if !request.since_time.is_empty() && request.since_time.parse::<Timestamp>().is_err() {
         return Err(bad_request(format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time)));
     }
+    let slot = server.user_slots().take_stream_slot(ctx)?;
     let mut node = agent_client(server.outbound(), &pod).await?;
     let previous = request.previous;
     let chunks = match first_response(ctx, node.logs(request)).await {
@@ -61,7 +65,7 @@ pub async fn logs(
         chunks => chunks?,
     };
     let lost = watch_permission(server, ctx, "get", &pod, "log");
-    Ok(responses_until(lost, messages(chunks, |chunk| Some(chunk.data))))
+    Ok(responses_until(lost, messages(chunks, slot, |chunk| Some(chunk.data))))
 }
 
 /// Runs a command in a container.
@@ -85,13 +89,14 @@ pub async fn exec(
     }
     start.container = pod::container(&pod, &start.container)?;
     start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
+    let slot = server.user_slots().take_stream_slot(ctx)?;
     let mut node = agent_client(server.outbound(), &pod).await?;
     let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "exec");
     let message = |message| v1::ExecRequest { message: Some(message) };
     let input = input_until(&lost, input);
     let requests = RequestStream::new(exec_request::Message::Start(start), input, message);
     let responses = first_response(ctx, node.exec(requests)).await?;
-    Ok(responses_until(lost, messages(responses, |response| response.message)))
+    Ok(responses_until(lost, messages(responses, slot, |response| response.message)))
 }
 
 /// Attaches to the streams of a running container.
@@ -111,13 +116,14 @@ pub async fn attach(
     pod::check_not_completed(&pod, "attach")?;
     start.container = pod::container(&pod, &start.container)?;
     start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
+    let slot = server.user_slots().take_stream_slot(ctx)?;
     let mut node = agent_client(server.outbound(), &pod).await?;
     let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "attach");
     let message = |message| v1::AttachRequest { message: Some(message) };
     let input = input_until(&lost, input);
     let requests = RequestStream::new(attach_request::Message::Start(start), input, message);
     let responses = first_response(ctx, node.attach(requests)).await?;
-    Ok(responses_until(lost, messages(responses, |response| response.message)))
+    Ok(responses_until(lost, messages(responses, slot, |response| response.message)))
 }
 
 /// Access to a pod's ports, for any number of connections. Without a uid, any pod of that name
@@ -140,9 +146,10 @@ pub async fn forward_ports(
         let detail = format!("unable to forward port because pod is not running. Current status={phase}");
         return Err(bad_request(detail));
     }
+    let slot = server.user_slots().take_stream_slot(ctx)?;
     let node = agent_client(server.outbound(), &pod).await?;
     let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "portforward");
-    Ok(PodPorts::new(node, ctx.clone(), &pod, lost))
+    Ok(PodPorts::new(node, ctx.clone(), &pod, lost, slot))
 }
 
 /// Resolves a name or tries an address from a pod's network. That shows no more than a command in the pod could.
@@ -159,6 +166,7 @@ pub async fn probe(
     let options = json!({"command": ["xebec-probe", request.host, request.port.to_string()]});
     pod::admit_stream(server, ctx, &pod, "exec", "PodExecOptions", options).await?;
     request.pod_uid = pod::uid(&pod, &request.pod_uid)?;
+    let _slot = server.user_slots().take_stream_slot(ctx)?;
     first_response(ctx, agent_client(server.outbound(), &pod).await?.probe(request)).await
 }
 
@@ -171,12 +179,14 @@ async fn agent_client(outbound: &Outbound, pod: &Object) -> Result<NodeClient<Ch
     outbound.node_client(node).await
 }
 
-/// The messages in an agent's responses. Empty responses are skipped.
+/// The messages in an agent's responses. Empty responses are skipped. The stream holds the `slot`.
 fn messages<R: Send + 'static, M: Send + 'static>(
     responses: Streaming<R>,
+    slot: Arc<SharePermit>,
     content: fn(R) -> Option<M>,
 ) -> BoxStream<'static, Result<M, ApiError>> {
     let messages = responses.filter_map(move |response| {
+        let _held = &slot;
         let message = response.map(content).map_err(|status| from_status(&status));
         std::future::ready(message.transpose())
     });

@@ -18,7 +18,8 @@ use super::client_tls::ClientTls;
 use super::{ClientCredentials, Destination, Outbound, OutboundError, ServerTrust};
 
 /// The maximum number of connections of a pool. An upgraded one counts as a client's connection instead.
-const MAX_CONNECTIONS: usize = 1024;
+/// It exceeds the slots of all tenants, so that the master's own calls find room.
+const MAX_CONNECTIONS: usize = 4096;
 /// The maximum number of idle connections of a pool. The oldest one closes first.
 const MAX_IDLE_CONNECTIONS: usize = 64;
 /// A connection closes after one to two of these without a request.

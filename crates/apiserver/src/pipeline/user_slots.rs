@@ -3,6 +3,7 @@
 //!
 //! Administrators and nodes wait for no slot: without them the cluster could not recover from the overload.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_api::error::{ApiError, Reason};
@@ -14,6 +15,10 @@ use crate::{MASTERS_GROUP, NODES_GROUP, RequestContext, Verb};
 const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many large requests a master processes at once.
 const LARGE_REQUEST_SLOTS: usize = 16;
+/// Each stream takes a tunnel, and an agent's connection carries 4,096 tunnels and watches.
+const STREAM_SLOTS: usize = 2048;
+/// All tenants call the same servers, and an agent forwards this many connections to one namespace.
+const AGGREGATED_SLOTS: usize = 1024;
 
 /// `None` if the request needs no slot.
 type SlotResult = Result<Option<SharePermit>, ApiError>;
@@ -24,6 +29,8 @@ pub(crate) struct UserSlots {
     refusals: SharedLimit,
     large_requests: SharedLimit,
     running: SharedLimit,
+    streams: SharedLimit,
+    aggregated: SharedLimit,
 }
 
 impl UserSlots {
@@ -33,6 +40,8 @@ impl UserSlots {
             refusals: SharedLimit::new("forbidden requests", max_in_flight, TenantShare::Quarter),
             large_requests: SharedLimit::new("large requests", LARGE_REQUEST_SLOTS, TenantShare::Quarter),
             running: SharedLimit::new("running requests", max_in_flight, TenantShare::Half),
+            streams: SharedLimit::new("pod streams and proxied requests", STREAM_SLOTS, TenantShare::Half),
+            aggregated: SharedLimit::new("requests to aggregated APIs", AGGREGATED_SLOTS, TenantShare::Half),
         }
     }
 
@@ -55,6 +64,16 @@ impl UserSlots {
     /// requests that wait for a hanging webhook free none.
     pub(crate) async fn acquire_running_slot(&self, ctx: &RequestContext) -> SlotResult {
         if ctx.user.is_ordinary() { wait_for_slot(&self.running, ctx).await } else { Ok(None) }
+    }
+
+    /// Takes a slot for a log, a command, a port-forward or a proxied request. These last long, so nobody waits for one.
+    pub(crate) fn take_stream_slot(&self, ctx: &RequestContext) -> Result<Arc<SharePermit>, ApiError> {
+        self.streams.try_take(ctx.user.tenant(), 1).map(Arc::new).map_err(too_many_requests)
+    }
+
+    /// Like [`Self::take_stream_slot`], for a request to an aggregated API.
+    pub(crate) fn take_aggregated_slot(&self, ctx: &RequestContext) -> Result<Arc<SharePermit>, ApiError> {
+        self.aggregated.try_take(ctx.user.tenant(), 1).map(Arc::new).map_err(too_many_requests)
     }
 }
 

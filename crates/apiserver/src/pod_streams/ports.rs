@@ -1,5 +1,7 @@
 //! Connections to the ports of one pod, over one channel to its node.
 
+use std::sync::Arc;
+
 use futures::FutureExt;
 use futures::stream::BoxStream;
 use tonic::transport::Channel;
@@ -7,6 +9,7 @@ use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
+use xebec_shares::SharePermit;
 
 use super::permission::{PermissionLost, input_until, responses_until};
 use super::requests::RequestStream;
@@ -25,6 +28,7 @@ pub struct PodPorts {
     pod: String,
     uid: String,
     lost: PermissionLost,
+    slot: Arc<SharePermit>,
 }
 
 impl PodPorts {
@@ -33,9 +37,10 @@ impl PodPorts {
         ctx: RequestContext,
         pod: &Object,
         lost: PermissionLost,
+        slot: Arc<SharePermit>,
     ) -> Self {
         let [namespace, pod, uid] = [pod.namespace(), pod.name(), pod.uid()].map(str::to_owned);
-        Self { node, ctx, namespace, pod, uid, lost }
+        Self { node, ctx, namespace, pod, uid, lost, slot }
     }
 
     /// The name and uid of the pod, for messages.
@@ -73,6 +78,9 @@ impl PodPorts {
         let input = input_until(&self.lost, input);
         let requests = RequestStream::new(port_forward_request::Message::Start(start), input, message);
         let responses = first_response(&self.ctx, self.node.clone().port_forward(requests)).await?;
-        Ok(responses_until(self.lost.clone(), messages(responses, |response| response.message)))
+        Ok(responses_until(
+            self.lost.clone(),
+            messages(responses, self.slot.clone(), |response| response.message),
+        ))
     }
 }

@@ -37,7 +37,8 @@ pub(super) async fn serve(
     let destination = server.outbound().resolve(&remote.service).map_err(unreachable)?;
     let mut request = ForwardedRequest::new(request, &remote.service.authority(), uri.path())?;
     add_identity(request.headers_mut(), &ctx.user)?;
-    request.send(server, ctx, remote.pool.as_ref().map_err(unreachable)?, destination).await
+    let slot = server.user_slots().take_aggregated_slot(ctx)?;
+    request.send(server, ctx, remote.pool.as_ref().map_err(unreachable)?, destination, slot).await
 }
 
 /// Refuses a path that the remote server might read differently.

@@ -6,6 +6,8 @@
 
 mod revocable_body;
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
@@ -15,6 +17,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_shares::SharePermit;
 
 use self::revocable_body::RevocableBody;
 use super::websocket_token;
@@ -67,13 +70,15 @@ impl ForwardedRequest {
         self.request.headers_mut()
     }
 
-    /// Returns the answer once its headers have arrived. It takes as long as the caller waits.
+    /// Returns the answer once its headers have arrived. It takes as long as the caller waits. The `slot` is held
+    /// until the exchange ends.
     pub(super) async fn send(
         self,
         server: &ApiServer,
         ctx: &RequestContext,
         pool: &ConnectionPool,
         destination: Destination,
+        slot: Arc<SharePermit>,
     ) -> Result<Response, ApiError> {
         debug_assert!(!self.request.headers().contains_key(AUTHORIZATION), "credentials are never passed on");
         let mut revoked = server.authentication().credentials_revoked(ctx);
@@ -88,6 +93,7 @@ impl ForwardedRequest {
                 caller,
                 hyper::upgrade::on(&mut answer),
                 server.authentication().credentials_revoked(ctx),
+                slot.clone(),
             );
             tokio::spawn(server.settings().shutdown.clone().run_until_cancelled_owned(copying));
         }
@@ -95,7 +101,7 @@ impl ForwardedRequest {
         remove_hop_by_hop(&mut parts.headers, is_upgraded);
         parts.extensions.insert(LazyAnswer::Stream);
         parts.version = http::Version::default();
-        Ok(Response::from_parts(parts, Body::new(RevocableBody::new(body, revoked))))
+        Ok(Response::from_parts(parts, Body::new(RevocableBody::new(body, revoked, slot))))
     }
 }
 
@@ -167,7 +173,12 @@ fn remove_identity(headers: &mut HeaderMap) {
 }
 
 /// Copies until either side closes, so that a server cannot hold the connection of a caller who left.
-async fn copy_upgraded(caller: OnUpgrade, server: OnUpgrade, revoked: BoxFuture<'static, ApiError>) {
+async fn copy_upgraded(
+    caller: OnUpgrade,
+    server: OnUpgrade,
+    revoked: BoxFuture<'static, ApiError>,
+    _slot: Arc<SharePermit>,
+) {
     let Ok((caller, server)) = tokio::try_join!(caller, server) else { return };
     let (mut from_caller, mut to_caller) = tokio::io::split(TokioIo::new(caller));
     let (mut from_server, mut to_server) = tokio::io::split(TokioIo::new(server));

@@ -58,6 +58,7 @@ pub(super) async fn serve(
     if let Some(redirect) = redirect_to_root(&path, &request) {
         return Ok(redirect);
     }
+    let slot = server.user_slots().take_stream_slot(ctx)?;
     if object.kind() == "Node" && node_paths::is_kubelet_port(&object, address.port) {
         let reply = Reply::for_request(&request);
         return node_paths::serve(server, address.name, verb, &path.rest, reply).await;
@@ -78,7 +79,7 @@ pub(super) async fn serve(
     );
     let links = LinkRewriter { prefix: &path.prefix, hosts: [host, destination.authority()] };
     let pool = if address.is_https { &*api.proxy_pools.https } else { &api.proxy_pools.http };
-    let answer = request.send(server, ctx, pool, destination).await?;
+    let answer = request.send(server, ctx, pool, destination, slot).await?;
     links.rewrite_response(answer, has_body, server.open_requests().begin_buffer(&ctx.user)).await
 }
 

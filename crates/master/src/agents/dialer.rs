@@ -19,6 +19,9 @@ use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 use crate::agents::node_sessions::{TUNNEL_BUFFER_BYTES, bridge_tunnel};
 use crate::master::MasterContext;
 
+/// How much of a stream an agent may send ahead. This master holds that much for a client that does not read.
+const STREAM_WINDOW_BYTES: u32 = 256 << 10;
+
 /// Connects the API server to nodes. Holds the master weakly, so that it can stop.
 pub(crate) struct TunnelDialer(pub(crate) Weak<MasterContext>);
 
@@ -32,7 +35,7 @@ impl NodeDialer for TunnelDialer {
             let stream = stream.take().ok_or_else(|| std::io::Error::other("a tunnel cannot reconnect"));
             std::future::ready(stream)
         });
-        let endpoint = Endpoint::from_static("http://node");
+        let endpoint = Endpoint::from_static("http://node").initial_stream_window_size(STREAM_WINDOW_BYTES);
         endpoint.connect_with_connector(connector).await.map_err(|error| format!("node {node}: {error}"))
     }
 }

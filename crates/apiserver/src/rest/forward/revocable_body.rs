@@ -1,6 +1,7 @@
 //! [`RevocableBody`]: a forwarded answer, such as a watch, that fails once the caller's credentials are revoked.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use axum::BoxError;
@@ -9,15 +10,17 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, Fuse};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use xebec_api::error::ApiError;
+use xebec_shares::SharePermit;
 
 pub(super) struct RevocableBody {
     body: Incoming,
     revoked: Fuse<BoxFuture<'static, ApiError>>,
+    _slot: Arc<SharePermit>,
 }
 
 impl RevocableBody {
-    pub(super) fn new(body: Incoming, revoked: BoxFuture<'static, ApiError>) -> Self {
-        Self { body, revoked: revoked.fuse() }
+    pub(super) fn new(body: Incoming, revoked: BoxFuture<'static, ApiError>, slot: Arc<SharePermit>) -> Self {
+        Self { body, revoked: revoked.fuse(), _slot: slot }
     }
 }
 

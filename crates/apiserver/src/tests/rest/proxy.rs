@@ -7,12 +7,13 @@ use futures::SinkExt;
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Message;
 
+use super::shares::{allow_teams, start};
 use super::streams::{open, rest};
 use super::*;
-use crate::tests::object;
 use crate::tests::outbound::{echo, expose};
 use crate::tests::rbac::{binding, put};
 use crate::tests::tls_server::TlsServer;
+use crate::tests::{object, user};
 
 const NAMESPACE: &str = "/api/v1/namespaces/default";
 
@@ -152,5 +153,27 @@ async fn a_policy_can_deny_a_proxied_path() {
     }
     for (path, code) in [("page", 200), ("admin", 422), ("%61dmin", 422)] {
         assert_eq!(rest.get(&format!("{proxy}/{path}")).await.code, code, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn hanging_requests_and_streams_cost_only_their_tenant() {
+    let (rest, port) = web_cluster().await;
+    allow_teams(&rest).await;
+    let eve = user("eve", &[]);
+    let mut held = Vec::from_iter(std::iter::from_fn(|| rest.api.0.user_slots().take_stream_slot(&eve).ok()));
+    assert_eq!(held.len(), 1024);
+    held.pop();
+    for path in [
+        &format!("pods/web:{port}/proxy/endless"),
+        "services/web:main/proxy/endless",
+        "pods/web/log?container=a&follow=true",
+    ] {
+        let mut open = Vec::new();
+        for name in ["eve", "eve", "jane"] {
+            let request = TestRequest::new("GET", &format!("{NAMESPACE}/{path}")).by(name, "teams");
+            open.push(start(&rest.router, request).await);
+        }
+        assert_eq!(Vec::from_iter(open.iter().map(|it| it.status().as_u16())), [200, 429, 200], "{path}");
     }
 }
