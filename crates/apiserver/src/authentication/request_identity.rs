@@ -9,11 +9,12 @@ use http::{Extensions, HeaderMap};
 use tonic::transport::CertificateDer;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 use xebec_api::error::ApiError;
+use xebec_shares::ShareExceeded;
 
 use crate::audit::AuditTrail;
 use crate::authentication::{Credentials, bearer_token, impersonation};
-use crate::pipeline::AccessControl;
-use crate::{Authentication, RequestContext};
+use crate::pipeline::{AccessControl, too_many_requests};
+use crate::{Authentication, RequestContext, User};
 
 /// The client's certificate chain, as a request extension. Servers that terminate TLS themselves must
 /// set it; with tonic's TLS this is not necessary.
@@ -22,12 +23,14 @@ pub type PeerCertificates = Arc<Vec<CertificateDer<'static>>>;
 /// A callback for when the client of a connection is authenticated. A server that limits connections
 /// adds one to the extensions of every request.
 #[derive(Clone)]
-pub struct IdentityObserver(Arc<dyn Fn() + Send + Sync>);
+pub struct IdentityObserver(Arc<ObserveSender>);
+
+type ObserveSender = dyn Fn(&User) -> Result<(), ShareExceeded> + Send + Sync;
 
 impl IdentityObserver {
-    /// Calls `observe` for each authenticated request.
+    /// Calls `observe` with the sender of each authenticated request. An error refuses the request.
     #[must_use]
-    pub fn new(observe: impl Fn() + Send + Sync + 'static) -> Self {
+    pub fn new(observe: impl Fn(&User) -> Result<(), ShareExceeded> + Send + Sync + 'static) -> Self {
         Self(Arc::new(observe))
     }
 }
@@ -59,7 +62,7 @@ pub(crate) async fn identify(
     context.audit = audit.clone();
     context.user_agent = headers.get(http::header::USER_AGENT).cloned();
     if let Some(IdentityObserver(observe)) = extensions.get() {
-        observe();
+        observe(&context.user).map_err(too_many_requests)?;
     }
     impersonation::impersonate(access, context, headers).await
 }

@@ -33,7 +33,7 @@ use tokio_util::task::TaskTracker;
 use tonic::transport::server::Connected as _;
 use tower::ServiceExt as _;
 use xebec_apiserver::IdentityObserver;
-use xebec_apiserver::authentication::CertificateUser;
+use xebec_apiserver::authentication::{self, CertificateUser};
 
 use crate::ports::listen;
 use connection_limiter::{ConnectionLimiter, ConnectionPermit};
@@ -117,12 +117,15 @@ fn acquire_permit(
     let (tcp, tls) = stream.get_ref();
     // The peer address is missing if the client has disconnected.
     let from = tcp.peer_addr().ok()?.ip();
-    let is_authenticated = tls.peer_certificates().is_some_and(|chain| !chain.is_empty());
-    let permit = limiter.acquire(from, is_authenticated);
-    if permit.is_none() {
+    let certificate = tls.peer_certificates().and_then(|chain| chain.first());
+    let Some(permit) = limiter.acquire(from, certificate.is_some()) else {
         tracing::warn!(%from, "refused: the total or per-address connection limit is reached");
+        return None;
+    };
+    if let Some(user) = certificate.and_then(|certificate| authentication::certificate(certificate).ok()) {
+        permit.admit_user(&user).ok()?;
     }
-    permit.map(Arc::new)
+    Some(Arc::new(permit))
 }
 
 /// The maximum number of connections for this limit of open files.
@@ -168,11 +171,7 @@ async fn serve_connection(
     let requests = activity.clone();
     let observer = {
         let permit = permit.clone();
-        IdentityObserver::new(move || {
-            if let Some(permit) = permit.upgrade() {
-                permit.mark_authenticated();
-            }
-        })
+        IdentityObserver::new(move |user| permit.upgrade().map_or(Ok(()), |permit| permit.admit_user(user)))
     };
     let certificate_user = CertificateUser::default();
     let handler = move |mut request: Request<Body>| {

@@ -1,4 +1,4 @@
-//! Limits the number of connections, in total and per address.
+//! Limits the number of connections, in total, per address and per tenant.
 //!
 //! A client authenticates by a certificate, or by the token of a request. Unauthenticated clients have
 //! a smaller share. When a new connection needs a place, the oldest unauthenticated one is evicted. So
@@ -7,9 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio_util::sync::CancellationToken;
+use xebec_apiserver::User;
+use xebec_shares::{ShareExceeded, SharePermit, SharedLimit, TenantShare};
 
 /// One address may hold all permits except one in this many. Many clients share an address behind a
 /// load balancer or NAT.
@@ -25,6 +27,7 @@ const HOST_BITS: u32 = 64;
 #[derive(Debug)]
 pub(super) struct ConnectionLimiter {
     capacity: usize,
+    tenants: SharedLimit,
     table: Mutex<PermitTable>,
 }
 
@@ -52,6 +55,7 @@ pub(super) struct ConnectionPermit {
     number: u64,
     source: IpAddr,
     authenticated: AtomicBool,
+    share: OnceLock<SharePermit>,
     eviction: CancellationToken,
 }
 
@@ -64,7 +68,8 @@ struct EvictableConnection {
 impl ConnectionLimiter {
     /// A limiter for this many connections.
     pub(super) fn new(capacity: usize) -> Arc<Self> {
-        Arc::new(Self { capacity, table: Mutex::default() })
+        let tenants = SharedLimit::new("connections", capacity, TenantShare::Half);
+        Arc::new(Self { capacity, tenants, table: Mutex::default() })
     }
 
     /// Acquires a permit. `authenticated` means that the client presented a certificate. Evicts an
@@ -102,7 +107,14 @@ impl ConnectionLimiter {
             table.evictable.insert(number, EvictableConnection { source, eviction: eviction.clone() });
         }
         let authenticated = AtomicBool::new(authenticated);
-        Some(ConnectionPermit { limiter: self.clone(), number, source, authenticated, eviction })
+        Some(ConnectionPermit {
+            limiter: self.clone(),
+            number,
+            source,
+            authenticated,
+            share: OnceLock::new(),
+            eviction,
+        })
     }
 
     fn table(&self) -> MutexGuard<'_, PermitTable> {
@@ -132,8 +144,19 @@ impl PermitTable {
 }
 
 impl ConnectionPermit {
+    /// Records a user of the connection, which counts for the tenant of its first ordinary user. A refusal leaves an
+    /// unauthenticated connection open to eviction.
+    pub(super) fn admit_user(&self, user: &User) -> Result<(), ShareExceeded> {
+        if self.share.get().is_none() && user.is_ordinary() {
+            let share = self.limiter.tenants.try_take(user.tenant(), 1)?;
+            self.share.get_or_init(|| share);
+        }
+        self.mark_authenticated();
+        Ok(())
+    }
+
     /// Marks the client as authenticated. Its connection is not evicted from now on.
-    pub(super) fn mark_authenticated(&self) {
+    fn mark_authenticated(&self) {
         if self.authenticated.swap(true, Ordering::Relaxed) {
             return;
         }
@@ -253,5 +276,20 @@ mod tests {
         let network = ["2001:db8::1", "2001:db8::ffff:1", "2001:db8:0:1::1", "::ffff:192.0.2.1"];
         let hosts = network.map(|text| host(text.parse().expect("an address")).to_string());
         assert_eq!(hosts, ["2001:db8::", "2001:db8::", "2001:db8:0:1::", "192.0.2.1"]);
+    }
+
+    #[test]
+    fn one_namespace_cannot_hold_every_permit_from_many_addresses() {
+        let limiter = ConnectionLimiter::new(64);
+        let connect = |namespace: &str, number: u8| {
+            let permit = limiter.acquire(address(number), false).expect("permit is granted");
+            let user =
+                User { name: format!("system:serviceaccount:{namespace}:{number}"), ..User::default() };
+            assert_eq!(permit.admit_user(&user).is_ok(), permit.is_authenticated());
+            permit
+        };
+        let greedy: Vec<_> = (0..100).map(|number| connect("greedy", number)).collect();
+        assert_eq!(greedy.iter().filter(|permit| permit.is_authenticated()).count(), 32);
+        assert!(connect("modest", 1).is_authenticated());
     }
 }
