@@ -10,19 +10,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xebec_files::if_found;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 /// The bound of the lines that wait for the disk.
 const MAX_QUEUED_BYTES: usize = 64 << 20;
 
 /// A line, with its part of [`MAX_QUEUED_BYTES`].
-type QueuedLine = (Vec<u8>, OwnedSemaphorePermit);
+type QueuedLine = (Vec<u8>, SharePermit);
 
 /// The owner of the writing thread.
 pub(super) struct LogWriter {
     thread: Option<(mpsc::Sender<QueuedLine>, JoinHandle<()>)>,
-    free_bytes: Arc<Semaphore>,
+    queued_bytes: SharedLimit,
     lost_lines: Arc<AtomicU64>,
 }
 
@@ -39,15 +39,15 @@ impl LogWriter {
                 }
             }
         })?;
-        let free_bytes = Arc::new(Semaphore::new(MAX_QUEUED_BYTES));
-        Ok(Self { thread: Some((sender, thread)), free_bytes, lost_lines })
+        let queued_bytes =
+            SharedLimit::new("bytes of unwritten audit events", MAX_QUEUED_BYTES, TenantShare::ThreeQuarters);
+        Ok(Self { thread: Some((sender, thread)), queued_bytes, lost_lines })
     }
 
     /// Queues a line, which must not contain a line break.
-    pub(super) fn append(&self, mut line: Vec<u8>) {
+    pub(super) fn append(&self, tenant: &str, mut line: Vec<u8>) {
         line.push(b'\n');
-        let size = u32::try_from(line.len()).unwrap_or(u32::MAX);
-        let bytes = self.free_bytes.clone().try_acquire_many_owned(size).ok();
+        let bytes = self.queued_bytes.try_take(tenant, line.len()).ok();
         let queued = bytes.and_then(|bytes| self.thread.as_ref()?.0.send((line, bytes)).ok());
         if queued.is_none() {
             report_loss(&self.lost_lines, "the disk is too slow");
@@ -129,7 +129,7 @@ mod tests {
     fn rotation_keeps_the_newest_lines_in_private_files() {
         let dir = tempfile::tempdir().expect("a folder");
         let writer = LogWriter::start(&dir.path().join("log"), 4, 2).expect("opens");
-        b"abcdefg".iter().for_each(|letter| writer.append(vec![*letter]));
+        b"abcdefg".iter().for_each(|letter| writer.append("jane", vec![*letter]));
         drop(writer);
         let read = |name| fs::read_to_string(dir.path().join(name)).unwrap_or_default();
         assert_eq!(["log", "log.1", "log.2", "log.3"].map(read), ["g\n", "e\nf\n", "c\nd\n", ""]);

@@ -207,7 +207,7 @@ impl PendingEvent {
         if decision.level != AuditLevel::None && !decision.omitted_stages.contains(&stage) {
             self.event.set(&["stage"], json!(stage));
             self.event.set(&["stageTimestamp"], rfc3339_micro(self.clock.now()));
-            self.log.writer.append(self.event.to_json());
+            self.log.writer.append(self.user.tenant(), self.event.to_json());
         }
     }
 }

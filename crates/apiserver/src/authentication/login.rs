@@ -7,6 +7,7 @@ mod oidc;
 mod provider_keys;
 mod token_webhook;
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -23,8 +24,9 @@ use crate::{AUTHENTICATED_GROUP, Authentication, NODES_GROUP, User};
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Authentication<'_> {
-    /// The user of a foreign token. `None` if no configured login is responsible for the token.
-    pub(crate) async fn log_in(&self, token: &str) -> Option<Result<User, ApiError>> {
+    /// The user of a foreign token. `None` if no configured login is responsible for the token. A TokenReview has no
+    /// `source`.
+    pub(crate) async fn log_in(&self, token: &str, source: Option<IpAddr>) -> Option<Result<User, ApiError>> {
         let settings = self.settings;
         if settings.oidc.is_none() && settings.token_webhook.is_none() {
             return None;
@@ -37,7 +39,13 @@ impl Authentication<'_> {
         let user = match settings.oidc.as_ref().filter(|provider| provider.issuer() == issuer) {
             Some(provider) => Box::pin(provider.authenticate(&settings.clock, token)).await,
             None => {
-                Box::pin(settings.token_webhook.as_ref()?.authenticate(settings, self.outbound, token)).await
+                Box::pin(settings.token_webhook.as_ref()?.authenticate(
+                    settings,
+                    self.outbound,
+                    token,
+                    source,
+                ))
+                .await
             }
         };
         Some(user.and_then(complete_user).map_err(|why| unauthorized(format!("invalid bearer token: {why}"))))

@@ -51,7 +51,7 @@ pub(crate) async fn identify(
     audit: &AuditTrail,
 ) -> Result<RequestContext, ApiError> {
     let login = match headers.get("authorization").and_then(|header| bearer_token(header.to_str().ok()?)) {
-        Some(token) => authentication.log_in(token).await,
+        Some(token) => authentication.log_in(token, peer(extensions).map(|peer| peer.ip())).await,
         None => None,
     };
     let mut context = match login {

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::future::ready;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _};
@@ -15,28 +15,24 @@ use http::HeaderMap;
 use http_body_util::{BodyStream, StreamBody};
 use hyper::body::Frame;
 use tonic::Status;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
+
+use crate::pipeline::too_many_requests;
 
 /// The maximum number of concurrent calls of one method.
 const MAX_CALLS: usize = 256;
-/// The maximum number of concurrent calls of one method from one address.
-const MAX_CALLS_PER_ADDRESS: usize = 64;
 /// The maximum duration of a response. Clients that watch health then call again.
 const MAX_RESPONSE_DURATION: Duration = Duration::from_secs(300);
 
-/// The number of calls by method and address.
-type CallCounts = HashMap<&'static str, HashMap<Option<IpAddr>, usize>>;
-
-/// The calls that are currently running.
+/// The calls that are currently running, by method.
 #[derive(Debug, Default)]
-pub(super) struct AnonymousCalls(Mutex<CallCounts>);
+pub(super) struct AnonymousCalls(Mutex<HashMap<&'static str, SharedLimit>>);
 
 /// A running call. Dropping it releases its slot.
 #[derive(Debug)]
 pub(super) struct AnonymousCall {
-    calls: Arc<AnonymousCalls>,
-    method: &'static str,
-    source: Option<IpAddr>,
+    _slot: SharePermit,
 }
 
 impl AnonymousCalls {
@@ -45,23 +41,16 @@ impl AnonymousCalls {
     /// # Errors
     /// `TooManyRequests`.
     pub(super) fn begin(
-        self: &Arc<Self>,
+        &self,
         method: &'static str,
         source: Option<IpAddr>,
     ) -> Result<AnonymousCall, ApiError> {
-        let mut methods = self.lock();
-        let sources = methods.entry(method).or_default();
-        let from_source = sources.get(&source).copied().unwrap_or_default();
-        if from_source >= MAX_CALLS_PER_ADDRESS || sources.values().sum::<usize>() >= MAX_CALLS {
-            let message = "too many concurrent unauthenticated calls on this master: try again";
-            return Err(ApiError::new(Reason::TooManyRequests, message));
-        }
-        sources.insert(source, from_source + 1);
-        Ok(AnonymousCall { calls: self.clone(), method, source })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CallCounts> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut methods = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let limit = methods
+            .entry(method)
+            .or_insert_with(|| SharedLimit::new("unauthenticated calls", MAX_CALLS, TenantShare::Quarter));
+        let source = source.map(|address| address.to_string()).unwrap_or_default();
+        Ok(AnonymousCall { _slot: limit.try_take(&source, 1).map_err(too_many_requests)? })
     }
 }
 
@@ -90,51 +79,46 @@ fn time_limit_trailers() -> HeaderMap {
     trailers
 }
 
-impl Drop for AnonymousCall {
-    fn drop(&mut self) {
-        let mut methods = self.calls.lock();
-        let Some(sources) = methods.get_mut(self.method) else { return };
-        if let Some(count) = sources.get_mut(&self.source) {
-            *count -= 1;
-        }
-        sources.retain(|_, count| *count > 0);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use http_body_util::BodyExt as _;
 
     use super::*;
 
+    fn running(calls: &AnonymousCalls) -> usize {
+        calls.0.lock().expect("not poisoned").values().map(SharedLimit::held).sum()
+    }
+
     #[test]
     fn calls_are_limited_per_method_and_address() {
-        let calls = Arc::new(AnonymousCalls::default());
+        let calls = AnonymousCalls::default();
         let from = |last: u8| Some(IpAddr::from([192, 0, 2, last]));
         let mut held = Vec::new();
-        for address in 1..=4 {
-            for _ in 0..MAX_CALLS_PER_ADDRESS {
+        for (address, share) in [(1, 64), (2, 48), (3, 36), (4, 27)] {
+            for _ in 0..share {
                 held.push(calls.begin("a", from(address)).expect("within the share"));
             }
             calls.begin("a", from(address)).expect_err("over its share");
         }
-        calls.begin("a", from(5)).expect_err("all slots are taken");
+        held.extend((5..100).filter_map(|address| calls.begin("a", from(address)).ok()));
+        assert_eq!(held.len(), MAX_CALLS);
+        calls.begin("a", from(100)).expect_err("all slots are taken");
         calls.begin("b", from(1)).expect("another method has its own");
         held.clear();
         calls.begin("a", from(1)).expect("free again");
-        assert!(calls.lock().values().all(HashMap::is_empty), "no address stays in the map");
+        assert_eq!(running(&calls), 0, "no address keeps a slot");
     }
 
     #[tokio::test(start_paused = true)]
     async fn endless_responses_are_ended_with_trailers() {
-        let calls = Arc::new(AnonymousCalls::default());
+        let calls = AnonymousCalls::default();
         let call = calls.begin("a", None).expect("a slot is free");
         let endless = Body::from_stream(stream::pending::<Result<&str, axum::Error>>());
         let response = call.hold_during_response(Response::new(endless));
-        assert_eq!(calls.lock()["a"].len(), 1, "the call holds its slot");
+        assert_eq!(running(&calls), 1, "the call holds its slot");
         let response = response.into_body().collect().await.expect("no error");
         assert_eq!(response.trailers().expect("a status")["grpc-status"], "14");
         drop(response);
-        assert!(calls.lock()["a"].is_empty());
+        assert_eq!(running(&calls), 0);
     }
 }

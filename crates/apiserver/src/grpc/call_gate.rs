@@ -58,13 +58,13 @@ const READING_VERBS: [&str; 6] = ["Discover", "Get", "List", "Logs", "Plan", "Wa
 
 struct CallGate {
     server: Arc<ApiServer>,
-    anonymous: Arc<AnonymousCalls>,
+    anonymous: AnonymousCalls,
 }
 
 /// Adds the gate to all methods of a router. The methods get the caller's [`RequestContext`] from
 /// [`super::authenticate`].
 pub fn guard(router: Router, server: Arc<ApiServer>) -> Router {
-    let gate = CallGate { server, anonymous: Arc::default() };
+    let gate = CallGate { server, anonymous: AnonymousCalls::default() };
     router.layer(from_fn_with_state(Arc::new(gate), admit))
 }
 

@@ -4,6 +4,7 @@
 //! which the webhook reports an error.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,9 +12,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use lru::LruCache;
 use serde::Deserialize;
 use serde_json::json;
-use tokio::sync::Semaphore;
 use xebec_api::json_tree;
 use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_info};
+use xebec_shares::{SharedLimit, TenantShare};
 
 use super::{CALL_TIMEOUT, read_optional_file};
 use crate::authentication::service_account;
@@ -22,8 +23,8 @@ use crate::{ApiServerSettings, User};
 
 const DEFAULT_CACHE_SECONDS: u64 = 120;
 const MAX_CACHED_TOKENS: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
-/// Unauthenticated clients cause these calls, so their number is bounded.
-const MAX_CONCURRENT_CALLS: usize = 64;
+/// Unauthenticated clients cause these calls, so each address has a share of them.
+const MAX_CONCURRENT_CALLS: usize = 128;
 /// How much of the webhook's own error the log quotes.
 const MAX_ERROR_CHARS: usize = 256;
 
@@ -50,7 +51,7 @@ pub struct TokenWebhook {
     client: WebhookClient,
     cache_seconds: u64,
     answers: Mutex<LruCache<String, CachedAnswer>>,
-    calls: Semaphore,
+    calls: SharedLimit,
 }
 
 #[derive(Clone)]
@@ -82,7 +83,7 @@ impl TokenWebhook {
             client: client.map_err(|error| format!("token_webhook: {error}"))?,
             cache_seconds: config.cache_seconds.unwrap_or(DEFAULT_CACHE_SECONDS),
             answers: Mutex::new(LruCache::new(MAX_CACHED_TOKENS)),
-            calls: Semaphore::new(MAX_CONCURRENT_CALLS),
+            calls: SharedLimit::new("calls of the token webhook", MAX_CONCURRENT_CALLS, TenantShare::Half),
         })
     }
 
@@ -91,6 +92,7 @@ impl TokenWebhook {
         settings: &ApiServerSettings,
         outbound: &Outbound,
         token: &str,
+        source: Option<IpAddr>,
     ) -> Result<User, String> {
         let hash = xebec_rpc::pinned::hash(token.as_bytes());
         let now = settings.clock.now().as_second();
@@ -98,7 +100,7 @@ impl TokenWebhook {
         let user = match cached.filter(|answer| now.abs_diff(answer.asked_at) < self.cache_seconds) {
             Some(answer) => answer.user,
             None => {
-                let user = self.review(settings, outbound, token).await.map_err(|error| {
+                let user = self.review(settings, outbound, token, source).await.map_err(|error| {
                     tracing::warn!(error, "failed to call the token webhook");
                     "the token webhook failed: see the master's log"
                 })?;
@@ -114,9 +116,11 @@ impl TokenWebhook {
         settings: &ApiServerSettings,
         outbound: &Outbound,
         token: &str,
+        source: Option<IpAddr>,
     ) -> Result<Option<User>, String> {
+        let source = source.map_or_else(|| "TokenReviews".to_owned(), |address| address.to_string());
         let _call =
-            tokio::time::timeout(CALL_TIMEOUT, self.calls.acquire()).await.map_err(|_| "too many calls")?;
+            self.calls.take_within(&source, 1, CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
         let audience = service_account::issuer(&settings.cluster_domain);
         let spec = json!({"token": token, "audiences": [audience]});
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});

@@ -25,7 +25,8 @@ pub(super) async fn evaluate(
         audiences.push(&issuer);
     }
     // A login is valid for the API server only.
-    let login = if audiences.contains(&issuer.as_str()) { authentication.log_in(token).await } else { None };
+    let login =
+        if audiences.contains(&issuer.as_str()) { authentication.log_in(token, None).await } else { None };
     let outcome = match login {
         Some(user) => user.map(|user| (user, vec![issuer.clone()])),
         None => authentication.authenticate_token(token, &audiences, state),
