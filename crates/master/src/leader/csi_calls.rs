@@ -24,9 +24,6 @@ use self::live_view::LiveView;
 use crate::leader::state_changes::latest_changes;
 use crate::leader::{LeaderTerm, panics};
 
-/// The number of objects that are worked on at a time.
-const MAX_CONCURRENT_ATTEMPTS: usize = 32;
-
 /// Runs until the term ends. Calls in progress are dropped then, and the next leader repeats them.
 pub(crate) async fn run(term: LeaderTerm) {
     let view = LiveView::new(&term);
@@ -47,13 +44,11 @@ pub(crate) async fn run(term: LeaderTerm) {
             }
         }
         seen = state;
-        while attempts.len() < MAX_CONCURRENT_ATTEMPTS
-            && let Some(key) = queue.pop(Instant::now())
-        {
+        while let Some(key) = queue.pop(Instant::now()) {
             attempts.extend(start(&term, &view, &mut queue, key));
             tokio::task::coop::consume_budget().await;
         }
-        let due = if attempts.len() < MAX_CONCURRENT_ATTEMPTS { queue.next_due() } else { None };
+        let due = queue.next_due();
         tokio::select! {
             Some((key, outcome)) = attempts.next() => queue.finish(key, outcome, Instant::now()),
             changed = revisions.changed() => if changed.is_err() { return },

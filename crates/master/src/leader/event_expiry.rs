@@ -2,6 +2,7 @@
 //!
 //! As in Kubernetes, an expiry passes no admission and waits for no finalizer.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -18,6 +19,16 @@ const LIFETIME_SECONDS: i64 = 3600;
 const MAX_EVENTS: usize = 100_000;
 /// A batch is left for the next sweep if one of its Events has changed.
 const EVENTS_PER_TRANSACTION: usize = 128;
+
+/// An Event that has not expired.
+struct LiveEvent<'a> {
+    namespace: &'a str,
+    name: &'a str,
+    revision: u64,
+    is_warning: bool,
+    /// How many Events of its namespace are kept in preference to it.
+    place: usize,
+}
 
 /// Deletes Events until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
@@ -46,23 +57,28 @@ async fn sweep(term: &LeaderTerm) {
     }
 }
 
-/// The Events to delete, with their revisions: those that have expired, and then the oldest beyond the limit.
-/// Warnings go last.
+/// The Events to delete, with their revisions: those that have expired, and then those beyond the limit.
+/// The namespaces with the most Events lose their oldest, and their warnings last.
 async fn find_surplus(state: &State, now: Timestamp, limit: usize) -> Vec<(Key, u64)> {
-    let mut events = Vec::new();
+    let mut surplus = Vec::new();
+    let mut alive = Vec::new();
     for (namespace, name, entry) in state.list(EVENTS, None) {
-        let is_warning = text_at(&entry.value, event::TYPE.path()) == Some("Warning");
-        let is_alive = !is_expired(&entry.value, now);
-        events.push(((is_alive, is_warning, entry.revision), namespace, name));
+        if is_expired(&entry.value, now) {
+            surplus.push((Key::new(EVENTS, namespace, name), entry.revision));
+        } else {
+            let is_warning = text_at(&entry.value, event::TYPE.path()) == Some("Warning");
+            alive.push(LiveEvent { namespace, name, revision: entry.revision, is_warning, place: 0 });
+        }
         tokio::task::coop::consume_budget().await;
     }
-    events.sort_unstable_by_key(|(rank, ..)| *rank);
-    let expired = events.partition_point(|((is_alive, ..), ..)| !is_alive);
-    events.truncate(expired.max(events.len().saturating_sub(limit)));
-    events
-        .into_iter()
-        .map(|((.., revision), namespace, name)| (Key::new(EVENTS, namespace, name), revision))
-        .collect()
+    for of_namespace in alive.chunk_by_mut(|a, b| a.namespace == b.namespace) {
+        of_namespace.sort_unstable_by_key(|event| Reverse((event.is_warning, event.revision)));
+        of_namespace.iter_mut().enumerate().for_each(|(place, event)| event.place = place);
+    }
+    alive.sort_unstable_by_key(|event| event.place);
+    let beyond = alive.iter().skip(limit).rev();
+    surplus.extend(beyond.map(|event| (Key::new(EVENTS, event.namespace, event.name), event.revision)));
+    surplus
 }
 
 fn is_expired(event: &[u8], now: Timestamp) -> bool {
@@ -130,5 +146,15 @@ mod tests {
             let surplus = find_surplus(&state, Timestamp::now(), limit).await;
             assert_eq!(surplus.iter().map(|(key, _)| &*key.name).collect::<String>(), expected);
         }
+    }
+
+    #[tokio::test]
+    async fn a_flood_of_events_costs_only_its_namespace() {
+        let put = |(namespace, name)| Operation::Put(Key::new(EVENTS, namespace, name), "{}".into());
+        let operations = [("quiet", "a"), ("loud", "b"), ("loud", "c"), ("loud", "d")].map(put).into();
+        let mut state = State::default();
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        let surplus = find_surplus(&state, Timestamp::now(), 2).await;
+        assert_eq!(surplus.iter().map(|(key, _)| &*key.name).collect::<String>(), "bc");
     }
 }

@@ -1,19 +1,18 @@
 //! Measures for autoscalers in the background, so that a slow metrics API delays no controller.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use futures::future::join_all;
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use xebec_apiserver::RequestContext;
 use xebec_controllers::{AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ObjectKey};
+use xebec_shares::{SharedLimit, TenantShare};
 
 use crate::leader::driver::WorkItem;
 use crate::leader::{LeaderTerm, panics};
 
 /// The number of autoscalers that are measured at a time. A measurement by the agents takes a second.
-const MAX_CONCURRENT_MEASUREMENTS: usize = 128;
+const MAX_CONCURRENT_MEASUREMENTS: usize = 256;
 
 type AutoscalerMemories = BTreeMap<ObjectKey, AutoscalerMemory>;
 
@@ -21,12 +20,13 @@ type AutoscalerMemories = BTreeMap<ObjectKey, AutoscalerMemory>;
 pub(super) struct MetricFetches {
     tasks: JoinSet<(WorkItem, MetricMeasurement)>,
     running: BTreeSet<ObjectKey>,
-    slots: Arc<Semaphore>,
+    slots: SharedLimit,
 }
 
 impl MetricFetches {
     pub(super) fn new() -> Self {
-        let slots = Arc::new(Semaphore::new(MAX_CONCURRENT_MEASUREMENTS));
+        let slots =
+            SharedLimit::new("measurements for autoscalers", MAX_CONCURRENT_MEASUREMENTS, TenantShare::Half);
         Self { tasks: JoinSet::new(), running: BTreeSet::new(), slots }
     }
 
@@ -49,7 +49,11 @@ impl MetricFetches {
                 let work = work.clone();
                 let slots = self.slots.clone();
                 self.tasks.spawn(async move {
-                    let _slot = slots.acquire().await;
+                    // The first attempt logs that the namespace has to wait.
+                    let _slot = match slots.try_take(&work.key.namespace, 1) {
+                        Ok(slot) => slot,
+                        Err(_) => slots.take(&work.key.namespace, 1).await,
+                    };
                     (work, Box::pin(measure(&term, request)).await)
                 });
             }

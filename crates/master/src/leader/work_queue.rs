@@ -82,12 +82,7 @@ impl<K: Clone + Ord + NamespacedKey, O: QueueObserver<K>> WorkQueue<K, O> {
         self.rest_ends.insert((until, key));
     }
 
-    /// Takes the next key. It counts as running until [`WorkQueue::finish`].
-    pub(crate) fn pop(&mut self, now: Instant) -> Option<K> {
-        self.pop_where(now, |_| true)
-    }
-
-    /// Like [`WorkQueue::pop`], and passes over the namespaces that may not start a key.
+    /// Takes the next key of a namespace that may start one. It counts as running until [`WorkQueue::finish`].
     pub(crate) fn pop_where(&mut self, now: Instant, may_start: impl Fn(&str) -> bool) -> Option<K> {
         while let Some((at, key)) = self.rest_ends.first().filter(|(at, _)| *at <= now).cloned() {
             self.rest_ends.remove(&(at, key.clone()));
@@ -164,6 +159,12 @@ impl<K: Clone + Ord + NamespacedKey, O: QueueObserver<K>> WorkQueue<K, O> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl WorkQueue<&'static str> {
+        fn pop(&mut self, now: Instant) -> Option<&'static str> {
+            self.pop_where(now, |_| true)
+        }
+    }
 
     /// The first letter.
     impl NamespacedKey for &str {

@@ -8,11 +8,12 @@ use std::sync::Arc;
 use xebec_admission::{Policy, PolicyBinding, Webhook};
 use xebec_api::object::Object;
 use xebec_model::WebhookClientConfig;
+use xebec_shares::SharedLimit;
 use xebec_state::State;
 
 use super::AdmissionRegistry;
 use super::failure_reports::FailureSubject;
-use super::stalled_calls::StallCounter;
+use super::stalled_calls::stall_limit;
 use crate::outbound::WebhookClient;
 use crate::pipeline::AdmissionControl;
 use crate::store::codec;
@@ -56,7 +57,7 @@ pub(super) struct WebhookEndpoint {
     pub(super) id: String,
     pub(super) webhook: Webhook,
     pub(super) client: WebhookClient,
-    pub(super) stalled: StallCounter,
+    pub(super) stalled: SharedLimit,
     pub(super) failures: FailureSubject,
 }
 
@@ -137,7 +138,7 @@ fn compile_endpoints(configuration: &Object) -> Vec<WebhookEndpoint> {
     let endpoints = Webhook::compile_all(configuration).into_iter().map(|webhook| WebhookEndpoint {
         id: format!("{}@{}[{}]", configuration.name(), configuration.resource_version(), webhook.index),
         client: WebhookClient::from_client_config(WebhookClientConfig::from_json(&webhook.client_config)),
-        stalled: StallCounter::default(),
+        stalled: stall_limit(),
         failures: FailureSubject::new(configuration),
         webhook,
     });

@@ -92,14 +92,14 @@ impl DynamicAdmission<'_> {
     }
 
     async fn send_unless_cached(&self, call: &WebhookCall<'_>) -> Result<CallResult, ApiError> {
-        let AdmissionContext { registry, ctx, responses, .. } = self.admission;
+        let AdmissionContext { registry, ctx, responses, target, .. } = self.admission;
         let key = (call.endpoint.id.clone(), call.round());
         if let Some(result) = responses.get(&key, &call.view) {
             return Ok(result);
         }
         let sending = Box::pin(self.send(call));
         let result = match ctx.fence {
-            Some(_) => registry.stalled.count_if_stalled(call.endpoint, sending).await?,
+            Some(_) => registry.stalled.count_if_stalled(call.endpoint, &target.namespace, sending).await?,
             None => sending.await,
         };
         if let Err(error) = &result {

@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use xebec_controllers::ObjectKey;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::leader::work_queue::{WorkOutcome, WorkQueue};
 
 /// The delay after the first failed call. It doubles with every further one.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
+/// The number of objects that are worked on at a time. Volumes and attachments count as one more namespace.
+const MAX_CONCURRENT_ATTEMPTS: usize = 64;
 
 /// How the work on an object has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +32,9 @@ pub(super) enum AttemptOutcome {
 /// The objects that may need work.
 pub(super) struct CallQueue {
     keys: WorkQueue<ObjectKey>,
+    slots: SharedLimit,
+    /// The keys that are popped and not finished.
+    running: BTreeMap<ObjectKey, SharePermit>,
     /// The last delay of each object whose call has failed, and its end.
     backoffs: BTreeMap<ObjectKey, CallBackoff>,
     /// The volume of each object with a call in progress.
@@ -46,6 +52,8 @@ impl CallQueue {
     pub(super) fn new() -> Self {
         Self {
             keys: WorkQueue::new(()),
+            slots: SharedLimit::new("calls to CSI drivers", MAX_CONCURRENT_ATTEMPTS, TenantShare::Half),
+            running: Default::default(),
             backoffs: Default::default(),
             calling: Default::default(),
             busy_volumes: Default::default(),
@@ -56,8 +64,11 @@ impl CallQueue {
         self.keys.add(key);
     }
 
+    /// The next key of a namespace that is within its share.
     pub(super) fn pop(&mut self, now: Instant) -> Option<ObjectKey> {
-        self.keys.pop(now)
+        let key = self.keys.pop_where(now, |namespace| self.slots.try_take(namespace, 1).is_ok())?;
+        self.running.insert(key.clone(), self.slots.adopt(&key.namespace, 1));
+        Some(key)
     }
 
     pub(super) fn next_due(&self) -> Option<Instant> {
@@ -69,12 +80,12 @@ impl CallQueue {
         if let Some(backoff) = self.backoffs.get(key)
             && backoff.end > now
         {
-            self.keys.finish(key.clone(), WorkOutcome::Done(Some(backoff.end - now)), now);
+            self.release(key.clone(), WorkOutcome::Done(Some(backoff.end - now)), now);
             return false;
         }
         if let Some(waiting) = self.busy_volumes.get_mut(volume) {
             waiting.insert(key.clone());
-            self.keys.finish(key.clone(), WorkOutcome::Done(None), now);
+            self.release(key.clone(), WorkOutcome::Done(None), now);
             return false;
         }
         self.busy_volumes.insert(volume.to_owned(), BTreeSet::new());
@@ -100,6 +111,11 @@ impl CallQueue {
                 WorkOutcome::Done(Some(delay))
             }
         };
+        self.release(key, outcome, now);
+    }
+
+    fn release(&mut self, key: ObjectKey, outcome: WorkOutcome, now: Instant) {
+        self.running.remove(&key);
         self.keys.finish(key, outcome, now);
     }
 }
@@ -144,5 +160,18 @@ mod tests {
             now = due;
         }
         assert_eq!(delays, [1, 2, 4, 8, 16, 30, 30]);
+    }
+
+    #[test]
+    fn hanging_calls_of_a_namespace_leave_room_for_others() {
+        let mut queue = CallQueue::new();
+        let now = Instant::now();
+        (0..100).for_each(|number| queue.add(key(&number.to_string())));
+        assert_eq!(std::iter::from_fn(|| queue.pop(now)).count(), 32);
+        queue.finish(key("0"), AttemptOutcome::Done, now);
+        assert_eq!(queue.pop(now), Some(key("32")));
+        let other = ObjectKey::new("persistentvolumeclaims", "other", "a");
+        queue.add(other.clone());
+        assert_eq!([queue.pop(now), queue.pop(now)], [Some(other), None]);
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
@@ -16,6 +15,7 @@ use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_scheduler::{Nomination, ObjectUpdate, PodReference, SchedulingDecision, SchedulingOutcome};
 use xebec_state::{Key, State};
 
+use super::event_queue::EventSender;
 use super::pod_status::PendingStatus;
 use super::{COMPONENT, read};
 use crate::leader::LeaderTerm;
@@ -30,7 +30,7 @@ pub(super) struct DecisionWriter {
     pub(super) context: RequestContext,
     /// The state on which the pass decided.
     pub(super) state: Arc<State>,
-    pub(super) events: mpsc::Sender<EventRecord>,
+    pub(super) events: EventSender,
     pub(super) started_at: Instant,
     /// Whether the pass repeats the Events of unschedulable pods.
     pub(super) repeats_events: bool,
@@ -92,8 +92,7 @@ impl DecisionWriter {
         };
         let involved = InvolvedObject { api_version: "v1".into(), kind: "Pod".into(), namespace, name, uid };
         let event = EventRecord { involved, reason: reason.to_owned(), message, kind, component: COMPONENT };
-        // Events are best effort.
-        let _ = self.events.try_send(event);
+        self.events.send_or_drop(event);
     }
 
     /// Ties the pod's claims to a node, and nominates it, so that the next leader keeps the room as well.
