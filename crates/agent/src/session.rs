@@ -65,9 +65,8 @@ impl MasterSession {
 
     /// Holds one session, logs why it ended, and returns the pause before the next.
     async fn connect_once(&self) -> Duration {
-        let error = match self.client.channel().await {
-            Ok(channel) => {
-                let Err(status) = self.run_session(channel).await;
+        let error = match self.client.hold_stream(|channel| self.run_session(channel)).await {
+            Ok(status) => {
                 if status.code() == Code::Unauthenticated {
                     tracing::error!("the masters refuse this node: {}", status.message());
                     return REFUSED_RETRY_INTERVAL;

@@ -19,6 +19,7 @@ use crate::authentication::login::{OidcProvider, TokenWebhook};
 use crate::authentication::service_account::TokenKeys;
 use crate::clock::{Clock, IdGenerator, RandomIds, SystemClock};
 use crate::ingress_rules::IngressRules;
+use crate::store::MajorityContact;
 
 /// The cluster-wide settings, and the injected clock and ids.
 pub struct ApiServerSettings {
@@ -63,6 +64,8 @@ pub struct ApiServerSettings {
     pub max_unread_bytes: usize,
     /// Ends every watch.
     pub shutdown: CancellationToken,
+    /// Its loss ends every watch, and refuses lists.
+    pub majority_contact: MajorityContact,
 }
 
 impl fmt::Debug for ApiServerSettings {
@@ -98,6 +101,7 @@ impl Default for ApiServerSettings {
             max_open_requests: 32_768,
             max_unread_bytes: 384 << 20,
             shutdown: CancellationToken::new(),
+            majority_contact: MajorityContact::default(),
         }
     }
 }

@@ -5,6 +5,7 @@
 
 pub(crate) mod codec;
 pub(crate) mod lookup;
+mod majority_contact;
 pub(crate) mod stored_json;
 
 use std::sync::Arc;
@@ -14,6 +15,8 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_state::{ObjectEntry, State, Transaction, TransactionReply};
+
+pub use majority_contact::MajorityContact;
 
 /// The API object of an entry, with its `resourceVersion`. Logs an error if it cannot be read whole.
 ///

@@ -1,5 +1,6 @@
 //! The [`Client`], which treats several masters as one and all kinds of objects alike.
 
+use std::convert::Infallible;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use xebec_rpc::v1::{self, resources_client::ResourcesClient};
 use crate::credentials::{Credentials, TlsError};
 use crate::failover::call::{self, RetryPolicy};
 use crate::failover::master_pool::{Channel, MasterPool};
+use crate::failover::request_failure::{RequestFailure, RequestOutcome};
 use crate::kubeconfig::{Kubeconfig, KubeconfigError};
 use crate::server::Server;
 
@@ -135,6 +137,25 @@ impl Client {
     /// No master accepts a connection before the deadline.
     pub fn channel(&self) -> BoxFuture<'_, Result<Channel, ApiError>> {
         Box::pin(async move { self.call(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await })
+    }
+
+    /// Holds a stream with one master, without a deadline, and returns the status that ends it. If that master
+    /// cannot serve, later requests and streams go to the next one.
+    ///
+    /// # Errors
+    /// No master accepts a connection before the deadline.
+    pub async fn hold_stream<F>(&self, run: impl FnOnce(Channel) -> F) -> Result<tonic::Status, ApiError>
+    where
+        F: Future<Output = Result<Infallible, tonic::Status>>,
+    {
+        let (channel, connection) =
+            self.call_with_connection(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await?;
+        let Err(status) = run(channel).await;
+        let failure = RequestFailure::from_status(&status);
+        if failure.outcome == RequestOutcome::NotExecuted {
+            self.pool.mark_failed(&connection, failure.broken);
+        }
+        Ok(status)
     }
 
     /// Sends a request to another service, with the same failover as all requests. After an unknown

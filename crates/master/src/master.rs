@@ -10,6 +10,7 @@
 
 mod access_setup;
 mod address_publisher;
+mod contact_monitor;
 mod encryption_setup;
 mod key_upkeep;
 mod replica;
@@ -28,6 +29,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
+use xebec_apiserver::store::MajorityContact;
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode};
@@ -103,6 +105,10 @@ impl MasterContext {
 
     pub(crate) fn keys(&self) -> Arc<ClusterKeys> {
         self.keys.borrow().clone()
+    }
+
+    pub(crate) fn majority_contact(&self) -> &MajorityContact {
+        &self.api.settings().majority_contact
     }
 
     /// The client addresses of all masters, beginning with this one's.
@@ -256,6 +262,7 @@ async fn start(
         tasks
             .spawn(until_stopped(&stop, manifests::run(shared.api.clone(), shared.config.name.clone(), dir)));
     }
+    tasks.spawn_on(until_stopped(&stop, contact_monitor::run(shared.clone())), raft_threads);
     tasks.spawn_on(virtual_ip::run(shared.clone()), node_threads);
     tasks.spawn_on(heartbeat_reports::run(shared.clone()), node_threads);
     tasks.spawn(leader::run(shared.clone(), OwnThreads::start("xebec-leader", leader::THREADS)?));
@@ -332,7 +339,8 @@ fn create_api_server(
         shutdown: stop.clone(),
         ..access
     };
-    Ok(Arc::new(ApiServer::new(Arc::new(RaftStore(node.clone())), settings)))
+    let store = RaftStore { node: node.clone(), contact: settings.majority_contact.clone() };
+    Ok(Arc::new(ApiServer::new(Arc::new(store), settings)))
 }
 
 fn parse_setting<T>(parsed: Result<T, impl std::fmt::Display>) -> Result<T, MasterError> {

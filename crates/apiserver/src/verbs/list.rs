@@ -187,6 +187,7 @@ impl ApiServer {
     /// The state for a `resourceVersion`: `""` is linearizable, `"0"` is this master's own state, any
     /// other value is a minimum revision.
     pub(super) async fn state_for(&self, version: &str) -> Result<Arc<State>, ApiError> {
+        self.settings().majority_contact.check()?;
         match version {
             "" => self.store().barrier().await?,
             "0" => {}

@@ -105,3 +105,15 @@ async fn the_deadline_error_lists_all_masters() {
         error.message.replace(&first.server().to_string(), "A").replace(&second.server().to_string(), "B");
     assert_eq!(message, "no master is available: A: Connection refused (os error 111); B: no leader");
 }
+
+#[tokio::test]
+async fn a_master_that_sends_a_stream_away_is_left() {
+    let first = FakeMaster::start().await;
+    let second = FakeMaster::start().await;
+    let client = client_for(&[&first, &second]);
+    for (error, next) in [(ApiError::new(Reason::Forbidden, "no"), &first), (no_leader(), &second)] {
+        let status = xebec_rpc::error::to_status(&error);
+        client.hold_stream(|_| async { Err(status) }).await.expect("a master answers");
+        assert_eq!(*client.pool.current().server(), next.server());
+    }
+}

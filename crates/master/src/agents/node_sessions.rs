@@ -65,6 +65,14 @@ impl NodeSessions {
         }
     }
 
+    /// Tells an agent why its session ends.
+    pub(crate) fn fail(&self, node: &str, id: u64, status: Status) {
+        if let Some(session) = self.nodes().get(node).filter(|session| session.id == id) {
+            // If the queue is full, the agent hears it in its next session.
+            let _ = session.outbound.try_send(Err(status));
+        }
+    }
+
     /// Closes a session, unless a newer one has replaced it.
     pub(crate) fn close(&self, node: &str, id: u64) {
         let mut nodes = self.nodes();

@@ -1,36 +1,49 @@
-//! Adapts the Raft node to the API server's `Store` trait.
+//! Adapts the Raft node to the API server's `Store` trait. While the master is cut off, requests fail at once, so
+//! that their clients have time left to try another master.
 
 use std::sync::Arc;
 
 use tokio::sync::watch;
-use xebec_apiserver::store::{Store, StoreError};
+use xebec_apiserver::store::{MajorityContact, Store, StoreError};
 use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_raft::{ProposeError, RaftNode};
 use xebec_state::{State, Transaction, TransactionReply};
 
 /// The Raft node as the API server's store.
-pub(crate) struct RaftStore(pub Arc<RaftNode>);
+pub(crate) struct RaftStore {
+    pub(crate) node: Arc<RaftNode>,
+    pub(crate) contact: MajorityContact,
+}
 
 #[tonic::async_trait]
 impl Store for RaftStore {
     async fn propose(&self, transaction: Transaction) -> Result<TransactionReply, StoreError> {
-        self.0.propose(&transaction).await.map_err(store_error)
+        // A new leader's loops may start before the contact is confirmed.
+        if transaction.fence.is_none() {
+            self.contact.check()?;
+        }
+        self.node.propose(&transaction).await.map_err(store_error)
     }
 
     async fn barrier(&self) -> Result<(), StoreError> {
-        self.0.barrier().await.map_err(store_error)
+        self.contact.check()?;
+        tokio::select! {
+            biased;
+            passed = self.node.barrier() => passed.map_err(store_error),
+            error = self.contact.lost() => Err(error),
+        }
     }
 
     fn state(&self) -> Arc<State> {
-        self.0.state()
+        self.node.state()
     }
 
     fn revisions(&self) -> watch::Receiver<u64> {
-        self.0.revisions()
+        self.node.revisions()
     }
 
     async fn read_history(&self, query: HistoryQuery) -> std::io::Result<Option<HistoryPage>> {
-        self.0.read_history(query).await
+        self.node.read_history(query).await
     }
 }
 

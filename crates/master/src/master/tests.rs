@@ -15,7 +15,6 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
 use xebec_apiserver::User;
 use xebec_apiserver::grpc::PeerCertificates;
-use xebec_apiserver::store::Store as _;
 use xebec_rpc::raft::v1::IssueAdminRequest;
 use xebec_rpc::raft::v1::host_server::Host as _;
 use xebec_rpc::v1;
@@ -174,7 +173,7 @@ async fn oversized_transaction_is_reported_as_too_large() {
     let value = vec![b'x'; xebec_raft::MAX_TRANSACTION_BYTES].into();
     let operations = vec![Operation::Put(Key::new("configmaps", "default", "large"), value)];
     let transaction = Transaction { operations, ..Transaction::default() };
-    let outcome = RaftStore(master.shared.node.clone()).propose(transaction).await;
+    let outcome = master.shared.api.store().propose(transaction).await;
     let error = ApiError::from(outcome.expect_err("too large"));
     assert_eq!(error.reason, Reason::RequestEntityTooLarge);
     assert!(error.message.contains("exceeds the limit of 16777216"), "{error}");

@@ -4,6 +4,9 @@
 //!
 //! Everything that a client can consume is limited. Idle connections are closed, even if they answer
 //! pings. Unauthenticated connections are evicted when others need their place.
+//!
+//! A master that is cut off closes its connections once their requests have ended. Behind a Service or a load
+//! balancer, only a new connection can reach another master.
 
 mod connection_limiter;
 mod permit_stream;
@@ -34,6 +37,7 @@ use tonic::transport::server::Connected as _;
 use tower::ServiceExt as _;
 use xebec_apiserver::IdentityObserver;
 use xebec_apiserver::authentication::{self, CertificateUser};
+use xebec_apiserver::store::MajorityContact;
 
 use crate::ports::listen;
 use connection_limiter::{ConnectionLimiter, ConnectionPermit};
@@ -64,6 +68,9 @@ const PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long active requests may continue during shutdown, and how long a client may take to notice
 /// that its connection closes.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a master that is cut off keeps a new connection or session. While no majority exists, clients go from
+/// master to master, and this sets their pace.
+pub(crate) const MIN_STAY: Duration = Duration::from_secs(1);
 
 /// The routers for client requests.
 #[derive(Clone)]
@@ -72,6 +79,8 @@ pub(crate) struct ClientRoutes {
     pub(crate) grpc: Router,
     /// For everything else.
     pub(crate) rest: Router,
+    /// Whether they can serve current data.
+    pub(crate) contact: MajorityContact,
 }
 
 /// Serves connections until `stop`. Then waits a limited time for active requests.
@@ -174,6 +183,7 @@ async fn serve_connection(
         IdentityObserver::new(move |user| permit.upgrade().map_or(Ok(()), |permit| permit.admit_user(user)))
     };
     let certificate_user = CertificateUser::default();
+    let contact = routes.contact.clone();
     let handler = move |mut request: Request<Body>| {
         request.extensions_mut().insert(info.clone());
         request.extensions_mut().insert(observer.clone());
@@ -192,17 +202,18 @@ async fn serve_connection(
         }
     };
     tokio::select! {
-        () = serve_http(&server, stream, &activity, handler, stop) => {}
+        () = serve_http(&server, stream, &activity, handler, &contact, stop) => {}
         () = eviction.cancelled() => tracing::debug!("evicted an unauthenticated connection"),
     }
 }
 
-/// Serves requests until the client disconnects, is idle for too long, or the master stops.
+/// Serves requests until the client disconnects, is idle for too long, or the master stops or is cut off.
 async fn serve_http<F>(
     server: &auto::Builder<RequestExecutor>,
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     activity: &Arc<RequestActivity>,
     handler: impl Fn(Request<Body>) -> F,
+    contact: &MajorityContact,
     stop: CancellationToken,
 ) where
     F: Future<Output = Result<Response, Infallible>> + Send + 'static,
@@ -215,9 +226,14 @@ async fn serve_http<F>(
     });
     let connection = server.serve_connection_with_upgrades(TokioIo::new(stream), service);
     let mut connection = std::pin::pin!(connection);
+    let cut_off = async {
+        tokio::time::sleep(MIN_STAY).await;
+        contact.lost().await
+    };
     let ended = tokio::select! {
         outcome = connection.as_mut() => Some(outcome),
         () = stop.cancelled() => None,
+        _ = cut_off => None,
         () = activity.wait_idle(FIRST_REQUEST_TIMEOUT, IDLE_TIMEOUT) => None,
     };
     let outcome = match ended {
@@ -269,7 +285,7 @@ mod tests {
         let started_at = tokio::time::Instant::now();
         let served = tokio::spawn(async move {
             let server = if http2 { server().http2_only() } else { server().http1_only() };
-            serve_http(&server, server_end, &Arc::default(), hello, stop).await;
+            serve_http(&server, server_end, &Arc::default(), hello, &MajorityContact::default(), stop).await;
             started_at.elapsed().as_secs()
         });
         (client_end, served)
@@ -314,6 +330,23 @@ mod tests {
         let seconds = served.await.expect("task does not panic");
         assert!((690..=783).contains(&seconds), "{seconds}");
         assert!(client_task.await.expect("task does not panic").is_ok(), "the connection closes gracefully");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_cut_off_master_finishes_open_requests_and_takes_no_more() {
+        let (client_end, server_end) = tokio::io::duplex(64 << 10);
+        let contact = MajorityContact::default();
+        contact.record(false);
+        tokio::spawn(async move {
+            let stop = CancellationToken::new();
+            serve_http(&server().http2_only(), server_end, &Arc::default(), hello, &contact, stop).await;
+        });
+        let handshake = http2::handshake(RequestExecutor(Handle::current()), TokioIo::new(client_end));
+        let (mut client, connection) = handshake.await.expect("a handshake");
+        tokio::spawn(connection);
+        let request = || Request::get("http://m/slow").body(Body::empty()).expect("a request");
+        client.send_request(request()).await.expect("an answer");
+        client.send_request(request()).await.expect_err("the client must connect again");
     }
 
     #[tokio::test(start_paused = true)]

@@ -58,8 +58,9 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
     let grpc = guard(grpc.prepare().into_axum_router(), shared.api.clone());
     let stop = shared.stop.clone();
     let node_threads = shared.node_threads.clone();
+    let contact = shared.majority_contact().clone();
     drop(shared);
-    connections::serve(incoming, ClientRoutes { grpc, rest }, &node_threads, stop).await;
+    connections::serve(incoming, ClientRoutes { grpc, rest, contact }, &node_threads, stop).await;
 }
 
 /// Serves the peer port until `stop`. Its TLS handshake admits only masters.

@@ -23,6 +23,7 @@ use crate::agents::node_name_claim::{self, NodeNameClaim};
 use crate::cluster_settings;
 use crate::master::MasterContext;
 use crate::pki::{CertificatePurpose, requested_key};
+use crate::ports::connections::MIN_STAY;
 use crate::services::node_locks;
 use crate::tokens::TokenUse;
 
@@ -108,7 +109,13 @@ impl v1::nodes_server::Nodes for NodesService {
                 }
                 std::future::pending::<()>().await;
             };
+            let send_away = async {
+                tokio::time::sleep(MIN_STAY).await;
+                let error = shared.majority_contact().lost().await;
+                shared.sessions.fail(&node, id, to_status(&error.into()));
+            };
             tokio::select! {
+                () = send_away => {}
                 () = receive_heartbeats => {}
                 () = bind => {}
                 refusal = revoked => tracing::warn!(node, "refused an open session: {refusal}"),

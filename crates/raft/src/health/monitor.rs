@@ -43,6 +43,7 @@ pub(super) struct HealthKnowledge {
     pub(super) peers: PeerReports,
     /// Members that answer, but give no reports.
     pub(super) earlier_releases: BTreeSet<u64>,
+    pub(super) is_cut_off: bool,
     pub(super) quota_bytes: u64,
     usage: FolderUsage,
     /// The size of the objects when the folder was measured.
@@ -56,6 +57,7 @@ impl HealthMonitor {
             right: if rebuild::is_rebuilding(dir) { VotingRight::Suspended } else { VotingRight::Granted },
             peers: PeerReports::default(),
             earlier_releases: BTreeSet::new(),
+            is_cut_off: false,
             quota_bytes: u64::MAX,
             usage: space::measure(dir),
             object_bytes,
@@ -245,6 +247,7 @@ impl RaftHandle {
             object_bytes: knowledge.object_bytes,
             quota_bytes: knowledge.quota_bytes,
             write_millis: self.log.status.busy_for().as_millis() as u64,
+            is_cut_off: knowledge.is_cut_off,
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use indicatif::HumanBytes;
+use tokio::time::Instant;
 use xebec_rpc::raft::v1::HealthReport;
 
 use crate::health::growth::disk_limit;
@@ -59,6 +60,16 @@ pub struct StoreStatistics {
 }
 
 impl MemberAnswer {
+    /// Whether clients may be sent to the member.
+    #[must_use]
+    pub fn serves_clients(&self) -> bool {
+        match self {
+            Self::Silent => false,
+            Self::EarlierRelease => true,
+            Self::Report(report) => !report.is_cut_off && !report.is_rebuilding,
+        }
+    }
+
     /// The member's worst problem.
     #[must_use]
     pub fn problem(&self) -> Option<MemberProblem> {
@@ -113,6 +124,27 @@ impl RaftNode {
             };
             futures::future::join_all(self.members().into_iter().map(ask)).await
         })
+    }
+
+    /// What the other members have answered in the last seconds.
+    #[must_use]
+    pub fn recent_answers(&self) -> Vec<(MemberStatus, MemberAnswer)> {
+        let others = self.members().into_iter().filter(|status| status.raft_id != self.handle.peers.own_id);
+        let knowledge = self.handle.health.knowledge();
+        let with_answer = |status: MemberStatus| {
+            let answer = match knowledge.peers.current(Instant::now()).find(|(id, _)| *id == status.raft_id) {
+                Some((_, report)) => MemberAnswer::Report(report.clone()),
+                None if knowledge.earlier_releases.contains(&status.raft_id) => MemberAnswer::EarlierRelease,
+                None => MemberAnswer::Silent,
+            };
+            (status, answer)
+        };
+        others.map(with_answer).collect()
+    }
+
+    /// Sets whether this master tells the others that it sends its clients away.
+    pub fn set_cut_off(&self, is_cut_off: bool) {
+        self.handle.health.knowledge().is_cut_off = is_cut_off;
     }
 
     /// Why the cluster refuses new objects, if it does.

@@ -198,7 +198,13 @@ impl RaftHandle {
                 None => self.read_index_as_leader().await,
             };
             match index {
-                Ok(index) => return self.wait_applied(term, index).await.map(|()| index),
+                Ok(index) => {
+                    return match self.wait_applied(term, index).await {
+                        // A read leaves no outcome in doubt.
+                        Err(ProposeError::Unknown(why)) => Err(ProposeError::NoLeader(why)),
+                        applied => applied.map(|()| index),
+                    };
+                }
                 // A read has no side effects, so every error can be retried.
                 Err(ProposeError::Stopped(why)) => return Err(ProposeError::Stopped(why)),
                 Err(_) if self.may_retry_until(deadline) => self.wait_for_leader_change().await,

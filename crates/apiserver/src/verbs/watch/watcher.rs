@@ -1,7 +1,7 @@
 //! One open watch: the existing objects if they were requested, then the changes, in batches.
 //!
-//! A master that lost the quorum receives no events. A quiet watch therefore requests a read point
-//! from time to time and ends if there is none, so that the client reconnects to another master.
+//! A master that is cut off receives no events, so it ends its watches, and their clients reconnect to another
+//! master. A quiet watch also requests a read point before each bookmark.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::pin::Pin;
@@ -52,6 +52,7 @@ impl Watcher {
     /// Waits for at least one event.
     pub(super) async fn next_batch(&mut self) -> WatchStep {
         while !self.should_end() {
+            self.server.settings().majority_contact.check()?;
             match self.step().await? {
                 Some(events) if events.is_empty() => tokio::task::coop::consume_budget().await,
                 step => return Ok(step),
@@ -136,6 +137,7 @@ impl Watcher {
             () = &mut self.timer => {}
             () = self.subscription.changed() => return Ok(()),
             () = self.server.settings().shutdown.cancelled() => return Ok(()),
+            error = self.server.settings().majority_contact.lost() => return Err(error.into()),
         }
         if Instant::now() < self.end { self.confirm_current().await } else { Ok(()) }
     }

@@ -15,8 +15,15 @@ pub(crate) fn reliable_members(answers: &[(MemberStatus, MemberAnswer)]) -> BTre
 
 /// The status of each member, with what it has answered.
 pub(crate) fn statuses(answers: &[(MemberStatus, MemberAnswer)]) -> Vec<v1::MasterStatus> {
+    // Without any majority, being cut off is no fault of a single master.
+    let has_majority =
+        answers.iter().filter(|(_, answer)| answer.serves_clients()).count() > answers.len() / 2;
     let status = |(member, answer): &(MemberStatus, MemberAnswer)| {
-        let problem = answer.problem().map(|problem| problem.to_string()).unwrap_or_default();
+        let problem = match answer.problem() {
+            Some(problem) => problem.to_string(),
+            None if has_majority && !answer.serves_clients() => "does not keep up with the leader".to_owned(),
+            None => String::new(),
+        };
         let status =
             v1::MasterStatus { reachable: *answer != MemberAnswer::Silent, problem, ..master_status(member) };
         let MemberAnswer::Report(report) = answer else { return status };
