@@ -57,6 +57,16 @@ pub struct Credentials<'a> {
     pub peer: &'a str,
 }
 
+impl Credentials<'_> {
+    /// Whether any state could accept them.
+    pub(crate) fn may_be_valid(&self) -> bool {
+        match self.authorization {
+            Some(header) => bearer_token(header).and_then(claimed_issuer).is_some(),
+            None => self.certificate.is_some(),
+        }
+    }
+}
+
 impl Authentication<'_> {
     /// The user of the credentials. A token must be valid if there is one, even if there is also a
     /// certificate.

@@ -41,7 +41,8 @@ type TlsInfo = TlsConnectInfo<TcpConnectInfo>;
 /// sender impersonates.
 ///
 /// # Errors
-/// `Unauthorized`, logged; `Forbidden` if the sender may not impersonate that user.
+/// `Unauthorized`, logged; `Forbidden` if the sender may not impersonate that user; `ServiceUnavailable` if this
+/// master cannot tell.
 pub(crate) async fn identify(
     authentication: Authentication<'_>,
     access: AccessControl<'_>,
@@ -54,9 +55,14 @@ pub(crate) async fn identify(
         Some(token) => authentication.log_in(token, peer(extensions).map(|peer| peer.ip())).await,
         None => None,
     };
+    let peer = peer_text(extensions);
     let mut context = match login {
-        Some(user) => authentication.open_context(user, &peer_text(extensions), timeout)?,
-        None => authenticate(authentication, extensions, headers, timeout)?,
+        Some(user) => authentication.open_context(user, &peer, timeout)?,
+        None => {
+            let chain = certificates(extensions);
+            let credentials = credentials(extensions, headers, chain.as_ref(), &peer);
+            authentication.authenticate_current(&credentials, timeout).await?
+        }
     };
     audit.record_sender(&context);
     context.audit = audit.clone();
@@ -78,11 +84,19 @@ pub(crate) fn authenticate(
     timeout: Option<Duration>,
 ) -> Result<RequestContext, ApiError> {
     let chain = certificates(extensions);
-    let certificate = chain.as_ref().and_then(|chain| chain.first()).map(AsRef::as_ref);
+    authentication
+        .authenticate(&credentials(extensions, headers, chain.as_ref(), &peer_text(extensions)), timeout)
+}
+
+fn credentials<'a>(
+    extensions: &'a Extensions,
+    headers: &'a HeaderMap,
+    chain: Option<&'a PeerCertificates>,
+    peer: &'a str,
+) -> Credentials<'a> {
+    let certificate = chain.and_then(|chain| chain.first()).map(AsRef::as_ref);
     let authorization = headers.get("authorization").map(|value| value.to_str().unwrap_or("not ASCII"));
-    let certificate_user = extensions.get();
-    let peer = &peer_text(extensions);
-    authentication.authenticate(&Credentials { certificate, certificate_user, authorization, peer }, timeout)
+    Credentials { certificate, certificate_user: extensions.get(), authorization, peer }
 }
 
 fn peer_text(extensions: &Extensions) -> String {

@@ -34,8 +34,31 @@ impl Authentication<'_> {
         credentials: &Credentials<'_>,
         timeout: Option<Duration>,
     ) -> Result<RequestContext, ApiError> {
-        let context =
-            self.open_context(self.find_user(credentials, &self.store.state()), credentials.peer, timeout)?;
+        self.context_for(self.find_user(credentials, &self.store.state()), credentials, timeout)
+    }
+
+    /// Like [`Self::authenticate`], but a refusal is decided again behind a barrier: a token's pod may be newer than
+    /// this master's state. Concurrent barriers share one request to the leader.
+    pub(crate) async fn authenticate_current(
+        &self,
+        credentials: &Credentials<'_>,
+        timeout: Option<Duration>,
+    ) -> Result<RequestContext, ApiError> {
+        let mut user = self.find_user(credentials, &self.store.state());
+        if user.is_err() && credentials.may_be_valid() {
+            self.store.barrier().await?;
+            user = self.find_user(credentials, &self.store.state());
+        }
+        self.context_for(user, credentials, timeout)
+    }
+
+    fn context_for(
+        &self,
+        user: Result<User, ApiError>,
+        credentials: &Credentials<'_>,
+        timeout: Option<Duration>,
+    ) -> Result<RequestContext, ApiError> {
+        let context = self.open_context(user, credentials.peer, timeout)?;
         let certificate =
             if credentials.authorization.is_none() { credentials.certificate.map(Arc::from) } else { None };
         Ok(RequestContext { certificate, ..context })

@@ -78,8 +78,17 @@ async fn document(State(api): State<Arc<RestApi>>, Path(path): Path<String>, req
         let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache, private")];
         return build_response(StatusCode::OK, document.json.into(), &headers);
     }
-    let found = with_documents(&api, move |cache, kinds| cache.v3(kinds, path.trim_end_matches('/')));
-    match found.await.and_then(|found| found.ok_or_else(no_such_resource)) {
+    let find =
+        |path: String| with_documents(&api, move |cache, kinds| cache.v3(kinds, path.trim_end_matches('/')));
+    let found = async {
+        if let Some(document) = find(path.clone()).await? {
+            return Ok(document);
+        }
+        // The group's definition may be newer than this master's state.
+        api.server.store().barrier().await?;
+        find(path).await?.ok_or_else(no_such_resource)
+    };
+    match found.await {
         Ok(document) => send(&document, "application/json", &request),
         Err(error) => Reply::for_request(&request).fail(&error),
     }
