@@ -21,20 +21,16 @@ pub(crate) async fn run(shared: Arc<MasterContext>) {
     while shared.stop.run_until_cancelled(interval.tick()).await.is_some() {
         shared.liveness.record_tick();
         let ages = shared.sessions.heartbeat_ages();
-        for (node, age) in &ages {
-            shared.liveness.record_heartbeat(node, *age);
-        }
+        shared.liveness.record_heartbeats(&ages);
         if let Err(error) = report_to_leader(&shared.node, ages).await {
             tracing::debug!(%error, "failed to report node heartbeats to the leader");
         }
     }
 }
 
-/// Sends the age of each node's last heartbeat. Does nothing on the leader, or if there is none.
+/// Sends the age of each node's last heartbeat. Does nothing on the leader, or if there is none. An empty report
+/// is sent too, or the leader would go on believing the one before it.
 async fn report_to_leader(raft: &RaftNode, ages: BTreeMap<String, Duration>) -> Result<(), Status> {
-    if ages.is_empty() {
-        return Ok(());
-    }
     let Some((leader_id, leader)) = raft.remote_leader() else { return Ok(()) };
     let nodes = ages.into_iter().map(|(node_name, age)| v1::report_sessions_request::Seen {
         node_name,

@@ -4,7 +4,7 @@
 //! Times are monotonic. With the time of day, a leader whose clock jumps forward would declare every
 //! node dead, and one whose clock jumps back would take a dead node for alive.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -15,6 +15,10 @@ use super::returned_nodes::ReturnedNodes;
 
 /// A node that was silent for this long counts as never heard, so that the names of deleted nodes go.
 const MEMORY: Duration = Duration::from_secs(24 * 3600);
+/// Masters report every second. After this long, a report is missing.
+const REPORT_OVERDUE: Duration = Duration::from_millis(1500);
+/// How long a master's last report stands in for missing ones. Its nodes need that time to move to another master.
+const REPORT_LIFETIME: Duration = Duration::from_secs(4);
 
 /// When each node was last heard from.
 #[derive(Default)]
@@ -22,9 +26,36 @@ pub(crate) struct NodeLiveness {
     nodes: Mutex<HashMap<String, Instant>>,
     returned_nodes: Arc<ReturnedNodes>,
     reception: Mutex<HeartbeatReception>,
+    /// The last report of each other master, by Raft id.
+    reports: Mutex<HashMap<u64, SessionReport>>,
+}
+
+struct SessionReport {
+    received_at: Instant,
+    heartbeat_ages: BTreeMap<String, Duration>,
 }
 
 impl NodeLiveness {
+    /// Records the ages of the last heartbeats that another master has received.
+    pub(crate) fn record_report(&self, master: u64, heartbeat_ages: BTreeMap<String, Duration>) {
+        self.record_heartbeats(&heartbeat_ages);
+        self.reports().insert(master, SessionReport { received_at: Instant::now(), heartbeat_ages });
+    }
+
+    /// Records the ages of several nodes' last heartbeats.
+    pub(crate) fn record_heartbeats(&self, ages: &BTreeMap<String, Duration>) {
+        ages.iter().for_each(|(node, age)| self.record_heartbeat(node, *age));
+    }
+
+    /// A master's silence says nothing about its nodes.
+    fn repeat_last_reports(&self) {
+        let mut reports = self.reports();
+        reports.retain(|_, report| report.received_at.elapsed() <= REPORT_LIFETIME);
+        for report in reports.values().filter(|report| report.received_at.elapsed() > REPORT_OVERDUE) {
+            self.record_heartbeats(&report.heartbeat_ages);
+        }
+    }
+
     /// Records that a node was heard from `age` ago.
     pub(crate) fn record_heartbeat(&self, node: &str, age: Duration) {
         // Ignore an age that is too large to represent.
@@ -53,6 +84,7 @@ impl NodeLiveness {
 
     /// Records that this master runs. Must be called every second.
     pub(crate) fn record_tick(&self) {
+        self.repeat_last_reports();
         let now = Instant::now();
         self.nodes().retain(|_, heard_at| now.duration_since(*heard_at) < MEMORY);
         let Some(stall) = self.reception().record_tick(now) else { return };
@@ -68,6 +100,10 @@ impl NodeLiveness {
         self.reception.lock().expect("lock is not poisoned")
     }
 
+    fn reports(&self) -> MutexGuard<'_, HashMap<u64, SessionReport>> {
+        self.reports.lock().expect("lock is not poisoned")
+    }
+
     fn nodes(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
         self.nodes.lock().expect("lock is not poisoned")
     }
@@ -77,6 +113,20 @@ impl NodeLiveness {
 mod tests {
     use super::*;
     use futures::FutureExt as _;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_nodes_of_a_silent_master_get_time_to_move() {
+        let liveness = NodeLiveness::default();
+        liveness.record_report(2, [("moving".to_owned(), Duration::ZERO)].into());
+        liveness.record_report(3, [("dead".to_owned(), Duration::ZERO)].into());
+        for _ in 0..7 {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            liveness.record_tick();
+            liveness.record_report(3, BTreeMap::new());
+        }
+        let seconds = ["moving", "dead"].map(|node| liveness.silence(node).expect("heard").as_secs());
+        assert_eq!(seconds, [3, 7]);
+    }
 
     // Only the monotonic clock is paused, so this also shows that the wall clock is not used.
     #[tokio::test(start_paused = true)]

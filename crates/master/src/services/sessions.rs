@@ -24,9 +24,8 @@ impl v1::sessions_server::Sessions for SessionsService {
         let shared = self.0.shared()?;
         let request = request.into_inner();
         shared.node.admit(request.envelope.as_ref())?;
-        for seen in request.nodes {
-            shared.liveness.record_heartbeat(&seen.node_name, Duration::from_millis(seen.age_ms));
-        }
+        let ages = request.nodes.into_iter().map(|seen| (seen.node_name, Duration::from_millis(seen.age_ms)));
+        shared.liveness.record_report(request.envelope.unwrap_or_default().from, ages.collect());
         Ok(Response::new(v1::ReportSessionsResponse {}))
     }
 
