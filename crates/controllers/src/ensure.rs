@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::service;
+use xebec_model::{endpoints, service};
 
 use crate::plan::Plan;
 use crate::view::ClusterView;
@@ -30,6 +30,10 @@ pub(crate) fn merged(stored: &Object, desired: Object) -> Object {
     // One more key would leave the Service without pods.
     if desired.kind() == "Service" && service::spec::SELECTOR.is_set(&desired) {
         service::spec::SELECTOR.remove(&mut kept);
+    }
+    // A merge would leave an address both ready and not ready.
+    if desired.kind() == "Endpoints" {
+        endpoints::SUBSETS.remove(&mut kept);
     }
     let mut value = kept.into_value();
     merge_value(&mut value, desired.into_value());

@@ -145,6 +145,9 @@ pub trait ClusterView {
 
     /// The addresses of the masters as `host:port`, one per master, in a stable order.
     fn masters(&self) -> Vec<String>;
+
+    /// Those of the masters that are silent or cut off. The leader is never among them.
+    fn unavailable_masters(&self) -> Vec<String>;
 }
 
 /// The cluster configuration that controllers need.

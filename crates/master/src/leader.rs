@@ -90,6 +90,8 @@ pub(crate) struct LeaderContext {
     pub(crate) listening_since: Arc<dyn Fn() -> Instant + Send + Sync>,
     /// The addresses of the masters.
     pub(crate) masters: MasterAddresses,
+    /// Those of them that are silent or cut off.
+    pub(crate) unavailable_masters: MasterAddresses,
     /// The addresses of their peer ports.
     pub(crate) peers: MasterAddresses,
     /// The nodes that were heard from for the first time, or after a silence.
@@ -154,6 +156,7 @@ impl LeaderContext {
         let for_parts = shared.clone();
         let for_liveness = shared.clone();
         let for_reception = shared.clone();
+        let for_answers = shared.clone();
         let members = shared.clone();
         Self {
             api: shared.api.clone(),
@@ -175,6 +178,11 @@ impl LeaderContext {
                     members.node.members().into_iter().map(|member| member.member.client_address).collect();
                 addresses.sort();
                 addresses
+            }),
+            unavailable_masters: Arc::new(move || {
+                let answers = for_answers.node.recent_answers().into_iter();
+                let unavailable = answers.filter(|(_, answer)| !answer.serves_clients());
+                unavailable.map(|(status, _)| status.member.client_address).collect()
             }),
             peers: Arc::new(move || {
                 for_peers.node.members().into_iter().map(|known| known.member.peer_address).collect()

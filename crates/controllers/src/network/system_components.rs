@@ -1,5 +1,5 @@
 //! Maintains the objects that every cluster has: the system namespaces, the Service
-//! `default/kubernetes` with the masters as endpoints, the proxy's DaemonSet, the DNS servers and
+//! `default/kubernetes` with the available masters as endpoints, the proxy's DaemonSet, the DNS servers and
 //! the ingress. A single key stands for all of them.
 //!
 //! Masters are not API objects, so the controller polls them every few seconds.
@@ -74,8 +74,10 @@ impl Controller for SystemComponents {
         if let Some(service) = manifests::kubernetes_service(settings, &masters) {
             ensure(view, SERVICES, service, &mut plan);
         }
-        ensure_kubernetes_slices(view, &masters, &mut plan);
-        ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&masters), &mut plan);
+        let unavailable = view.unavailable_masters();
+        let available = Vec::from_iter(masters.iter().filter(|it| !unavailable.contains(it)).cloned());
+        ensure_kubernetes_slices(view, &available, &mut plan);
+        ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&available, &unavailable), &mut plan);
         ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::account(manifests::PROXY), &mut plan);

@@ -38,6 +38,8 @@ const FREE_READS: usize = 200;
 /// How long the key rests for each further object. This is about ten times as long as decoding a pod takes.
 const REST_PER_READ: Duration = Duration::from_micros(500);
 const MAX_REST: Duration = Duration::from_secs(10);
+/// How often to look for masters that have become unavailable or have returned. No object tells of that.
+const MASTER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A controller's index, and one of its keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,6 +91,9 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         fetches: MetricFetches::new(),
     };
     driver.add_all();
+    let mut unavailable_masters = driver.view.unavailable_masters();
+    let mut master_checks = tokio::time::interval(MASTER_CHECK_INTERVAL);
+    master_checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         revisions.borrow_and_update();
         driver.refresh();
@@ -103,6 +108,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         tokio::select! {
             biased;
             () = cancellation.cancelled() => break,
+            _ = master_checks.tick() => driver.follow_masters(&mut unavailable_masters),
             Some((work, outcome)) = driver.plans.next() => driver.finish(work, outcome),
             Some((work, measurement)) = driver.fetches.next() => driver.keep_measurement(work, measurement),
             changed = revisions.changed() => if changed.is_err() { break },
@@ -148,6 +154,18 @@ impl ControllerDriver {
             self.view.get("nodes", "", name).filter(|node| !is_node_ready(node) || !renews_lease(node))
         {
             self.add("nodes", &node);
+        }
+    }
+
+    /// Queues the keys of the Service `kubernetes` if other masters than the `known` ones are unavailable.
+    fn follow_masters(&mut self, known: &mut Vec<String>) {
+        let unavailable = self.view.unavailable_masters();
+        if unavailable != *known
+            && let Some(service) = self.view.get("services", "default", "kubernetes")
+        {
+            tracing::debug!(?unavailable, "updating the endpoints of the Service kubernetes");
+            *known = unavailable;
+            self.add("services", &service);
         }
     }
 

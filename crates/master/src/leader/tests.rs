@@ -76,6 +76,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         last_seen: Arc::new(|_| Some(SystemClock.now())),
         running_since: Instant::now(),
         listening_since: Arc::new(Instant::now),
+        unavailable_masters: Arc::new(Vec::new),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
         peers: Arc::new(Vec::new),
         disabled_parts: Arc::new(Vec::new),

@@ -217,4 +217,8 @@ impl ClusterView for StateView {
     fn masters(&self) -> Vec<String> {
         (self.term.context.masters)()
     }
+
+    fn unavailable_masters(&self) -> Vec<String> {
+        (self.term.context.unavailable_masters)()
+    }
 }

@@ -65,11 +65,14 @@ pub(super) fn kubernetes_slices(masters: &[String], family: IpFamily) -> Vec<Obj
         .collect()
 }
 
-/// The masters for clients that read no slices, such as Prometheus.
-pub(super) fn kubernetes_endpoints(masters: &[String]) -> Object {
-    let subsets = group_by_port(masters, |host| json!({"ip": host})).into_iter().map(|(port, addresses)| {
-        json!({"addresses": addresses, "ports": [{"name": "https", "port": port, "protocol": "TCP"}]})
-    });
+/// The masters for clients that read no slices, such as Prometheus, which must go on scraping unavailable ones.
+pub(super) fn kubernetes_endpoints(available: &[String], unavailable: &[String]) -> Object {
+    let by_port = |masters: &[String]| group_by_port(masters, |host| json!({"ip": host})).into_iter();
+    let ports = |port: u16| json!([{"name": "https", "port": port, "protocol": "TCP"}]);
+    let ready = by_port(available).map(|(port, hosts)| json!({"addresses": hosts, "ports": ports(port)}));
+    let not_ready =
+        by_port(unavailable).map(|(port, hosts)| json!({"notReadyAddresses": hosts, "ports": ports(port)}));
+    let subsets = ready.chain(not_ready);
     object(json!({
         "apiVersion": "v1", "kind": "Endpoints",
         "metadata": {"namespace": "default", "name": KUBERNETES, "labels": {SKIP_LABEL: "true"}},

@@ -191,6 +191,10 @@ impl ClusterView for TestCluster {
         &self.settings
     }
 
+    fn unavailable_masters(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     fn masters(&self) -> Vec<String> {
         self.masters.clone()
     }
