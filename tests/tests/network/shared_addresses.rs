@@ -61,6 +61,9 @@ pub(crate) fn the_virtual_ip_leaves_a_frozen_and_a_killed_master(demo: &Demo) {
     TcpStream::connect_timeout(&([10, 99, 0, 100], 6443).into(), TIMEOUT).expect("a client only waits");
     wait_for_api();
     assert_ne!(holder(), second);
+    let from_its_host =
+        "curl -ksm2 --retry 20 --retry-delay 1 --retry-all-errors https://10.99.0.100:6443/livez";
+    assert_eq!(shell(second, from_its_host), "ok");
     demo.restart_master(second);
 }
 

@@ -2,28 +2,36 @@
 //!
 //! The table `inet xebec-api` leads the address to the client port. It outlives a master that is killed, and then drops new connections
 //! instead of refusing them, so that clients repeat their SYN to the next holder.
+//!
+//! The table redirects only while the master renews a lease in it. Otherwise clients on this host would never reach
+//! another holder. A datagram renews the lease, because a change by netlink would wake every watcher of nftables.
 
-use std::net::SocketAddr;
+use std::io;
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use xebec_announcer::AddressAnnouncer;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::Expressions;
-use xebec_netlink::nftables::matches::{TCP, destination, has_host_socket, tcp_syn, to_port, transport};
-use xebec_netlink::nftables::{Chain, Hook, NftTransaction, TableVersion, VIRTUAL_IP_TABLE};
+use xebec_netlink::nftables::matches::{TCP, UDP, destination, has_host_socket, tcp_syn, to_port, transport};
+use xebec_netlink::nftables::{
+    Chain, Hook, NftSet, NftTransaction, PacketField, TableVersion, VIRTUAL_IP_TABLE,
+};
 
 use crate::master::MasterContext;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// Longer than an election, which must not cost every master the address.
-const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
+const LEASE_TIME: Duration = Duration::from_secs(2);
+/// Holds the client port during the lease.
+const LEASE: NftSet<'static> = NftSet { name: "lease", key: &[PacketField::DestinationPort] };
 const PREROUTING: Chain = Chain { name: "prerouting", kind: "nat", hook: Hook::Prerouting, priority: -100 };
 const OUTPUT: Chain = Chain { name: "output", hook: Hook::Output, ..PREROUTING };
 const INPUT: Chain = Chain { name: "input", kind: "filter", hook: Hook::Input, ..PREROUTING };
+const RENEWALS: Chain = Chain { name: "renewals", hook: Hook::Output, ..INPUT };
 
 /// Runs until the master stops.
 pub(super) async fn run(shared: Arc<MasterContext>) {
@@ -34,7 +42,6 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
     };
     let announcer = AddressAnnouncer::start();
     let mut table = None;
-    let mut confirmed_at = None::<Instant>;
     let mut has_failed = false;
     while !shared.stop.is_cancelled() {
         let Ok(synced) = spawn_blocking(move || sync_table(table, shared_address, own)).await else { break };
@@ -45,16 +52,22 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
         }
         has_failed = synced.is_err();
         table = synced.ok();
-        if let Ok(Ok(())) = timeout(CHECK_INTERVAL, shared.node.barrier()).await {
-            confirmed_at = Some(Instant::now());
+        let is_healthy =
+            table.is_some() && timeout(CHECK_INTERVAL, shared.majority_contact().confirmed()).await.is_ok();
+        // A firewall may refuse the datagram, but only after the table has seen it.
+        if is_healthy && let Err(error) = renew_lease(own) {
+            tracing::debug!(%error, "failed to send the renewal of the virtual IP's lease");
         }
-        let is_healthy = table.is_some() && confirmed_at.is_some_and(|at| at.elapsed() < MAJORITY_TIMEOUT);
         announcer.set_addresses(is_healthy.then_some(shared_address.ip()).into_iter().collect());
         shared.stop.run_until_cancelled(sleep(CHECK_INTERVAL)).await;
     }
     if let Ok(Err(error)) = spawn_blocking(|| VIRTUAL_IP_TABLE.delete()).await {
         tracing::warn!(%error, "cannot remove the table of the virtual IP");
     }
+}
+
+fn renew_lease(own: SocketAddr) -> io::Result<()> {
+    UdpSocket::bind((own.ip(), 0))?.send_to(&[], own).map(drop)
 }
 
 fn sync_table(
@@ -71,17 +84,19 @@ fn sync_table(
     let to = |rule: Expressions, address: SocketAddr| {
         to_port(destination(rule, address.ip().into()), address.port())
     };
-    let redirect = to(transport(family, TCP), shared).dnat(own);
+    let redirect = to(transport(family, TCP), shared).lookup(LEASE).dnat(own);
     let redirected = to(tcp_syn(family), own).has_dnat();
     let rules = [
         (PREROUTING, redirect.clone()),
         (OUTPUT, redirect),
         (INPUT, has_host_socket(redirected.clone()).accept()),
         (INPUT, redirected.drop()),
+        (RENEWALS, to(transport(family, UDP), own).renew_in_set(LEASE)),
     ];
     let mut transaction = NftTransaction::new(VIRTUAL_IP_TABLE);
     let rule_count = rules.len();
-    transaction.replace_table(&[PREROUTING, OUTPUT, INPUT]);
+    transaction.replace_table(&[PREROUTING, OUTPUT, INPUT, RENEWALS]);
+    transaction.add_expiring_set(LEASE, family, LEASE_TIME);
     for (chain, rule) in rules {
         transaction.append_rule(chain.name, &rule.into_attributes());
     }

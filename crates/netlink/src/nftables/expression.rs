@@ -162,8 +162,17 @@ impl Expressions {
 
     /// Adds the packet's key to an expiring set. One that is there keeps its time.
     pub fn add_to_set(self, set: NftSet<'_>) -> Self {
+        self.change_set(set, 0)
+    }
+
+    /// Adds the packet's key to an expiring set. One that is there gets its whole lifetime again.
+    pub fn renew_in_set(self, set: NftSet<'_>) -> Self {
+        self.change_set(set, 1)
+    }
+
+    fn change_set(self, set: NftSet<'_>, operation: u32) -> Self {
         self.load_fields(set.key)
-            .push("dynset", Attributes::default().text(1, set.name).be32(3, 0).be32(4, R0.0))
+            .push("dynset", Attributes::default().text(1, set.name).be32(3, operation).be32(4, R0.0))
     }
 
     /// Sends a copy of the packet to a [`PacketLog`](crate::PacketLog).
