@@ -96,6 +96,7 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
     if join_state == JoinState::New {
         xebec_runtime::check_cluster_networks(&response.pod_cidr, &response.service_cidr).await?;
         nat::record(config, pki, &response.observed_address)?;
+        masters::forget_epoch(pki)?;
     }
     pki.write("ca.crt", response.ca_certificate.as_bytes())?;
     pki.write("node.crt", response.certificate.as_bytes())?;

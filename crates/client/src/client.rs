@@ -1,7 +1,7 @@
 //! The [`Client`], which treats several masters as one and all kinds of objects alike.
 
 use std::convert::Infallible;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,6 +97,14 @@ impl Client {
         self
     }
 
+    /// Remembers the newest [epoch](xebec_rpc::epoch) in a file, so that the program follows no replaced master after
+    /// a restart either.
+    #[must_use]
+    pub fn with_epoch_file(self, path: PathBuf) -> Self {
+        self.pool.epoch.keep_in(path);
+        self
+    }
+
     /// Passes the server's warnings to `hook`.
     #[must_use]
     pub fn on_warning(mut self, hook: impl Fn(&str) + Send + Sync + 'static) -> Self {
@@ -150,7 +158,11 @@ impl Client {
     {
         let (channel, connection) =
             self.call_with_connection(RetryPolicy::Always, |channel, _| async move { Ok(channel) }).await?;
-        let Err(status) = run(channel).await;
+        let epoch = self.pool.epoch.get();
+        let status = tokio::select! {
+            Err(status) = run(channel) => status,
+            error = self.pool.epoch.passes(epoch) => return Ok(xebec_rpc::error::to_status(&error)),
+        };
         let failure = RequestFailure::from_status(&status);
         if failure.outcome == RequestOutcome::NotExecuted {
             self.pool.mark_failed(&connection, failure.broken);

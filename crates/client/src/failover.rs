@@ -3,6 +3,7 @@
 
 pub(crate) mod call;
 pub(crate) mod connector;
+pub(crate) mod known_epoch;
 pub(crate) mod master_pool;
 pub(crate) mod request_failure;
 mod silence;

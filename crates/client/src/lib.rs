@@ -31,6 +31,7 @@ pub use client::{Client, ClientSettings};
 pub use credentials::bearer::BearerInterceptor;
 pub use credentials::in_cluster::{InClusterConfig, InClusterError};
 pub use credentials::{Credentials, Identity, TlsError, Trust};
+pub use failover::known_epoch::EpochChannel;
 pub use failover::master_pool::Channel;
 pub use failover::request_failure::call_error;
 pub use kubeconfig::Kubeconfig;

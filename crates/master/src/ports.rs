@@ -1,6 +1,7 @@
 //! A master's client port and peer port: TLS, connection limits, and the services on each.
 
-mod connections;
+pub(crate) mod connections;
+mod epoch_gate;
 pub(crate) mod listen;
 mod master_verifier;
 pub(crate) mod ready_gate;

@@ -49,6 +49,7 @@ pub const CLIENT_STREAMING: &[&str] = include!(concat!(env!("OUT_DIR"), "/client
 pub mod bundle_verifier;
 pub mod codec;
 pub mod encoded_struct;
+pub mod epoch;
 pub mod error;
 pub mod handshake_failure;
 pub mod object;

@@ -11,6 +11,8 @@ use crate::error::AgentError;
 
 /// The file with one master's address per line. It lies beside the CA of their cluster.
 const MASTERS_FILE: &str = "masters";
+/// The file with the [epoch](xebec_rpc::epoch) of the newest cluster that the node has seen, if that was restored.
+const EPOCH_FILE: &str = "epoch";
 
 /// Returns a client with the identity of this node, which must have joined.
 ///
@@ -23,15 +25,26 @@ pub fn client(config: &AgentConfig) -> Result<Client, AgentError> {
 /// Returns a client with the credentials in `pki`.
 pub(crate) fn connect(config: &AgentConfig, pki: &NodePki) -> Result<Client, AgentError> {
     let client = Client::new(parse_master_addresses(&known_masters(config, pki))?, &pki.credentials()?);
-    client.map_err(certificate_error)
+    Ok(client.map_err(certificate_error)?.with_epoch_file(pki.path(EPOCH_FILE)))
 }
 
-/// The configured masters, then the remembered ones.
+/// Forgets the epoch, which says nothing about another cluster that the node joins.
+pub(super) fn forget_epoch(pki: &NodePki) -> Result<(), AgentError> {
+    let path = pki.path(EPOCH_FILE);
+    xebec_files::if_found(std::fs::remove_file(&path)).map(drop).map_err(AgentError::at(&path))
+}
+
+/// The configured masters, then the remembered ones. After a restore, those that are only configured come last:
+/// they may be replaced masters of an earlier release, which know no epochs.
 pub(super) fn known_masters(config: &AgentConfig, pki: &NodePki) -> Vec<String> {
     let text = String::from_utf8(pki.read(MASTERS_FILE).unwrap_or_default()).unwrap_or_default();
     let remembered = text.lines().filter(|line| line.parse::<SocketAddr>().is_ok()).map(str::to_owned);
     let others = remembered.filter(|address| !config.masters.contains(address));
-    config.masters.iter().cloned().chain(others).collect()
+    let mut masters: Vec<String> = config.masters.iter().cloned().chain(others).collect();
+    if pki.has(EPOCH_FILE) {
+        masters.sort_by_key(|master| !text.lines().any(|line| line == master));
+    }
+    masters
 }
 
 /// Makes the client use these masters, and remembers them.

@@ -87,7 +87,11 @@ impl InClusterConfig {
         root_store(&read(&ca_file)?)?;
         let trust = Trust::CaFile(ca_file);
         let identity = Identity::TokenFile(self.credentials.join("token"));
-        Ok(Client::new(self.servers.clone(), &Credentials { trust, identity })?)
+        let client = Client::new(self.servers.clone(), &Credentials { trust, identity })?;
+        Ok(match self.copy_folder() {
+            Some(folder) => client.with_epoch_file(folder.join("xebec-epoch")),
+            None => client,
+        })
     }
 }
 

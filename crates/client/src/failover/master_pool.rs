@@ -10,15 +10,17 @@ use tonic::service::interceptor::InterceptedService;
 use crate::credentials::bearer::BearerInterceptor;
 use crate::credentials::{Credentials, TlsError};
 use crate::failover::connector;
+use crate::failover::known_epoch::{EpochChannel, KnownEpoch};
 use crate::failover::request_failure::RequestFailure;
 use crate::failover::silence::SilenceLimit;
 use crate::server::Server;
 
 /// A connection to a master that adds the client's token, for any service.
-pub type Channel = InterceptedService<tonic::transport::Channel, BearerInterceptor>;
+pub type Channel = InterceptedService<EpochChannel, BearerInterceptor>;
 
 pub(crate) struct MasterPool {
     state: Mutex<PoolState>,
+    pub(crate) epoch: Arc<KnownEpoch>,
     /// Its connections have no [`SilenceLimit`].
     is_patient: bool,
 }
@@ -45,6 +47,7 @@ struct MasterConnection {
 /// One connection to a master, which may not be open yet. A failure names it, so that its successor stays.
 pub(crate) struct PooledConnection {
     master: MasterConnection,
+    epoch: Arc<KnownEpoch>,
     is_patient: bool,
     tls: Arc<ClientConfig>,
     bearer: BearerInterceptor,
@@ -64,7 +67,8 @@ impl PooledConnection {
             let channel = connector::connect(server, self.program, self.tls.clone(), limit).await;
             channel.map_err(|error| RequestFailure::from_connect_error(&error))
         };
-        Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, self.bearer.clone()))
+        let channel = attempt.get_or_init(connect).await.clone()?;
+        Ok(InterceptedService::new(EpochChannel { channel, epoch: self.epoch.clone() }, self.bearer.clone()))
     }
 }
 
@@ -79,6 +83,7 @@ impl MasterPool {
         let masters = servers.into_iter().map(MasterConnection::new).collect();
         Ok(Self {
             state: Mutex::new(PoolState { masters, current: 0, tls, bearer, program: "xebec" }),
+            epoch: Arc::default(),
             is_patient: false,
         })
     }
@@ -93,7 +98,7 @@ impl MasterPool {
             }
         };
         let state = PoolState { masters, current, tls: own.tls.clone(), bearer: own.bearer.clone(), ..*own };
-        Self { state: Mutex::new(state), is_patient: true }
+        Self { state: Mutex::new(state), epoch: self.epoch.clone(), is_patient: true }
     }
 
     fn lock(&self) -> MutexGuard<'_, PoolState> {
@@ -144,6 +149,7 @@ impl MasterPool {
         }
         PooledConnection {
             master: master.clone(),
+            epoch: self.epoch.clone(),
             is_patient: self.is_patient,
             tls: state.tls.clone(),
             bearer: state.bearer.clone(),

@@ -49,6 +49,8 @@ pub struct WatchStream {
     events: Streaming<WatchEvent>,
     connection: PooledConnection,
     client: Client,
+    /// The newest epoch that the client knew when the watch opened.
+    epoch: u64,
 }
 
 impl Client {
@@ -84,7 +86,7 @@ impl Client {
                 async move { Ok(resources(channel).watch(request).await?.into_inner()) }
             };
             let (events, connection) = self.call_with_connection(RetryPolicy::Always, open).await?;
-            Ok(WatchStream { events, connection, client: self.clone() })
+            Ok(WatchStream { events, connection, client: self.clone(), epoch: self.pool.epoch.get() })
         })
     }
 }
@@ -96,7 +98,12 @@ impl WatchStream {
     /// # Errors
     /// The connection broke, or `Expired`.
     pub async fn next(&mut self) -> Result<Option<(Event, String)>, ApiError> {
-        match self.events.message().await {
+        let message = tokio::select! {
+            biased;
+            error = self.client.pool.epoch.passes(self.epoch) => return Err(error),
+            message = self.events.message() => message,
+        };
+        match message {
             Ok(None) => Ok(None),
             Ok(Some(event)) => decode_event(&self.client, event).map(Some),
             Err(status) => {

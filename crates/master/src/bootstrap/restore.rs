@@ -61,8 +61,10 @@ async fn install_archive(
     })?;
 
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
-    set_cluster_id(&mut state, &identity.cluster_id);
-    state = state.renumbered_after(revision_bound(state.revision(), taken_at_us, now.as_microsecond()));
+    let epoch = revision_bound(state.revision() + 1, taken_at_us, now.as_microsecond());
+    set_cluster_id(&mut state, &identity.cluster_id, epoch);
+    state = state.renumbered_after(epoch);
+    assert!(state.revision() >= epoch, "a master below its own epoch would refuse its own nodes");
     let dir = &config.data_dir;
     let revision = state.revision();
     encryption.apply(&config.name)?;
@@ -89,7 +91,7 @@ fn revision_bound(backup_revision: u64, taken_at_us: i64, now_us: i64) -> u64 {
     backup_revision.saturating_add(age_us).max(u64::try_from(now_us).unwrap_or_default())
 }
 
-/// Nodes would follow either of two clusters with one CA. A master that only waits to join completes no
+/// A restore must not replace a cluster that works. A master that only waits to join completes no
 /// handshake, so it does not count. The error is the address of one that answers.
 pub(super) async fn check_no_other_master(
     config: &MasterConfig,

@@ -214,21 +214,35 @@ impl ClusterKeys {
     }
 }
 
-/// The cluster's id in a state.
-pub(crate) fn stored_cluster_id(state: &State) -> Option<String> {
-    #[derive(Deserialize)]
-    struct ClusterRecord {
-        id: String,
-    }
-    let record: ClusterRecord = serde_json::from_slice(&state.get(&cluster_record_key())?.value).ok()?;
-    Some(record.id)
+#[derive(Deserialize)]
+struct ClusterRecord {
+    id: String,
+    #[serde(default)]
+    epoch: u64,
 }
 
-/// Replaces the cluster's id in a state that is not replicated yet.
-pub(crate) fn set_cluster_id(state: &mut State, cluster_id: &str) {
+impl ClusterRecord {
+    fn read(state: &State) -> Option<Self> {
+        serde_json::from_slice(&state.get(&cluster_record_key())?.value).ok()
+    }
+}
+
+/// The cluster's id in a state.
+pub(crate) fn stored_cluster_id(state: &State) -> Option<String> {
+    ClusterRecord::read(state).map(|record| record.id)
+}
+
+/// The cluster's [epoch](xebec_rpc::epoch) in a state.
+pub(crate) fn stored_epoch(state: &State) -> u64 {
+    ClusterRecord::read(state).map_or(0, |record| record.epoch)
+}
+
+/// Replaces the cluster's id and epoch in a state that is not replicated yet.
+pub(crate) fn set_cluster_id(state: &mut State, cluster_id: &str, epoch: u64) {
     let stored = state.get(&cluster_record_key()).and_then(|entry| serde_json::from_slice(&entry.value).ok());
     let mut record: serde_json::Map<_, _> = stored.unwrap_or_default();
     record.insert("id".to_owned(), cluster_id.into());
+    record.insert("epoch".to_owned(), epoch.into());
     let operations = vec![put_json(cluster_record_key(), &record)];
     state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("no hash is compared");
 }

@@ -16,8 +16,8 @@ use xebec_rpc::v1;
 
 use crate::master::MasterContext;
 use crate::ports::connections::{self, ClientRoutes, MAX_STREAMS};
-use crate::ports::listen;
 use crate::ports::ready_gate::ReadyGate;
+use crate::ports::{epoch_gate, listen};
 use crate::services::{ClusterService, HostService, MetricsService, NodesService, SessionsService};
 
 /// How long answers to other masters may take during shutdown. Their connections never end by themselves.
@@ -56,6 +56,7 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .add_service(v1::nodes_server::NodesServer::new(NodesService(shared.clone())));
     let rest = rest::router(shared.api.clone());
     let grpc = guard(grpc.prepare().into_axum_router(), shared.api.clone());
+    let grpc = epoch_gate::guard(grpc, shared.api.store().clone());
     let stop = shared.stop.clone();
     let node_threads = shared.node_threads.clone();
     let contact = shared.majority_contact().clone();
