@@ -7,6 +7,7 @@ pub(crate) mod file_repair;
 mod first_start;
 mod restore;
 pub(crate) mod stopped_master;
+pub(crate) mod successor;
 
 use std::time::Duration;
 
@@ -74,6 +75,7 @@ pub(crate) async fn prepare_membership(
         if identity.removed {
             return Err(removed_error(config));
         }
+        successor::check_folder(config)?;
         let sealing_key = files.read_sealing_key()?;
         // The last start may have ended right after it had stored the identity.
         FirstStart::finish(dir)?;
@@ -98,11 +100,12 @@ pub(crate) async fn prepare_membership(
 /// Whether the data folder belongs to a cluster already.
 ///
 /// # Errors
-/// The folder is damaged, or its master was removed. The message says how to join again.
+/// The folder is damaged, or its master was removed or replaced. The message says how to join again.
 pub fn is_member(config: &MasterConfig) -> Result<bool, MasterError> {
     match Identity::load(&config.data_dir, &config.name)? {
         Some(identity) if identity.removed => Err(removed_error(config)),
-        identity => Ok(identity.is_some()),
+        Some(_) => successor::check_folder(config).map(|()| true),
+        None => Ok(false),
     }
 }
 

@@ -99,6 +99,18 @@ pub enum MasterError {
         /// Its data folder.
         data_dir: PathBuf,
     },
+    /// A restore or a recovery has replaced this master's cluster.
+    #[error(
+        "this master's cluster was replaced by the one that was restored or recovered at {successor}; to join that \
+         one: {}; to go on with this master's data instead, stop all masters and run `xebec recover` here",
+        identity::fresh_join_instructions(.data_dir)
+    )]
+    Replaced {
+        /// The client address of a master of the later cluster.
+        successor: String,
+        /// This master's data folder.
+        data_dir: PathBuf,
+    },
     /// The operation is not possible, such as a first start without `bootstrap` or `join`.
     #[error("{0}")]
     Refused(String),

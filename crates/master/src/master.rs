@@ -39,7 +39,7 @@ use crate::agents::dialer::TunnelDialer;
 use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
-use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
+use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin, successor};
 use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
@@ -159,6 +159,7 @@ async fn run_master(
         () = shutdown.cancelled() => Ok(()),
         why = shared.node.stopped() => Err(stop_error(&shared.node, why)),
         () = shared.node.removed() => Err(bootstrap::record_removal(&shared.config)),
+        error = successor::wait_until_replaced(&shared) => Err(error),
     };
     match outcome {
         Ok(()) => transfer_leadership(&shared.node).await,
@@ -204,6 +205,7 @@ async fn start(
     }
     let own_id = membership.identity.raft_id;
     let settings = complete_membership(&config, &membership, &node).await?;
+    successor::check_members(&config, &node, &keys).await?;
     FeatureLevel::from_state(&node.state()).admit(&config.name, FeatureLevel::SUPPORTED)?;
     if settings.has_ipv6() {
         // Masters of release 0.2.0 could not start with these settings.

@@ -138,6 +138,10 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
                 tracing::warn!("this host's master was removed from the cluster: running only the node");
                 node.await
             }
+            Err(error @ MasterError::Replaced { .. }) => {
+                tracing::warn!("running only the node: {error}");
+                node.await
+            }
             // It ended without being stopped, so it failed.
             ended => crate::master::restart_for_rebuild(ended),
         },

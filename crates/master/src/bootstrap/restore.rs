@@ -16,7 +16,7 @@ use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
 use xebec_state::{Key, State};
 
-use super::{member_from_config, random_id, write_founder_files};
+use super::{member_from_config, random_id, successor, write_founder_files};
 use crate::admin;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
@@ -77,6 +77,7 @@ async fn install_archive(
     seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;
     write_founder_files(config, files, &keys, &sealing_key, now)?;
     admin::issue_kubeconfig(config, std::slice::from_ref(&config.client_address), &keys, now)?;
+    successor::unmark_folder(config)?;
     identity.store(dir)?;
     tracing::info!(cluster_id = identity.cluster_id, revision, "founded a cluster from a backup");
     Ok(())
