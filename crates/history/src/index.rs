@@ -61,6 +61,8 @@ pub struct HistoryIndex<L> {
     pub(crate) entries: Vec<IndexEntry<L>>,
     hasher: RandomState,
     charged_bytes: u64,
+    /// The revision of the newest cluster-wide gap.
+    newest_gap: Option<u64>,
 }
 
 impl<L> HistoryIndex<L> {
@@ -82,6 +84,7 @@ impl<L> HistoryIndex<L> {
     pub fn extend(&mut self, entries: Vec<IndexEntry<L>>) {
         let last_known = self.entries.len().saturating_sub(1);
         self.charged_bytes += entries.iter().map(IndexEntry::charged_bytes).sum::<u64>();
+        self.newest_gap = self.newest_gap.max(newest_gap_among(&entries));
         self.entries.extend(entries);
         if !self.entries[last_known..].is_sorted_by(|one, next| one.id() < next.id()) {
             self.entries.sort_by_key(IndexEntry::id);
@@ -93,6 +96,7 @@ impl<L> HistoryIndex<L> {
     /// Removes the entries that `keep` refuses.
     pub fn retain(&mut self, keep: impl FnMut(&IndexEntry<L>) -> bool) {
         self.entries.retain(keep);
+        self.newest_gap = newest_gap_among(&self.entries);
         self.charged_bytes = self.entries.iter().map(IndexEntry::charged_bytes).sum();
     }
 
@@ -107,11 +111,12 @@ impl<L> HistoryIndex<L> {
     /// The revision of the newest cluster-wide gap, or 0. Changes of any object may be missing up to it.
     #[must_use]
     pub fn complete_after(&self) -> u64 {
-        self.newest_cluster_gap().map_or(0, |gap| gap.revision)
+        self.newest_gap.unwrap_or(0)
     }
 
     pub(crate) fn newest_cluster_gap(&self) -> Option<&IndexEntry<L>> {
-        self.entries.iter().rfind(|entry| entry.scope == RecordScope::Cluster)
+        let id = RecordId { revision: self.newest_gap?, scope: RecordScope::Cluster };
+        self.entries.get(self.entries.binary_search_by_key(&id, IndexEntry::id).ok()?)
     }
 
     /// The size that counts against the limit.
@@ -176,4 +181,8 @@ impl<L> HistoryIndex<L> {
     fn hash(&self, text: &str) -> u64 {
         self.hasher.hash_one(text)
     }
+}
+
+fn newest_gap_among<L>(entries: &[IndexEntry<L>]) -> Option<u64> {
+    entries.iter().filter(|entry| entry.scope == RecordScope::Cluster).map(|gap| gap.revision).max()
 }

@@ -4,7 +4,9 @@ use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
-use futures::future::{BoxFuture, join_all};
+use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
 use jiff::Timestamp;
 use prost::Message as _;
 use rangemap::RangeSet;
@@ -22,6 +24,8 @@ use crate::{Member, RaftNode};
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a copy waits for a better source, once one master has offered the missing revisions.
+const BETTER_SOURCE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long missing revisions wait for a master that does not answer.
 const PEER_PATIENCE: Duration = Duration::from_secs(600);
 /// With less free space, the history stops growing, long before the store refuses writes.
@@ -58,6 +62,29 @@ struct PeerAnswer<'a> {
     id: u64,
     member: &'a Member,
     page: Result<ReadHistoryResponse, Status>,
+}
+
+impl PeerAnswer<'_> {
+    fn has_any_of(&self, missing: &Range<u64>) -> bool {
+        let mut seen = self.page.iter().flat_map(|page| &page.seen);
+        seen.any(|(&start, &end)| start.max(missing.start) < end.min(missing.end))
+    }
+}
+
+/// Collects the answers until all have arrived, or until shortly after the first useful one.
+async fn collect_answers<F: Future>(
+    mut requests: FuturesUnordered<F>,
+    is_useful: impl Fn(&F::Output) -> bool,
+) -> Vec<F::Output> {
+    let mut answers = Vec::new();
+    let mut deadline = Instant::now() + PAGE_TIMEOUT;
+    while let Ok(Some(answer)) = timeout_at(deadline, requests.next()).await {
+        if is_useful(&answer) {
+            deadline = deadline.min(Instant::now() + BETTER_SOURCE_TIMEOUT);
+        }
+        answers.push(answer);
+    }
+    answers
 }
 
 impl RaftNode {
@@ -166,13 +193,15 @@ impl RaftHandle {
     /// if every master has answered.
     async fn fill(&self, missing: Range<u64>, waits_for_all: bool) {
         let membership = self.membership();
-        let mut have_all_answered = true;
         let peers = membership.nodes().filter(|(id, _)| **id != self.peers.own_id);
         let start = missing.start;
         let ask = |(&id, member)| async move {
             PeerAnswer { id, member, page: self.ask_for_history(id, member, start).await }
         };
-        let mut answers = join_all(peers.map(ask).collect::<Vec<_>>()).await;
+        let requests: FuturesUnordered<_> = peers.map(ask).collect();
+        let asked = requests.len();
+        let mut answers = collect_answers(requests, |answer| answer.has_any_of(&missing)).await;
+        let mut have_all_answered = answers.len() == asked;
         // Try the master with the longest complete history first, because a copy inherits the gaps of its source.
         answers.sort_by_key(|answer| answer.page.as_ref().map_or(u64::MAX, |page| page.complete_after));
         for answer in answers {
@@ -197,12 +226,12 @@ impl RaftHandle {
     /// Copies another master's records, and returns whether it had any of the missing revisions. Later records are
     /// copied too, since a gap among them may cover the missing ones.
     async fn copy_history(&self, answer: PeerAnswer<'_>, missing: &Range<u64>) -> Result<bool, Status> {
+        if !answer.has_any_of(missing) {
+            return answer.page.map(|_| false);
+        }
         let mut page = answer.page?;
         let ranges = page.seen.iter().map(|(&start, &end)| start.max(missing.start)..end);
         let seen: RangeSet<u64> = ranges.filter(|range| !range.is_empty()).collect();
-        if !seen.overlaps(missing) {
-            return Ok(false);
-        }
         loop {
             let records: Result<Vec<_>, _> = page.records.into_iter().map(HistoryRecord::decode).collect();
             let records = records.map_err(io::Error::from)?;
@@ -258,6 +287,18 @@ impl RaftHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_master_is_awaited_only_while_no_other_has_the_records() {
+        for (useful, expected) in [(1, vec![1, 2]), (50, vec![1, 2, 50])] {
+            let answer_after = |seconds| async move {
+                sleep(Duration::from_secs(seconds)).await;
+                seconds
+            };
+            let requests = [50, 2, 1].into_iter().map(answer_after).collect();
+            assert_eq!(collect_answers(requests, |answer| *answer == useful).await, expected);
+        }
+    }
 
     #[test]
     fn the_history_stops_growing_while_the_disk_is_low() {
