@@ -2,7 +2,8 @@
 //! missing or half written destroys nothing.
 //!
 //! Any master may have a folder, whether it leads or not. Each object names the file that it came from. Of the files
-//! of several masters the newest counts, so masters that differ do not undo each other's writes.
+//! of several masters the newest counts, so masters that differ do not undo each other's writes. That holds after
+//! a master's removal too, which must not roll objects back. Nobody keeps them applied then, so that is reported.
 
 mod folder;
 
@@ -31,11 +32,14 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Events expire after an hour.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30 * 60);
 
+/// Whether the cluster has a master of this name.
+pub(crate) type IsMember = Box<dyn Fn(&str) -> bool + Send + Sync>;
+
 /// Runs until it is dropped.
-pub(crate) async fn run(api: Arc<ApiServer>, master: String, dir: PathBuf) {
+pub(crate) async fn run(api: Arc<ApiServer>, master: String, dir: PathBuf, is_member: IsMember) {
     let mut folder = ManifestFolder::new(dir);
     let mut due = BTreeMap::new();
-    let applier = ManifestApplier { events: EventRecorder::new(api.clone()), api, master };
+    let applier = ManifestApplier { events: EventRecorder::new(api.clone()), api, master, is_member };
     while let Ok(current) = tokio::task::spawn_blocking(|| folder.refresh()).await {
         folder = current;
         let problems = applier.apply_all(&mut folder).await;
@@ -57,6 +61,7 @@ struct ManifestApplier {
     api: Arc<ApiServer>,
     events: EventRecorder,
     master: String,
+    is_member: IsMember,
 }
 
 impl ManifestApplier {
@@ -71,6 +76,13 @@ impl ManifestApplier {
                 Err(error) => Err(error),
             };
             problems.extend(applied.err().map(|error| format!("{}: {}", document.position, error.message)));
+            if let Some(gone) = document.overruled_by.as_ref().filter(|master| !(self.is_member)(master)) {
+                problems.insert(format!(
+                    "{}: the object comes from a newer file of the master {gone}, which has left the cluster: \
+                     update or `touch` this file to apply it",
+                    document.position
+                ));
+            }
         }
         problems
     }
@@ -108,7 +120,9 @@ impl ManifestApplier {
             return Ok(());
         }
         let stored = stored.as_ref().and_then(decode_entry);
-        if stored.as_ref().is_some_and(|stored| self.has_newer_source(stored, document.modified)) {
+        document.overruled_by =
+            stored.as_ref().and_then(|stored| self.newer_source(stored, document.modified));
+        if document.overruled_by.is_some() {
             if document.settled_at.is_none() {
                 tracing::info!(
                     manifest = document.position,
@@ -146,11 +160,10 @@ impl ManifestApplier {
         Ok(())
     }
 
-    fn has_newer_source(&self, stored: &Object, own_time: Timestamp) -> bool {
-        let source = stored.annotation(SOURCE).and_then(|source| source.split_once(' '));
-        source.is_some_and(|(master, time)| {
-            master != self.master && time.parse().is_ok_and(|time: Timestamp| time >= own_time)
-        })
+    /// The other master whose file counts for this object, if any.
+    fn newer_source(&self, stored: &Object, own_time: Timestamp) -> Option<String> {
+        let (master, time) = stored.annotation(SOURCE)?.split_once(' ')?;
+        (master != self.master && time.parse::<Timestamp>().ok()? >= own_time).then(|| master.to_owned())
     }
 
     async fn report(&self, message: String) {

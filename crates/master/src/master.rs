@@ -261,8 +261,10 @@ async fn start(
     tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
     tasks.spawn(until_stopped(&stop, webhook_failures::record(shared.api.clone())));
     if let Some(dir) = shared.config.manifests_dir.clone() {
-        tasks
-            .spawn(until_stopped(&stop, manifests::run(shared.api.clone(), shared.config.name.clone(), dir)));
+        let node = shared.node.clone();
+        let is_member = Box::new(move |name: &str| node.members().iter().any(|it| it.member.name == name));
+        let applying = manifests::run(shared.api.clone(), shared.config.name.clone(), dir, is_member);
+        tasks.spawn(until_stopped(&stop, applying));
     }
     tasks.spawn_on(until_stopped(&stop, contact_monitor::run(shared.clone())), raft_threads);
     tasks.spawn_on(virtual_ip::run(shared.clone()), node_threads);

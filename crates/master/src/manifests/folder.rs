@@ -49,6 +49,8 @@ pub(super) struct ManifestDocument {
     pub(super) json: Vec<u8>,
     /// The revision at which the stored object needed no change.
     pub(super) settled_at: Option<u64>,
+    /// The master whose newer file counted at that revision.
+    pub(super) overruled_by: Option<String>,
     pub(super) failure: Option<ApplyFailure>,
 }
 
@@ -149,6 +151,7 @@ impl ManifestFile {
                     name: object.name().into(),
                     json: object.to_json(),
                     settled_at: None,
+                    overruled_by: None,
                     failure: None,
                 }),
                 Err((position, problem)) => self.problems.push(format!("{position}: {problem}")),

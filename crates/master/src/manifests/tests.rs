@@ -27,7 +27,7 @@ impl TestMasters {
         xebec_apiserver::system_objects::reconcile(&api, &admin).await.expect("created");
         let tasks = ["m1", "m2"].map(|master| {
             fs::create_dir(dir.path().join(master)).expect("a folder");
-            run(api.clone(), master.into(), dir.path().join(master))
+            run(api.clone(), master.into(), dir.path().join(master), Box::new(|name| name != "m3"))
         });
         Self { api, admin, dir, _tasks: JoinSet::from_iter(tasks) }
     }
@@ -126,4 +126,21 @@ async fn only_lasting_problems_become_events() {
         a.yaml: document 3 (line 5): unknown kind "HelmChart" in "helm.cattle.io/v1": put the output of `helm template` here instead
         a.yaml: document 4 (line 7): failed to create typed patch object (default/typo; v1, Kind=Secret): .dta: field not declared in schema
         a.yaml: document 8 (line 19): an earlier document has this object too: remove one of them"#]].assert_eq(&Vec::from_iter(messages).join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_newer_file_of_a_removed_master_is_reported_and_not_rolled_back() {
+    let masters = TestMasters::start().await;
+    masters.write("m1/a.yaml", &paint("red"), 1);
+    assert_eq!(masters.color().await, "red");
+    let from_m3 =
+        json!({"metadata": {"annotations": {SOURCE: "m3 1970-01-01T00:00:02Z"}}, "data": {"color": "blue"}});
+    masters.api.patch(&masters.admin, &target(), &Patch::Merge(from_m3)).await.expect("patched");
+    assert_eq!(masters.color().await, "blue");
+    let events = Target::new("", "v1", "events", "kube-system", "", "").expect("a target");
+    let events =
+        masters.api.list(&masters.admin, &events, &ListOptions::default()).await.expect("listed").items;
+    assert!(events[0].text(&["message"]).contains("the master m3, which has left the cluster"), "{events:?}");
+    masters.write("m1/a.yaml", &paint("red"), 3);
+    assert_eq!(masters.color().await, "red");
 }
