@@ -201,12 +201,11 @@ fn restored_cluster_has_the_objects_and_keys_of_the_backup(masters: &mut Masters
     assert!(revision(&restored[0]) > last_seen);
     account.run(&["cluster", "status"]).expect("the old token is valid");
 
-    masters.start("m3");
+    expect_refused_start(masters, "m3", "this master's cluster was replaced");
     masters.eventually("the old master to be refused", || {
         ensure!(masters.log("m2").contains("refused a master of another cluster"));
         Ok(())
     });
-    masters.kill("m3");
     join_with_empty_folders(masters, "m2");
     assert_eq!([secrets(masters, "m1"), secrets(masters, "m3")], [restored.clone(), restored]);
     masters.eventually("the history to follow the snapshot", || {

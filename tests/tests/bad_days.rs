@@ -6,6 +6,9 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use xebec_client::Client;
+use xebec_rpc::v1::ClusterStatusRequest;
+use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_tests::child_process::{expect_failure, expect_success};
 use xebec_tests::folder_content::read_files;
 use xebec_tests::masters::Masters;
@@ -202,6 +205,43 @@ fn last_master_goes_on_alone() {
     writer.write(&masters);
     writer.assert_all_on(&masters, "m3");
     assert_eq!(masters.xctl().reader().voters().expect("served"), ["m3"]);
+    assert_old_masters_yield_to_m3(&mut masters);
+}
+
+fn assert_old_masters_yield_to_m3(masters: &mut Masters) {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    // Returns the name of the master that answers a restarted agent.
+    let ask = |masters: &Masters, name: &str| -> Result<String> {
+        let client =
+            Client::from_kubeconfig(&masters.kubeconfig())?.with_epoch_file(masters.dir().join("epoch"));
+        client.set_servers(vec![masters.client_address(name).parse()?]);
+        runtime.block_on(async {
+            let status = ClusterClient::new(client.channel().await?).status(ClusterStatusRequest {}).await?;
+            Ok(status.into_inner().answered_by)
+        })
+    };
+    let assert_replaced = |masters: &mut Masters, name: &str| {
+        assert!(!masters.wait_for_exit(name).success());
+        let log = masters.log(name);
+        assert!(log.contains("cluster was replaced by the one that was restored or recovered"), "{log}");
+    };
+    assert_eq!(masters.eventually("the recovered master", || ask(masters, "m3")), "m3");
+
+    masters.kill("m3");
+    ["m1", "m2"].iter().for_each(|name| masters.start(name));
+    masters.eventually("the old majority", || masters.xctl_for("m1").run(&["get", "configmaps"]));
+    let refusal = ask(masters, "m1").expect_err("m1 was replaced").to_string();
+    assert!(refusal.contains("recovered later than this master"), "{refusal}");
+    masters.start("m3");
+    ["m1", "m2"].iter().for_each(|name| assert_replaced(masters, name));
+    masters.kill("m3");
+    masters.start("m1");
+    assert_replaced(masters, "m1");
+
+    // An administrator chooses the older data after all.
+    expect_success(&mut masters.command("m1", &["recover"]));
+    masters.start("m1");
+    assert_eq!(masters.eventually("the second recovery", || ask(masters, "m1")), "m1");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Node-pressure eviction on the demo cluster. The tests do not exhaust the machine's memory: the node
 //! `n2` gets an eviction threshold that is higher than any machine's capacity.
 
+mod cut_off_master;
 mod node_lock;
 mod resources;
 mod self_fencing;
@@ -63,6 +64,7 @@ fn main() -> ExitCode {
             condition_and_taint_end_with_the_pressure,
             resources::pod_over_its_storage_limit_is_evicted,
             resources::node_pins_cpus_and_rotates_logs_as_configured,
+            cut_off_master::agent_leaves_a_master_that_is_cut_off,
             node_lock::locked_node_stays_out_until_it_joins_with_a_new_key,
             // Last, because the agent of `n2` ends when this test closes its watchdog.
             self_fencing::pod_of_a_cut_off_node_ends_before_its_replacement_exists

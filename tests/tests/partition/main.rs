@@ -2,6 +2,7 @@
 //! acknowledged write ends up on every master.
 
 mod cron_jobs;
+mod cut_off;
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -28,6 +29,7 @@ fn main() -> ExitCode {
         Masters::on_hosts,
         test_cases![
             isolated_leader_commits_nothing,
+            cut_off::follower_sends_its_clients_away_and_refuses_nobody,
             acknowledged_writes_survive_killing_each_master,
             cron_jobs::no_run_is_missed_or_doubled_when_the_leader_dies
         ],
