@@ -258,6 +258,9 @@ pub(crate) struct TokenObjects {
     /// The node of that pod. The token outlives the Node, but not a lock of its name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<ObjectClaim>,
+    /// The requested expiry of a token that is valid for longer.
+    #[serde(rename = "warnafter", skip_serializing_if = "Option::is_none")]
+    pub(crate) warn_after: Option<i64>,
 }
 
 /// One of these objects.

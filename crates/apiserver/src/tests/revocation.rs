@@ -113,3 +113,25 @@ async fn a_lock_ends_the_watches_of_a_node_and_the_tokens_of_its_pods() {
     let refusal = "Unauthorized: the bearer token's pod is on node \"n1\", which is locked out";
     assert_eq!(authenticate(&fixture, &token), Err(refusal.to_owned()));
 }
+
+#[tokio::test]
+async fn only_the_default_token_of_a_pod_is_valid_for_a_year() {
+    const YEAR: i64 = 365 * 24 * 3600;
+    let web = json!({"kind": "Pod", "name": "web"});
+    let audiences = ["https://kubernetes.default.svc.cluster.local", "vault"];
+    for (spec, valid_seconds) in [
+        (json!({"expirationSeconds": 3607, "boundObjectRef": web}), YEAR),
+        (json!({"expirationSeconds": 3600, "boundObjectRef": web}), 3600),
+        (json!({"expirationSeconds": 3607, "boundObjectRef": web, "audiences": audiences}), 3607),
+        (json!({"expirationSeconds": 3607}), 3607),
+    ] {
+        let (fixture, ..) = with_pod_token().await;
+        let issued = token(&fixture, spec.clone()).await;
+        assert!(issued.text(&["status", "expirationTimestamp"]).starts_with("2026-11-24T11:00:0"), "{spec}");
+        let is_valid_after = |seconds| {
+            fixture.clock.advance(seconds);
+            authenticate(&fixture, issued.text(&["status", "token"])).is_ok()
+        };
+        assert_eq!([valid_seconds - 1, 1].map(is_valid_after), [true, false], "{spec}");
+    }
+}

@@ -11,6 +11,7 @@ use xebec_api::time::rfc3339;
 use xebec_kinds::resource_table;
 use xebec_model::field::Field;
 use xebec_model::token_request::spec::{self, bound_object_ref};
+use xebec_model::well_known::TOKEN_SECONDS;
 use xebec_model::{object, pod};
 use xebec_state::{State, json_scan};
 
@@ -23,6 +24,8 @@ use crate::{ApiServer, RequestContext, Target};
 const MIN_LIFETIME_SECONDS: i64 = 600;
 const MAX_LIFETIME_SECONDS: i64 = 1 << 32;
 const DEFAULT_LIFETIME_SECONDS: i64 = 3600;
+/// How long the token that every pod gets is really valid, as in Kubernetes. Some programs read it only once.
+const EXTENDED_LIFETIME_SECONDS: i64 = 365 * 24 * 3600;
 
 impl ApiServer {
     pub(super) async fn create_token(
@@ -57,6 +60,9 @@ impl ApiServer {
         let expires = now.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(now);
         let issuer = service_account::issuer(&self.settings().cluster_domain);
         let audiences = audiences(request, &issuer);
+        // The response still has the requested lifetime, so that the node renews the file.
+        let is_extended =
+            pod.is_some() && seconds == TOKEN_SECONDS && audiences.iter().all(|audience| *audience == issuer);
         let objects = TokenObjects {
             namespace: target.namespace.clone(),
             account: ObjectClaim { name: target.name.clone(), uid: account.uid().to_owned() },
@@ -64,10 +70,11 @@ impl ApiServer {
                 .as_ref()
                 .map(|pod| ObjectClaim { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
             node: pod.as_ref().and_then(|pod| node_claim(&state, pod)),
+            warn_after: is_extended.then_some(expires.as_second()),
         };
         let claims = TokenClaims {
             aud: audiences.clone(),
-            exp: expires.as_second(),
+            exp: if is_extended { now.as_second() + EXTENDED_LIFETIME_SECONDS } else { expires.as_second() },
             iat: now.as_second(),
             iss: issuer,
             jti: self.settings().ids.uid(),
