@@ -12,6 +12,7 @@ pub(crate) mod request_identity;
 pub(crate) mod revocation;
 pub(crate) mod secret_token;
 pub mod service_account;
+mod stream_token;
 mod verified_tokens;
 
 use std::collections::BTreeMap;
@@ -20,11 +21,13 @@ use std::sync::{Arc, OnceLock};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::de::DeserializeOwned;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::json_tree;
+use xebec_api::json_tree::JsonTree;
 use xebec_state::State;
 
+use crate::authentication::certificate_revocation::CertificateExpiry;
 use crate::authentication::secret_token::SecretTokenClaims;
 use crate::authentication::service_account::{TokenClaims, TokenError, TokenObjects};
 use crate::{AUTHENTICATED_GROUP, Authentication, User};
@@ -40,9 +43,10 @@ const NODE_NAME: &str = "node-name";
 const SECRET_NAME: &str = "secret-name";
 const SECRET_UID: &str = "secret-uid";
 
-/// The user in the certificate of one connection, as an extension of its requests. Each still checks for revocations.
+/// The user in the certificate of one connection, as an extension of its requests. Each still checks for revocations
+/// and expiry.
 #[derive(Clone, Debug, Default)]
-pub struct CertificateUser(Arc<OnceLock<Result<User, ApiError>>>);
+pub struct CertificateUser(Arc<OnceLock<Result<(User, CertificateExpiry), ApiError>>>);
 
 /// The credentials of a connection and a request.
 #[derive(Clone, Copy, Debug, Default)]
@@ -77,12 +81,15 @@ impl Authentication<'_> {
         match (credentials.authorization, credentials.certificate) {
             (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
-                let user = match credentials.certificate_user {
-                    Some(CertificateUser(known)) => known.get_or_init(|| certificate(der)).clone()?,
-                    None => certificate(der)?,
+                let read = || certificate(der).map(|user| (user, CertificateExpiry::from_der(der)));
+                let (user, expiry) = match credentials.certificate_user {
+                    Some(CertificateUser(known)) => known.get_or_init(read).clone()?,
+                    None => read()?,
                 };
+                let now = self.settings.clock.now();
+                expiry.check(now)?;
                 certificate_revocation::check(der, &user, state)?;
-                revocation::check(&user, state, self.settings.clock.now())?;
+                revocation::check(&user, state, now)?;
                 Ok(user)
             }
             (None, None) => Err(unauthorized(
@@ -112,15 +119,14 @@ impl Authentication<'_> {
         let keys = keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
         let issuer = service_account::issuer(&self.settings.cluster_domain);
         let now = self.settings.clock.now();
-        let refused = |error: TokenError| unauthorized(format!("invalid bearer token: {error}"));
         if claimed_issuer(token).as_deref() == Some(secret_token::ISSUER) {
-            let (claims, secret_uid) = secret_token::verify(&keys, token, state).map_err(refused)?;
+            let (claims, secret_uid) = secret_token::verify(&keys, token, state)?;
             if !audiences.contains(&issuer.as_str()) {
-                return Err(refused(TokenError::OtherAudience));
+                return Err(TokenError::OtherAudience.into());
             }
             return Ok((secret_user(&claims, secret_uid), vec![issuer]));
         }
-        let mut claims = keys.verify(token, &issuer, audiences, now).map_err(refused)?;
+        let mut claims = keys.verify(token, &issuer, audiences, now)?;
         let TokenObjects { namespace, account, .. } = &claims.objects;
         let user = user(namespace, &account.name, &account.uid, extra(&claims));
         revocation::check(&user, state, now)?;
@@ -138,8 +144,17 @@ pub(crate) fn bearer_token(header: &str) -> Option<&str> {
 /// The issuer that a JWT names. This does not verify it.
 #[allow(clippy::disallowed_methods, reason = "a JWT is no Kubernetes object")]
 fn claimed_issuer(token: &str) -> Option<String> {
-    let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    json_tree::parse(&claims).ok()?.get("iss")?.as_str().map(str::to_owned)
+    unverified_claims::<JsonTree>(token)?.get("iss")?.as_str().map(str::to_owned)
+}
+
+fn unverified_claims<T: DeserializeOwned>(token: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
+}
+
+impl From<TokenError> for ApiError {
+    fn from(error: TokenError) -> Self {
+        unauthorized(format!("invalid bearer token: {error}"))
+    }
 }
 
 /// The error for a request that could not be authenticated.

@@ -49,7 +49,7 @@ pub struct ApiServer {
     prometheus_metrics: PrometheusMetrics,
     aggregator: ApiAggregator,
     usage_cache: UsageCache,
-    token_keys: ArcSwapOption<TokenKeys>,
+    token_keys: Arc<ArcSwapOption<TokenKeys>>,
     usage: OnceLock<Arc<dyn NodeUsage>>,
     started_at: Instant,
 }
@@ -76,7 +76,7 @@ impl ApiServer {
             prometheus_metrics: PrometheusMetrics::default(),
             aggregator: ApiAggregator::new(store.clone(), outbound.clone()),
             usage_cache: UsageCache::default(),
-            token_keys: ArcSwapOption::new(settings.token_keys.take().map(Arc::new)),
+            token_keys: Arc::new(ArcSwapOption::new(settings.token_keys.take().map(Arc::new))),
             usage: OnceLock::new(),
             started_at: Instant::now(),
             store,

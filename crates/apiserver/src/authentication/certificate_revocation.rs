@@ -52,6 +52,25 @@ impl Revocation {
     }
 }
 
+/// The last valid second of a certificate, in Unix time. TLS checks it only when a connection opens.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CertificateExpiry(i64);
+
+impl CertificateExpiry {
+    /// A certificate that cannot be read counts as expired.
+    pub(super) fn from_der(der: &[u8]) -> Self {
+        let parsed = X509Certificate::from_der(der);
+        Self(parsed.map_or(i64::MIN, |(_, certificate)| certificate.validity().not_after.timestamp()))
+    }
+
+    pub(super) fn check(self, now: Timestamp) -> Result<(), ApiError> {
+        if now.as_second() > self.0 {
+            return Err(unauthorized(format!("this certificate has expired: {NEW_CERTIFICATE_ADVICE}")));
+        }
+        Ok(())
+    }
+}
+
 fn key_record(fingerprint: &str) -> Key {
     Key::new(REVOCATIONS, "", fingerprint)
 }

@@ -12,12 +12,15 @@ use xebec_api::error::ApiError;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, UID};
 use xebec_state::{Key, State, json_scan};
 
-use super::certificate_revocation::{REPLACED_CAS, REVOCATIONS};
+use super::certificate_revocation::{CertificateExpiry, REPLACED_CAS, REVOCATIONS};
 use super::node_lock::{self, NodeLock};
+use super::service_account::TokenKeys;
+use super::stream_token::StreamToken;
 use super::{
     NODE_NAME, POD_NAME, POD_UID, SECRET_NAME, SECRET_UID, account_name, certificate_revocation, extra_key,
     node_key, unauthorized,
 };
+use crate::request::context::AccountToken;
 use crate::{Authentication, RequestContext, User};
 
 /// How long a token outlives `deletionTimestamp`, as in Kubernetes. It covers the skew between clocks, and a
@@ -67,6 +70,9 @@ pub(crate) struct StreamCredentials {
     impersonator: Option<Box<User>>,
     /// The certificate of the sender.
     certificate: Option<Arc<[u8]>>,
+    certificate_expiry: Option<CertificateExpiry>,
+    /// The token of the sender.
+    token: Option<Box<StreamToken>>,
     /// The last change of [`CERTIFICATE_RECORDS`] that they have passed.
     valid_at: Option<u64>,
 }
@@ -74,7 +80,15 @@ pub(crate) struct StreamCredentials {
 impl StreamCredentials {
     pub(crate) fn new(ctx: &RequestContext) -> Self {
         let impersonator = ctx.impersonator.as_deref().cloned().map(Box::new);
-        Self { user: ctx.user.clone(), impersonator, certificate: ctx.certificate.clone(), valid_at: None }
+        let token = ctx.token.as_ref().and_then(|AccountToken(token)| StreamToken::from_verified(token));
+        Self {
+            user: ctx.user.clone(),
+            impersonator,
+            certificate: ctx.certificate.clone(),
+            certificate_expiry: ctx.certificate.as_deref().map(CertificateExpiry::from_der),
+            token: token.map(Box::new),
+            valid_at: None,
+        }
     }
 
     fn users(&self) -> impl Iterator<Item = &User> {
@@ -89,7 +103,14 @@ impl StreamCredentials {
         self.certificate.is_some() || self.has_account() || self.users().any(|user| user.node().is_some())
     }
 
-    pub(crate) fn check(&mut self, state: &State, now: Timestamp) -> Result<(), ApiError> {
+    pub(crate) fn check(
+        &mut self,
+        keys: Option<&TokenKeys>,
+        state: &State,
+        now: Timestamp,
+    ) -> Result<(), ApiError> {
+        self.certificate_expiry.iter().try_for_each(|expiry| expiry.check(now))?;
+        self.token.iter().try_for_each(|token| token.check(keys, state, now))?;
         let changed_at = CERTIFICATE_RECORDS.into_iter().map(|resource| state.changed_at(resource)).max();
         if self.valid_at == changed_at && !self.has_account() {
             return Ok(());
@@ -103,7 +124,7 @@ impl StreamCredentials {
 }
 
 impl Authentication<'_> {
-    /// Completes with the refusal once the credentials of a request are revoked, by this master's own state.
+    /// Completes with the refusal once the credentials of a request expire or are revoked, by this master's own state.
     #[must_use]
     pub fn credentials_revoked(&self, ctx: &RequestContext) -> BoxFuture<'static, ApiError> {
         let mut credentials = StreamCredentials::new(ctx);
@@ -113,13 +134,14 @@ impl Authentication<'_> {
         // A stream must not keep the store of a stopped master open.
         let store = Arc::downgrade(self.store);
         let clock = Arc::clone(&self.settings.clock);
+        let keys = Arc::clone(self.token_keys);
         Box::pin(async move {
             loop {
                 tokio::time::sleep(REVOCATION_CHECK_INTERVAL).await;
                 let Some(state) = store.upgrade().map(|store| store.state()) else {
                     return unauthorized("this master has stopped: use another one");
                 };
-                if let Err(refusal) = credentials.check(&state, clock.now()) {
+                if let Err(refusal) = credentials.check(keys.load().as_deref(), &state, clock.now()) {
                     return refusal;
                 }
             }

@@ -176,7 +176,8 @@ impl TokenKeys {
         needed: KeyValidity,
         mut validation: Validation,
     ) -> Result<T, TokenError> {
-        let key = self.verifying_key(token, needed)?;
+        let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Malformed)?;
+        let key = self.verifying_key(&header.kid.unwrap_or_default(), needed)?;
         let digest = TokenDigest::new(token);
         if self.verified.contains(digest) {
             validation.insecure_disable_signature_validation();
@@ -186,14 +187,9 @@ impl TokenKeys {
         Ok(claims)
     }
 
-    /// The public key that the token names in its header.
-    fn verifying_key(&self, token: &str, needed: KeyValidity) -> Result<&DecodingKey, TokenError> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Malformed)?;
-        let key = self
-            .public
-            .iter()
-            .find(|key| header.kid.as_ref() == Some(&key.id))
-            .ok_or(TokenError::UnknownKey)?;
+    /// The public key that a token names in its header.
+    pub(super) fn verifying_key(&self, id: &str, needed: KeyValidity) -> Result<&DecodingKey, TokenError> {
+        let key = self.public.iter().find(|key| key.id == id).ok_or(TokenError::UnknownKey)?;
         if key.validity < needed { Err(TokenError::ReplacedKey) } else { Ok(&key.verifying) }
     }
 

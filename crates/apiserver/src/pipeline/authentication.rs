@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::authentication::Credentials;
 use crate::authentication::service_account::TokenKeys;
+use crate::authentication::{Credentials, bearer_token};
 use crate::outbound::Outbound;
+use crate::request::context::AccountToken;
 use crate::{ApiServerSettings, DEFAULT_TIMEOUT, RequestContext, Store, User};
 use arc_swap::ArcSwapOption;
 use xebec_api::error::ApiError;
@@ -19,7 +20,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(300);
 pub struct Authentication<'a> {
     pub(crate) store: &'a Arc<dyn Store>,
     pub(crate) settings: &'a ApiServerSettings,
-    pub(crate) token_keys: &'a ArcSwapOption<TokenKeys>,
+    pub(crate) token_keys: &'a Arc<ArcSwapOption<TokenKeys>>,
     /// For the token webhook.
     pub(crate) outbound: &'a Outbound,
 }
@@ -61,7 +62,8 @@ impl Authentication<'_> {
         let context = self.open_context(user, credentials.peer, timeout)?;
         let certificate =
             if credentials.authorization.is_none() { credentials.certificate.map(Arc::from) } else { None };
-        Ok(RequestContext { certificate, ..context })
+        let token = credentials.authorization.and_then(bearer_token).map(|token| AccountToken(token.into()));
+        Ok(RequestContext { certificate, token, ..context })
     }
 
     /// Creates the context of an authenticated user, or logs the refusal.

@@ -1,6 +1,7 @@
 //! [`RequestContext`]: the user, deadline, audit id and warnings of a request. Every verb requires one.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -80,6 +81,16 @@ impl User {
     }
 }
 
+/// A verified ServiceAccount token. Its debug form hides it.
+#[derive(Clone)]
+pub struct AccountToken(pub(crate) Arc<str>);
+
+impl fmt::Debug for AccountToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("AccountToken")
+    }
+}
+
 /// The context that every request carries.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
@@ -89,6 +100,8 @@ pub struct RequestContext {
     pub impersonator: Option<Arc<User>>,
     /// The client certificate (DER) with which the sender has authenticated.
     pub certificate: Option<Arc<[u8]>>,
+    /// The token with which the sender has authenticated instead.
+    pub token: Option<AccountToken>,
     /// The timeout of each request made with this context. The leader's loops make many requests with
     /// one context. It does not end a watch.
     pub timeout: Duration,
@@ -162,6 +175,7 @@ impl RequestContext {
             user,
             impersonator: None,
             certificate: None,
+            token: None,
             timeout: DEFAULT_TIMEOUT,
             audit_id,
             audit: AuditTrail::default(),

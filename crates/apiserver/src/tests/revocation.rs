@@ -1,9 +1,12 @@
-//! Credentials that end while an object is held by a finalizer or a node is locked out, in open watches too.
+//! When credentials end, for new requests and in open streams.
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;
 use http::HeaderMap;
+use rcgen::{CertificateParams, DnType, KeyPair};
 use serde_json::json;
 use tokio::time::timeout;
 use xebec_kinds::resource_table;
@@ -12,8 +15,9 @@ use xebec_state::{Operation, Transaction};
 use super::rbac::{binding, put};
 use super::tokens::{authenticate, token, with_keys};
 use super::{TestServer, admin, certificate, object, pod, target};
-use crate::authentication::Credentials;
 use crate::authentication::impersonation::impersonate;
+use crate::authentication::service_account::{KeyValidity, TokenKeys};
+use crate::authentication::{CertificateUser, Credentials};
 use crate::fake::FakeApiServer;
 use crate::node_lock::NodeLock;
 use crate::{DeleteOptions, RequestContext, Store as _, Target, WatchOptions, WatchStream};
@@ -36,7 +40,9 @@ async fn with_pod_token() -> (FakeApiServer, TestServer, String) {
 }
 
 fn context(fixture: &FakeApiServer, token: &str) -> RequestContext {
-    RequestContext::new(authenticate(fixture, token).expect("a valid token"), "test".into())
+    let header = format!("Bearer {token}");
+    let credentials = Credentials { authorization: Some(&header), ..Credentials::default() };
+    fixture.server.authentication().authenticate(&credentials, None).expect("a valid token")
 }
 
 async fn watch(api: &TestServer, context: &RequestContext) -> WatchStream {
@@ -134,4 +140,79 @@ async fn only_the_default_token_of_a_pod_is_valid_for_a_year() {
         };
         assert_eq!([valid_seconds - 1, 1].map(is_valid_after), [true, false], "{spec}");
     }
+}
+
+/// Asserts that a watch and any other stream last until `event`, and returns why they end then.
+async fn stream_refusal(api: &TestServer, sender: &RequestContext, event: impl AsyncFnOnce()) -> String {
+    let mut watch = watch(api, sender).await;
+    let mut revoked = api.0.authentication().credentials_revoked(sender);
+    assert!(!ends(&mut watch, LONG).await && timeout(LONG, &mut revoked).await.is_err());
+    event().await;
+    assert!(ends(&mut watch, Duration::from_secs(11)).await);
+    timeout(Duration::from_secs(2), revoked).await.expect("revoked").message
+}
+
+#[tokio::test(start_paused = true)]
+async fn streams_end_with_the_last_step_of_a_rotation() {
+    let (fixture, api, _) = with_pod_token().await;
+    let [old, new] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
+    let signing = |key: &KeyPair| TokenKeys::from_pkcs8(&key.serialize_der()).expect("a key");
+    let keep_old_key_for = |validity| {
+        let keys = signing(&new).with_public_key(old.public_key_pem().as_bytes(), validity);
+        api.0.set_token_keys(keys.expect("a key"));
+    };
+    api.0.set_token_keys(signing(&old));
+    let bot = context(&fixture, token(&fixture, json!({})).await.text(&["status", "token"]));
+    keep_old_key_for(KeyValidity::AllTokens);
+    let refusal = stream_refusal(&api, &bot, async || keep_old_key_for(KeyValidity::SecretTokens)).await;
+    assert_eq!(refusal, "Unauthorized: invalid bearer token: its key was replaced: request a new one");
+}
+
+#[tokio::test(start_paused = true)]
+async fn streams_end_when_their_token_expires() {
+    let (fixture, api, token) = with_pod_token().await;
+    fixture.clock.advance(3599);
+    let refusal = stream_refusal(&api, &context(&fixture, &token), async || fixture.clock.advance(1)).await;
+    assert_eq!(refusal, "Unauthorized: invalid bearer token: it has expired: request a new one");
+}
+
+#[tokio::test(start_paused = true)]
+async fn streams_end_when_their_secret_gets_another_token() {
+    let (fixture, api, _) = with_pod_token().await;
+    let account = api.0.get(&super::admin(), &target("serviceaccounts", "bot")).await.expect("it exists");
+    let annotations = json!({"kubernetes.io/service-account.name": "bot", "kubernetes.io/service-account.uid": account.uid()});
+    let metadata = json!({"name": "login", "annotations": annotations});
+    let data = json!({"ca.crt": "eA==", "namespace": "eA=="});
+    let secret =
+        object(json!({"metadata": metadata, "type": "kubernetes.io/service-account-token", "data": data}));
+    let secret = api.create("secrets", secret).await;
+    let token = STANDARD.decode(secret.text(&["data", "token"])).expect("Base64");
+    let bot = context(&fixture, &String::from_utf8_lossy(&token));
+    let replace =
+        async || drop(api.patch(&target("secrets", "login"), json!({"data": {"token": "eA=="}})).await);
+    let refusal = stream_refusal(&api, &bot, replace).await;
+    assert_eq!(
+        refusal,
+        "Unauthorized: invalid bearer token: its Secret was deleted or contains another token"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn certificate_expires_on_an_open_connection() {
+    let (fixture, api, _) = with_pod_token().await;
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::OrganizationName, "system:masters");
+    params.not_after = rcgen::date_time_ymd(2026, 11, 25);
+    let signed = params.self_signed(&KeyPair::generate().expect("a key")).expect("signed");
+    let connection = CertificateUser::default();
+    let credentials = Credentials {
+        certificate: Some(signed.der()),
+        certificate_user: Some(&connection),
+        ..Credentials::default()
+    };
+    let request = || api.0.authentication().authenticate(&credentials, None);
+    let refusal =
+        stream_refusal(&api, &request().expect("valid"), async || fixture.clock.advance(86_400)).await;
+    assert!(refusal.starts_with("Unauthorized: this certificate has expired: "), "{refusal}");
+    assert_eq!(request().expect_err("expired").message, refusal);
 }

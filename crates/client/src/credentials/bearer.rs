@@ -13,8 +13,8 @@ use xebec_files::text_file;
 
 use crate::credentials::Identity;
 
-/// How long to use a token before reading its file again.
-const TOKEN_FILE_TTL: Duration = Duration::from_secs(30);
+/// How long to use a token before reading its file again. A rotation of the keys may end the old one within seconds.
+const TOKEN_FILE_TTL: Duration = Duration::from_secs(1);
 
 type Header = MetadataValue<Ascii>;
 

@@ -7,9 +7,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::authentication::revocation::{REVOCATION_CHECK_INTERVAL, StreamCredentials};
-use crate::clock::Clock;
 use crate::pipeline::{AccessControl, Selectors, attributes};
-use crate::{RequestContext, Target, Verb, WatchOptions};
+use crate::{Authentication, RequestContext, Target, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -40,10 +39,17 @@ impl WatchPermission {
     }
 
     /// Whether the user has lost the permission, by this master's own state. Checks only at intervals.
-    pub(super) fn is_lost(&mut self, access: AccessControl<'_>, clock: &dyn Clock, now: Instant) -> bool {
+    pub(super) fn is_lost(
+        &mut self,
+        access: AccessControl<'_>,
+        authentication: Authentication<'_>,
+        now: Instant,
+    ) -> bool {
         if now >= self.next_revocation_check {
             self.next_revocation_check = now + REVOCATION_CHECK_INTERVAL;
-            if self.credentials.check(&access.store.state(), clock.now()).is_err() {
+            let keys = authentication.token_keys.load();
+            let time = authentication.settings.clock.now();
+            if self.credentials.check(keys.as_deref(), &access.store.state(), time).is_err() {
                 return true;
             }
         }

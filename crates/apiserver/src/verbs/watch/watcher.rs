@@ -66,7 +66,7 @@ impl Watcher {
         let now = Instant::now();
         self.server.settings().shutdown.is_cancelled()
             || self.end <= now
-            || self.permission.is_lost(self.server.access_control(), &*self.server.settings().clock, now)
+            || self.permission.is_lost(self.server.access_control(), self.server.authentication(), now)
     }
 
     async fn step(&mut self) -> WatchStep {
