@@ -106,15 +106,14 @@ impl HollowNode {
             csi: CsiRelayService(Arc::default()),
             packages: PackageInstaller { is_allowed: false },
         };
-        let [cluster_cidr, ca_certificate] = [(); 2].map(|()| watch::Sender::default());
         let session = MasterSession {
             node_name: config.name,
             client,
             pki,
             tunnels,
-            cluster_cidr,
+            cluster_cidr: watch::Sender::default(),
             encrypts_all: watch::Sender::default(),
-            ca_certificate,
+            ca_certificate: watch::Sender::default(),
             stop,
         };
         tokio::join!(Box::pin(session.run()), Box::pin(reporter.run()));

@@ -2,11 +2,12 @@
 //!
 //! - A new node joins with a token, which pins the CA, and gets a certificate.
 //! - The node renews the certificate with the certificate itself.
-//! - A node whose certificate has expired joins again with a token.
+//! - A node whose certificate has expired, or that no master accepts, joins again with a token.
 //! - The key never changes: a master binds the name of a Node to it.
 
 pub(crate) mod certificate;
 pub(crate) mod masters;
+pub(crate) mod membership;
 pub(crate) mod nat;
 pub(crate) mod pki;
 pub(crate) mod renewal;
@@ -18,12 +19,12 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_files::text_file;
 use xebec_rpc::error::with_causes;
-use xebec_rpc::pinned::PinnedConnectError;
+use xebec_rpc::pinned::{PinnedConnectError, hash};
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
-use self::certificate::CertificateAction;
-use self::pki::{NodePki, signing_request};
+use self::certificate::{CertificateAction, has_ca};
+use self::pki::{NodePki, PKI_FOLDER, signing_request};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::error::AgentError;
@@ -33,6 +34,21 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// The error for a malformed token.
 const MALFORMED_TOKEN: &str =
     "a join token looks like xbc1<64 hex digits>.<id>.<secret>: copy the whole token";
+/// The file with the hash of a token whose CA the cluster has retired.
+const RETIRED_TOKEN_FILE: &str = "retired-token";
+
+/// Whether the node has ever joined a cluster.
+#[must_use]
+pub fn has_certificate(config: &AgentConfig) -> bool {
+    config.data_dir.join(PKI_FOLDER).join("node.crt").exists()
+}
+
+/// Whether a token pins a CA that the node trusts, and so is certainly one of its own cluster.
+#[must_use]
+pub fn trusts_token(config: &AgentConfig, token: &str) -> bool {
+    let bundle = fs::read(config.data_dir.join(PKI_FOLDER).join("ca.crt")).unwrap_or_default();
+    ca_hash(token.trim()).is_some_and(|pinned| has_ca(&bundle, pinned))
+}
 
 /// Whether the node needs a token to start: it has never joined, or its certificate has expired.
 ///
@@ -81,7 +97,44 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
     if join_state == JoinState::Expired {
         tracing::warn!(node = config.name, "the certificate has expired: rejoining with the token");
     }
+    join_with_token(config, pki, join_state, path, text.trim()).await
+}
+
+/// Joins again although the certificate has not expired.
+async fn rejoin(config: &AgentConfig, pki: &NodePki) -> Result<(), AgentError> {
+    let (path, text) = read_token(config)?;
+    join_with_token(config, pki, JoinState::Joined, path, text.trim()).await
+}
+
+/// Bars the token in the token file if it pins none of the cluster's CAs. Otherwise whoever has the key of a retired CA
+/// could pose as a master that refuses the node, and the node would join it.
+fn bar_retired_token(config: &AgentConfig, pki: &NodePki, bundle: &str) -> Result<(), AgentError> {
+    let Ok((_, text)) = read_token(config) else { return Ok(()) };
     let token = text.trim();
+    if ca_hash(token).is_none_or(|pinned| has_ca(bundle.as_bytes(), pinned)) || is_barred(pki, token) {
+        return Ok(());
+    }
+    pki.write(RETIRED_TOKEN_FILE, hash(token.as_bytes()).as_bytes())
+}
+
+fn is_barred(pki: &NodePki, token: &str) -> bool {
+    pki.read(RETIRED_TOKEN_FILE).is_ok_and(|barred| barred == hash(token.as_bytes()).as_bytes())
+}
+
+/// Gets a certificate and the cluster's CAs. `path` is the token's file.
+async fn join_with_token(
+    config: &AgentConfig,
+    pki: &NodePki,
+    join_state: JoinState,
+    path: &Path,
+    token: &str,
+) -> Result<(), AgentError> {
+    if join_state != JoinState::New && is_barred(pki, token) {
+        let path = path.display();
+        return Err(AgentError::Join(format!(
+            "{path}: the CA of this token was retired: create a new token"
+        )));
+    }
     let ca_hash =
         ca_hash(token).ok_or_else(|| AgentError::Join(format!("{}: {MALFORMED_TOKEN}", path.display())))?;
     let certificate = if pki.has("node.crt") { pki.read("node.crt")? } else { Vec::new() };

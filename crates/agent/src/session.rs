@@ -40,8 +40,8 @@ pub(crate) struct MasterSession {
     pub(crate) cluster_cidr: watch::Sender<String>,
     /// Publishes whether the cluster encrypts the traffic between nodes.
     pub(crate) encrypts_all: watch::Sender<Option<bool>>,
-    /// Publishes the CAs that a master sends.
-    pub(crate) ca_certificate: watch::Sender<String>,
+    /// Publishes the CAs that a master sends, and `None` between sessions.
+    pub(crate) ca_certificate: watch::Sender<Option<String>>,
     pub(crate) stop: CancellationToken,
 }
 
@@ -57,6 +57,7 @@ impl MasterSession {
         let reconnect = async {
             loop {
                 let pause = self.connect_once().await;
+                self.ca_certificate.send_if_modified(|announced| announced.take().is_some());
                 tokio::time::sleep(pause).await;
             }
         };
@@ -116,10 +117,8 @@ impl MasterSession {
                 if !masters.pod_cidr.is_empty() {
                     self.cluster_cidr.send_replace(masters.pod_cidr);
                 }
-                if !masters.ca_certificate.is_empty()
-                    && *self.ca_certificate.borrow() != masters.ca_certificate
-                {
-                    self.ca_certificate.send_replace(masters.ca_certificate);
+                if self.ca_certificate.borrow().as_ref() != Some(&masters.ca_certificate) {
+                    self.ca_certificate.send_replace(Some(masters.ca_certificate));
                 }
             }
             Message::OpenTunnel(open) => {

@@ -91,6 +91,43 @@ pub(crate) fn kubeconfig_expires_at(config: &MasterConfig) -> Option<i64> {
     expires_at(&certificate_der(&file.certificate()).ok()?)
 }
 
+/// What a client needs to act as the admin. The key and the certificates are PEM.
+pub struct AdminCredentials {
+    /// The addresses of the masters.
+    pub servers: Vec<String>,
+    /// The cluster's CAs.
+    pub ca: String,
+    /// The admin's certificate.
+    pub certificate: String,
+    /// Its private key.
+    pub key: String,
+}
+
+/// Gets new credentials from the master of this configuration, which must be running on this host.
+///
+/// # Errors
+/// [`MasterError`]. The message says what to do.
+pub fn request_admin_credentials(
+    config: &MasterConfig,
+) -> BoxFuture<'_, Result<AdminCredentials, MasterError>> {
+    Box::pin(async move {
+        let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
+        let (key, csr) = generate_key_and_csr()?;
+        let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
+        let response = response.map_err(|status| call_error(config, &status))?.into_inner();
+        let ca = match response.ca_certificate {
+            none if none.is_empty() => PkiFiles::open(&config.data_dir)?.read_text(CA_FILE)?,
+            bundle => bundle,
+        };
+        Ok(AdminCredentials {
+            servers: response.client_addresses,
+            ca,
+            certificate: response.certificate,
+            key,
+        })
+    })
+}
+
 /// Writes a new admin kubeconfig with its own key and certificate, and returns its path. The master
 /// of this configuration must be running on this host.
 ///
@@ -101,16 +138,8 @@ pub fn write_kubeconfig<'a>(
     to: Option<&'a Path>,
 ) -> BoxFuture<'a, Result<PathBuf, MasterError>> {
     Box::pin(async move {
-        let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
-        let (key, csr) = generate_key_and_csr()?;
-        let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
-        let response = response.map_err(|status| call_error(config, &status))?.into_inner();
-        let ca = match response.ca_certificate {
-            none if none.is_empty() => PkiFiles::open(&config.data_dir)?.read_text(CA_FILE)?,
-            bundle => bundle,
-        };
-        let text =
-            AdminKubeconfig::new(&response.client_addresses, &ca, &response.certificate, &key).to_string();
+        let AdminCredentials { servers, ca, certificate, key } = request_admin_credentials(config).await?;
+        let text = AdminKubeconfig::new(&servers, &ca, &certificate, &key).to_string();
         let path = to.map_or_else(|| kubeconfig_path(config), Path::to_owned);
         store_kubeconfig(&path, &text)?;
         Ok(path)

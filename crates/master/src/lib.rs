@@ -27,7 +27,7 @@ mod services;
 mod tokens;
 
 pub use admin::key_rotation::{retire_old_ca, rotate_keys};
-pub use admin::write_kubeconfig;
+pub use admin::{AdminCredentials, request_admin_credentials, write_kubeconfig};
 pub use bootstrap::is_member;
 pub use bootstrap::stopped_master::{DataSource, downgrade, read_stopped_master, recover};
 pub use config::MasterConfig;

@@ -48,9 +48,9 @@ pub(crate) struct JoinArgs {
 }
 
 impl JoinArgs {
-    fn name(&self) -> Result<String> {
-        if let Some(name) = &self.name {
-            return Ok(name.clone());
+    fn name(&self, earlier_name: Option<&str>) -> Result<String> {
+        if let Some(name) = self.name.as_deref().or(earlier_name) {
+            return Ok(name.to_owned());
         }
         let host_name = nix::unistd::gethostname()?.to_string_lossy().to_lowercase();
         Ok(host_name.split('.').next().unwrap_or_default().replace('_', "-"))
@@ -70,10 +70,13 @@ impl JoinArgs {
         Ok(if is_host_address { format!("${{{HOST_ADDRESS}}}") } else { address.to_string() })
     }
 
-    /// Adds the name and the addresses to the text of a configuration.
-    fn complete<R: HostRole>(&self, text: &str) -> Result<String> {
-        let named = config_edit::set_key(text, "name", &self.name()?.into());
-        let keys = R::address_keys(&self.address()?, self.masters.clone());
+    /// Adds the name and the addresses to the text of a configuration. A node that joins again keeps its own.
+    fn complete<R: HostRole>(&self, text: &str, earlier_name: Option<&str>) -> Result<String> {
+        let named = config_edit::set_key(text, "name", &self.name(earlier_name)?.into());
+        let mut keys = R::address_keys(&self.address()?, self.masters.clone());
+        if earlier_name.is_some() && self.address.is_none() {
+            keys.retain(|(key, _)| *key != "address");
+        }
         Ok(keys.iter().fold(named, |text, (key, value)| config_edit::set_key(&text, key, value)))
     }
 }
@@ -92,18 +95,20 @@ async fn join<R: HostRole>(args: &JoinArgs, stop: &CancellationToken) -> Result<
     let role = R::NAME;
     let path = args.config.as_deref().unwrap_or(Path::new(R::CONFIG_PATH));
     let original = if path.exists() { ConfigFile::read(path)?.text } else { R::TEMPLATE.to_owned() };
-    let file = ConfigFile { path: path.to_owned(), text: args.complete::<R>(&original)? };
+    let earlier = ConfigFile { path: path.to_owned(), text: original.clone() }.parse(R::PARSER).ok();
+    let earlier_name = earlier.as_ref().and_then(R::earlier_name);
+    let file = ConfigFile { path: path.to_owned(), text: args.complete::<R>(&original, earlier_name)? };
     let config = file.parse(R::PARSER)?;
     ensure!(
-        !config.has_joined()?,
-        "this host is already a {role} of a cluster: to join another one, purge Xebec and install it again"
+        config.may_join(earlier.as_ref(), &args.token).await?,
+        "this host is already a {role} of a cluster that does not refuse it: to join another one, purge Xebec and install it again"
     );
     let token_file = config.token_file().with_context(|| format!("{}: set token_file", path.display()))?;
     write_private(token_file, &args.token)?;
     write_private(path, &file.text)?;
 
     if args.config.is_some() || !R::SERVICE.is_installed() {
-        println!("The {role} joins at its first start: xebec {role} --config {}", path.display());
+        println!("The {role} joins at its next start: xebec {role} --config {}", path.display());
         return Ok(());
     }
     if let Err(error) = start_and_wait(&config, stop).await {
@@ -113,7 +118,7 @@ async fn join<R: HostRole>(args: &JoinArgs, stop: &CancellationToken) -> Result<
         return Err(error);
     }
     R::SERVICE.control("enable")?;
-    println!("This host has joined as {role} {}.", args.name()?);
+    println!("This host has joined as {role} {}.", args.name(earlier_name)?);
     Ok(())
 }
 
@@ -121,7 +126,7 @@ async fn start_and_wait<R: HostRole>(config: &R, stop: &CancellationToken) -> Re
     R::SERVICE.control("restart")?;
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
     while tokio::time::Instant::now() < deadline {
-        if config.has_joined()? {
+        if config.has_joined().await? {
             return Ok(());
         }
         ensure!(!stop.is_cancelled(), "the join was interrupted");

@@ -1,6 +1,7 @@
 //! `xebec up`: a whole cluster in one process, one master and one node.
 
 mod config;
+mod node_token;
 
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -9,21 +10,15 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tokio_util::sync::CancellationToken;
-use xebec_client::Client;
 use xebec_master::MasterError;
-use xebec_rpc::v1;
-use xebec_rpc::v1::cluster_client::ClusterClient;
 
 pub(crate) use self::config::{NODE_FOLDER, UpConfig};
+use self::node_token::NodeTokenSupplier;
 use crate::address_change::follow_host_address;
 use crate::config_file::ConfigFile;
 use crate::private_file::write_private;
 use crate::{host_address, systemd};
 
-/// The lifetime of the node's join token, in seconds.
-const TOKEN_SECONDS: u32 = 600;
-/// How long the master may take to write the kubeconfig, or to answer.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval between two checks of the master's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The file with the current address, for programs that look for the master.
@@ -126,7 +121,8 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     let master_stop = CancellationToken::new();
     let node = async {
         stop.run_until_cancelled(wait_until_member(&master)).await;
-        let outcome = run_node(&kubeconfig, node, stop).await;
+        let tokens = NodeTokenSupplier { master: &master, node: &node, kubeconfig: &kubeconfig };
+        let outcome = run_node(&tokens, stop).await;
         master_stop.cancel();
         outcome
     };
@@ -152,62 +148,22 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     }
 }
 
-async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: CancellationToken) -> Result<()> {
-    let prepared = stop.run_until_cancelled(async {
-        match &node.token_file {
-            Some(path) if xebec_agent::needs_token(&node)? => {
-                create_join_token(kubeconfig, path).await?;
-                crate::node_name::release(&Client::from_kubeconfig(kubeconfig)?, &node.name).await
-            }
-            _ => {
-                wait_until_master_answers(&node).await;
-                Ok(())
-            }
-        }
-    });
-    match prepared.await {
+async fn run_node(tokens: &NodeTokenSupplier<'_>, stop: CancellationToken) -> Result<()> {
+    match stop.run_until_cancelled(tokens.prepare_start()).await {
         Some(prepared) => prepared?,
         None => return Ok(()),
     }
     systemd::notify_ready();
-    Ok(xebec_agent::run(node, stop).await?)
+    tokio::select! {
+        ended = xebec_agent::run(tokens.node.clone(), stop) => Ok(ended?),
+        never = tokens.supply_after_expiry() => match never {},
+    }
 }
 
-/// Waits until the master belongs to a cluster. Until then, the kubeconfig may be that of an earlier cluster.
+/// Waits until the master belongs to a cluster.
 /// There is no timeout: a large restore takes long, and a master that fails ends the process.
 async fn wait_until_member(master: &xebec_master::MasterConfig) {
     while matches!(xebec_master::is_member(master), Ok(false)) {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-/// Lets a user run xctl as soon as the service has started.
-async fn wait_until_master_answers(node: &xebec_agent::AgentConfig) {
-    let ask = async || -> Result<_> { Ok(xebec_agent::client(node)?.discover().await?) };
-    let answered = async {
-        while let Err(error) = ask().await {
-            tracing::debug!(%error, "the master does not answer yet");
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    if tokio::time::timeout(STARTUP_TIMEOUT, answered).await.is_err() {
-        tracing::warn!("no master answers yet; starting the node anyway");
-    }
-}
-
-/// Creates the token with which the node joins.
-async fn create_join_token(kubeconfig: &Path, path: &Path) -> Result<()> {
-    let deadline = tokio::time::Instant::now() + STARTUP_TIMEOUT;
-    while !kubeconfig.exists() {
-        anyhow::ensure!(
-            tokio::time::Instant::now() < deadline,
-            "the master did not come up within {STARTUP_TIMEOUT:?}"
-        );
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    let client = Client::from_kubeconfig(kubeconfig)?;
-    let request = v1::CreateTokenRequest { ttl_seconds: TOKEN_SECONDS, ..Default::default() };
-    let channel = client.channel().await?;
-    let token = ClusterClient::new(channel).create_token(request).await?.into_inner().token;
-    write_private(path, &token)
 }

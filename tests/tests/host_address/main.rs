@@ -31,6 +31,8 @@ fn main() -> ExitCode {
             cluster_waits_for_the_host_to_get_an_address,
             cluster_follows_an_address_change,
             restores::restore_keeps_running_pods,
+            restores::node_and_its_pods_follow_the_restore_of_retired_keys,
+            restores::expired_node_joins_without_the_admins_kubeconfig,
             restores::restore_on_a_new_host_starts_the_pods_again,
             host_commands::overlapping_network_is_refused_before_any_data_exists,
             host_commands::down_leaves_only_the_data,

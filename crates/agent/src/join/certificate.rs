@@ -64,6 +64,11 @@ pub(crate) fn issuer_position(certificate: &[u8], bundle: &[u8]) -> Option<usize
     CertificateDer::pem_slice_iter(bundle).flatten().position(is_issuer)
 }
 
+/// Whether a bundle in PEM has the CA with the hash that a token pins.
+pub(super) fn has_ca(bundle: &[u8], ca_hash: &str) -> bool {
+    CertificateDer::pem_slice_iter(bundle).flatten().any(|ca| xebec_rpc::pinned::hash(&ca) == ca_hash)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -14,14 +14,6 @@ const MASTERS_FILE: &str = "masters";
 /// The file with the [epoch](xebec_rpc::epoch) of the newest cluster that the node has seen, if that was restored.
 const EPOCH_FILE: &str = "epoch";
 
-/// Returns a client with the identity of this node, which must have joined.
-///
-/// # Errors
-/// The certificate cannot be used.
-pub fn client(config: &AgentConfig) -> Result<Client, AgentError> {
-    connect(config, &NodePki::open(&config.data_dir)?)
-}
-
 /// Returns a client with the credentials in `pki`.
 pub(crate) fn connect(config: &AgentConfig, pki: &NodePki) -> Result<Client, AgentError> {
     let client = Client::new(parse_master_addresses(&known_masters(config, pki))?, &pki.credentials()?);

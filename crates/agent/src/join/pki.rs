@@ -10,6 +10,8 @@ use xebec_client::{Credentials, Identity, Trust};
 use super::certificate::{CertificateAction, CertificateValidity};
 use crate::error::AgentError;
 
+pub(super) const PKI_FOLDER: &str = "pki";
+
 /// The `pki` folder, with the node's key and certificates.
 #[derive(Clone)]
 pub(crate) struct NodePki(PathBuf);
@@ -18,7 +20,7 @@ impl NodePki {
     /// Opens the folder and makes the whole data folder private: the volumes in it hold Secrets with modes
     /// that any user could read.
     pub(crate) fn open(data_dir: &Path) -> Result<Self, AgentError> {
-        let path = data_dir.join("pki");
+        let path = data_dir.join(PKI_FOLDER);
         for folder in [data_dir, path.as_path()] {
             xebec_files::create_private_folder(folder).map_err(AgentError::at(folder))?;
         }

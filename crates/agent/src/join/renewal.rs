@@ -1,4 +1,4 @@
-//! Keeps the node's certificate valid while the agent runs.
+//! Keeps the node's certificate valid while the agent runs, and joins again when no master accepts it.
 
 use std::time::Duration;
 
@@ -10,8 +10,9 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
 use super::certificate::{CertificateAction, issuer_position};
-use super::join;
+use super::membership::{NodeMembership, check_membership};
 use super::pki::{NodePki, certificate_error, signing_request};
+use super::{bar_retired_token, join, rejoin};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::error::AgentError;
@@ -20,19 +21,33 @@ use crate::error::AgentError;
 /// while a host is suspended, and masters may be unreachable when a renewal is due.
 const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a node is without a session before it asks whether the masters refuse it, and before it asks again.
+const REJOIN_INTERVAL: Duration = Duration::from_secs(2);
+const REJOIN_ADVICE: &str = "after a restore or a change of the CA, it needs a new token from `xctl token create`: \
+    run `xebec join` with it, or write it into token_file";
 
-/// Checks the certificate at the start and then every hour, so that agents which restart often renew it too. Also does
-/// so when the masters announce other CAs.
+/// Checks the certificate when a session opens and then every hour, so that agents which restart often renew it too.
+/// Also does so when the masters announce other CAs. `announced_ca` is `None` without a session.
 pub(crate) async fn keep_renewed(
     config: AgentConfig,
     client: Client,
     pki: NodePki,
     clock: Clock,
-    mut announced_ca: watch::Receiver<String>,
+    mut announced_ca: watch::Receiver<Option<String>>,
 ) {
     loop {
         let announced = announced_ca.borrow_and_update().clone();
-        let stored = store_ca(&client, &pki, &announced);
+        let Some(announced) = announced else {
+            tokio::select! {
+                () = tokio::time::sleep(REJOIN_INTERVAL) => {}
+                Ok(()) = announced_ca.changed() => continue,
+            }
+            if let Err(error) = rejoin_if_refused(&config, &client, &pki).await {
+                tracing::error!(%error, "this node cannot get into its cluster");
+            }
+            continue;
+        };
+        let stored = store_ca(&config, &client, &pki, &announced);
         let pause = match renew_if_due(&config, &client, &pki, clock.now()).await.and(stored) {
             Ok(()) => CERTIFICATE_CHECK_INTERVAL,
             Err(error) => {
@@ -47,9 +62,31 @@ pub(crate) async fn keep_renewed(
     }
 }
 
+/// Joins with the token in the token file, if the masters refuse the node or the node does not trust them.
+pub(super) async fn rejoin_if_refused(
+    config: &AgentConfig,
+    client: &Client,
+    pki: &NodePki,
+) -> Result<(), AgentError> {
+    let NodeMembership::NeedsToken(refusal) = check_membership(config).await? else { return Ok(()) };
+    let rejoined = rejoin(config, pki).await;
+    rejoined.map_err(|error| AgentError::Certificate(format!("{refusal}; {REJOIN_ADVICE} ({error})")))?;
+    update_client_credentials(client, pki)
+}
+
 /// Trusts these CAs from now on. The pods get them from the file.
-fn store_ca(client: &Client, pki: &NodePki, announced: &str) -> Result<(), AgentError> {
-    if announced.is_empty() || pki.read("ca.crt").is_ok_and(|stored| stored == announced.as_bytes()) {
+pub(super) fn store_ca(
+    config: &AgentConfig,
+    client: &Client,
+    pki: &NodePki,
+    announced: &str,
+) -> Result<(), AgentError> {
+    // Masters of release 0.2.0 announce none.
+    if announced.is_empty() {
+        return Ok(());
+    }
+    bar_retired_token(config, pki, announced)?;
+    if pki.read("ca.crt").is_ok_and(|stored| stored == announced.as_bytes()) {
         return Ok(());
     }
     let credentials = Credentials { trust: Trust::Ca(announced.into()), ..pki.credentials()? };

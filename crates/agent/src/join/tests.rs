@@ -14,7 +14,7 @@ use xebec_client::Client;
 use xebec_rpc::v1::nodes_server::{Nodes, NodesServer};
 
 use super::masters::parse_master_addresses;
-use super::renewal::{renew, renew_if_due};
+use super::renewal::{rejoin_if_refused, renew, renew_if_due, store_ca};
 use super::*;
 
 /// The validity of issued certificates. TLS uses the wall clock, so they must be valid today. They are due
@@ -185,6 +185,20 @@ impl TestNode {
         Client::new(servers, &self.pki.credentials().expect("files")).expect("usable")
     }
 
+    fn write_token(&mut self, id: &str) {
+        let path = self.config.token_file.insert(self.dir.path().join("token"));
+        fs::write(path, format!("xbc1{}.{id}.5678\n", self.fake.authority.hash())).expect("a token");
+    }
+
+    /// Tries as the agent does, until that fails or changes the certificate. A slow answer does neither.
+    async fn rejoin(&self, client: &Client) -> Result<(), String> {
+        let before = self.certificate_der();
+        while self.certificate_der() == before {
+            rejoin_if_refused(&self.config, client, &self.pki).await.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+
     fn certificate_der(&self) -> Vec<u8> {
         der(&self.pki.read("node.crt").expect("a certificate"))
     }
@@ -342,4 +356,31 @@ async fn repeated_join_request_uses_the_same_key() {
         keys.push(node.pki.read("node.key").expect("a key"));
     }
     assert_eq!(keys[0], keys[1]);
+}
+
+#[tokio::test]
+async fn certificate_of_a_ca_that_a_restore_took_back_is_replaced_by_the_token() {
+    let mut node = TestNode::new(false, VALID_YEARS).await;
+    let csr = signing_request(&node.pki.load_or_create_key("node.key").expect("a key")).expect("a request");
+    node.pki.write("node.crt", TestAuthority::new().sign(&csr, VALID_YEARS).as_bytes()).expect("written");
+    let client = node.client();
+    let error = node.rejoin(&client).await.expect_err("no token");
+    assert!(error.contains("run `xebec join` with it, or write it into token_file"), "{error}");
+    node.write_token("new");
+    node.rejoin(&client).await.expect("rejoined");
+    renew(&client, &node.pki).await.expect("the running client is accepted");
+}
+
+#[tokio::test]
+async fn only_a_new_token_leads_back_to_a_retired_ca() {
+    let mut node = TestNode::new(false, VALID_YEARS).await;
+    let client = node.client();
+    node.write_token("old");
+    store_ca(&node.config, &client, &node.pki, &TestAuthority::new().pem).expect("stored");
+    let error = node.rejoin(&client).await.expect_err("the token is barred");
+    assert!(error.contains("the CA of this token was retired"), "{error}");
+    assert!(node.callers().is_empty());
+    node.write_token("new");
+    node.rejoin(&client).await.expect("rejoined");
+    assert_eq!(node.pki.read("ca.crt").expect("a file"), node.fake.authority.pem.as_bytes());
 }

@@ -151,6 +151,7 @@ fn advice_after_rotation(state: &State) -> Vec<String> {
         secrets.filter(|(_, _, entry)| secret_type(&entry.value) == Some(ACCOUNT_TOKEN_SECRET)).count();
     let mut advice = vec![
         "Each master has renewed its admin kubeconfig. Copy it again, and give users new certificates.".to_owned(),
+        "Take a new backup: after the restore of an earlier one, every node needs a join token.".to_owned(),
         "Restart the pods whose programs read their token only once.".to_owned(),
         "The masters still present certificates of the old CA, which running programs trust. Once those have \
          restarted, run `xebec rotate-keys --retire-old-ca`."

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Result;
-use xebec_agent::AgentConfig;
+use xebec_agent::{AgentConfig, NodeMembership, check_membership};
 use xebec_api::ip::join_host_port;
 use xebec_master::MasterConfig;
 use xebec_package::SystemdService;
@@ -27,8 +27,14 @@ pub(super) trait HostRole: Sized {
 
     fn token_file(&self) -> Option<&Path>;
 
-    /// Whether the data folder belongs to a cluster.
-    fn has_joined(&self) -> Result<bool>;
+    /// The host's name in the cluster, if it has joined before and could join again.
+    fn earlier_name(&self) -> Option<&str>;
+
+    /// Whether the host is in no cluster, or needs a token to get back into its own. `earlier` is its configuration so far.
+    async fn may_join(&self, earlier: Option<&Self>, token: &str) -> Result<bool>;
+
+    /// Whether a cluster has accepted the host.
+    async fn has_joined(&self) -> Result<bool>;
 }
 
 impl HostRole for AgentConfig {
@@ -46,8 +52,18 @@ impl HostRole for AgentConfig {
         self.token_file.as_deref()
     }
 
-    fn has_joined(&self) -> Result<bool> {
-        Ok(self.data_dir.exists() && !xebec_agent::needs_token(self)?)
+    fn earlier_name(&self) -> Option<&str> {
+        xebec_agent::has_certificate(self).then_some(self.name.as_str())
+    }
+
+    async fn may_join(&self, earlier: Option<&Self>, token: &str) -> Result<bool> {
+        // Any other cluster refuses the node too, so unknown masters with an unknown CA prove nothing.
+        let asked = if xebec_agent::trusts_token(self, token) { self } else { earlier.unwrap_or(self) };
+        Ok(matches!(check_membership(asked).await?, NodeMembership::NeedsToken(_)))
+    }
+
+    async fn has_joined(&self) -> Result<bool> {
+        Ok(check_membership(self).await? == NodeMembership::Accepted)
     }
 }
 
@@ -70,7 +86,15 @@ impl HostRole for MasterConfig {
         self.token_file.as_deref()
     }
 
-    fn has_joined(&self) -> Result<bool> {
+    fn earlier_name(&self) -> Option<&str> {
+        None
+    }
+
+    async fn may_join(&self, _: Option<&Self>, _: &str) -> Result<bool> {
+        Ok(!self.has_joined().await?)
+    }
+
+    async fn has_joined(&self) -> Result<bool> {
         Ok(xebec_master::is_member(self)?)
     }
 }

@@ -37,6 +37,7 @@ pub(crate) async fn run(args: &RestoreArgs, out: &mut Output) -> Result<()> {
         output::warning("this host's clock is behind the backup: set it before you start the master");
     }
     out.line(format!("restored {objects} objects of {taken_at:.0} into {}", args.data_dir.display()))?;
+    out.line("if the keys were rotated since then, nodes need a new token: see `xctl token create`")?;
     Ok(out
         .line("stop all old masters, then start this one; further masters join it with empty data folders")?)
 }
