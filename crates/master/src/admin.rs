@@ -1,7 +1,7 @@
 //! Kubeconfigs for the cluster's admin, with a client certificate that is valid for one year.
 //!
 //! The master that creates the cluster writes one, and so does every master whose `admin_kubeconfig`
-//! is missing. A master gives its own file a new certificate after a revocation or a rotation, but not as time passes.
+//! is missing. A master gives its own file a new certificate after a revocation or a rotation, and before it expires.
 //! `xebec kubeconfig` writes further ones on the host of any master. It authenticates to the running master with that
 //! master's own files, so it works even after the admin's certificate has expired.
 
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use xebec_apiserver::authentication::certificate_revocation;
-use xebec_apiserver::clock::{Clock as _, SystemClock};
+use xebec_files::text_file;
 use xebec_rpc::raft::v1;
 use xebec_state::State;
 
@@ -23,11 +23,13 @@ use self::local_master::{LocalMaster, call_error};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
-    CA_FILE, CertificatePurpose, ClusterKeys, MasterPort, PkiFiles, certificate_der, expires_at,
-    generate_key_and_csr, pem_certificates, write_private,
+    CA_FILE, CertificateAuthority, CertificatePurpose, ClusterKeys, MasterPort, PkiFiles, certificate_der,
+    expires_at, generate_key_and_csr, pem_certificates, write_private,
 };
 
 const ADMIN_NAME: &str = "xebec-admin";
+/// How long before its expiry the certificate is renewed. xctl warns only later, so a new copy of the file helps.
+const RENEWAL_SECONDS: i64 = 60 * 24 * 3600;
 
 /// The name and groups in the admin's certificate.
 pub(crate) fn certificate_purpose() -> CertificatePurpose {
@@ -53,42 +55,51 @@ pub(crate) fn issue_kubeconfig(
     store_kubeconfig(&kubeconfig_path(config), &text)
 }
 
-/// Gives the admin's kubeconfig these servers and CAs, and a new certificate if its own is revoked or of an old CA. Does
-/// nothing unless a master of this cluster wrote the file.
+/// Gives the admin's kubeconfig these servers and CAs, and a new certificate if its own is revoked, of an old CA or
+/// about to expire. Does nothing unless a master of this cluster wrote the file.
 pub(crate) fn refresh_kubeconfig(
     config: &MasterConfig,
     servers: &[String],
     keys: &ClusterKeys,
     state: &State,
+    now: Timestamp,
 ) -> Result<(), MasterError> {
     let path = kubeconfig_path(config);
-    let old = std::fs::read_to_string(&path).unwrap_or_default();
-    let known = keys.port_bundle(MasterPort::Client);
-    let is_own = |file: &AdminKubeconfig| pem_certificates(&file.ca()).iter().any(|ca| known.contains(ca));
-    let Some(mut file) = AdminKubeconfig::parse(&old).filter(is_own) else { return Ok(()) };
+    let Some(old) = read_kubeconfig(&path, keys) else { return Ok(()) };
+    let mut file = old.clone();
     file.set_cluster(&config.kubeconfig_servers(servers), &keys.client_bundle());
-    if needs_new_certificate(&file.certificate(), keys, state) {
-        let (key, certificate) =
-            keys.published_authority().issue(&certificate_purpose(), SystemClock.now())?;
+    if file.certificate().is_some_and(|pem| needs_new_certificate(&pem, keys, state, now)) {
+        let (key, certificate) = keys.published_authority().issue(&certificate_purpose(), now)?;
         file.set_user(&certificate, &key);
         tracing::info!(path = %path.display(), "giving the admin kubeconfig a new certificate");
     }
-    let new = file.to_string();
-    if new == old { Ok(()) } else { write_private(&path, new.as_bytes()) }
+    if file == old { Ok(()) } else { write_private(&path, file.to_string().as_bytes()) }
 }
 
-fn needs_new_certificate(pem: &str, keys: &ClusterKeys, state: &State) -> bool {
+/// `None` unless the file has a present or a replaced CA of this cluster.
+fn read_kubeconfig(path: &Path, keys: &ClusterKeys) -> Option<AdminKubeconfig> {
+    let text = std::fs::read(path).and_then(text_file::decode).ok()?;
+    let known = pem_certificates(&keys.port_bundle(MasterPort::Client));
+    let is_own_ca = |bundle: &str| pem_certificates(bundle).iter().any(|ca| known.contains(ca));
+    let is_own_admin = |pem: &str| {
+        let mut users =
+            known.iter().filter_map(|ca| CertificateAuthority::load(ca, "").ok()?.user_ignoring_expiry(pem));
+        users.any(|user| user.name == ADMIN_NAME)
+    };
+    AdminKubeconfig::parse(&text, is_own_ca, is_own_admin)
+}
+
+fn needs_new_certificate(pem: &str, keys: &ClusterKeys, state: &State, now: Timestamp) -> bool {
+    let Some(user) = keys.published_authority().user_ignoring_expiry(pem) else { return true };
     let der = certificate_der(pem).unwrap_or_default();
-    xebec_apiserver::authentication::certificate(&der).is_ok_and(|user| {
-        let is_outdated = keys.published_authority().user_ignoring_expiry(pem).is_none();
-        user.name == ADMIN_NAME && (is_outdated || certificate_revocation::check(&der, &user, state).is_err())
-    })
+    expires_at(&der).is_none_or(|end| end - now.as_second() < RENEWAL_SECONDS)
+        || certificate_revocation::check(&der, &user, state).is_err()
 }
 
 /// When the certificate in the admin's kubeconfig expires, in seconds since 1970.
-pub(crate) fn kubeconfig_expires_at(config: &MasterConfig) -> Option<i64> {
-    let file = AdminKubeconfig::parse(&std::fs::read_to_string(kubeconfig_path(config)).ok()?)?;
-    expires_at(&certificate_der(&file.certificate()).ok()?)
+pub(crate) fn kubeconfig_expires_at(config: &MasterConfig, keys: &ClusterKeys) -> Option<i64> {
+    let file = read_kubeconfig(&kubeconfig_path(config), keys)?;
+    expires_at(&certificate_der(&file.certificate()?).ok()?)
 }
 
 /// What a client needs to act as the admin. The key and the certificates are PEM.
@@ -159,6 +170,11 @@ pub(crate) fn store_kubeconfig(path: &Path, text: &str) -> Result<(), MasterErro
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
+    use jiff::SignedDuration;
+    use serde_json::Value;
+    use xebec_apiserver::clock::{Clock as _, SystemClock};
+    use xebec_schema::text_format::yaml;
+
     use super::*;
     use crate::config::founder_config;
 
@@ -170,7 +186,8 @@ mod tests {
         let [own, other] = ["own", "other"].map(|id| ClusterKeys::create(id, now).expect("keys"));
         for (writer, expected) in [(&own, "https://new:1"), (&other, "https://old:1")] {
             issue_kubeconfig(&config, &["old:1".to_owned()], writer, now).expect("written");
-            refresh_kubeconfig(&config, &["new:1".to_owned()], &own, &State::default()).expect("no error");
+            refresh_kubeconfig(&config, &["new:1".to_owned()], &own, &State::default(), now)
+                .expect("no error");
             let text = std::fs::read_to_string(kubeconfig_path(&config)).expect("a file");
             assert!(text.contains(expected), "{expected}");
         }
@@ -183,5 +200,35 @@ mod tests {
         store_kubeconfig(&path, "apiVersion: v1\n").expect("written");
         assert_eq!(std::fs::read_to_string(&path).expect("a file"), "apiVersion: v1\n");
         assert_eq!(std::fs::metadata(&path).expect("a file").permissions().mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn kubeconfig_that_kubectl_has_merged_is_renewed_before_and_after_its_expiry() {
+        let root = tempfile::tempdir().expect("temporary folder");
+        let issued = SystemClock.now();
+        let config = founder_config(root.path(), "");
+        let path = kubeconfig_path(&config);
+        let servers = ["m1:1".to_owned()];
+        let read = || -> Value {
+            yaml::deserialize(&std::fs::read_to_string(&path).expect("a file")).expect("YAML")
+        };
+        let [own, other] = ["own", "other"].map(|id| ClusterKeys::create(id, issued).expect("keys"));
+        let [ours, mut merged] = [&own, &other].map(|keys| {
+            issue_kubeconfig(&config, &servers, keys, issued).expect("written");
+            read()
+        });
+        for list in ["clusters", "users"] {
+            merged[list].as_array_mut().expect("a list").push(ours[list][0].clone());
+        }
+        for (age_days, days_left) in [(300, 65), (310, 365), (400, 365)] {
+            store_kubeconfig(&path, &yaml::to_string(&merged)).expect("written");
+            let now = issued + SignedDuration::from_hours(24 * age_days);
+            refresh_kubeconfig(&config, &servers, &own, &State::default(), now).expect("no error");
+            let end = kubeconfig_expires_at(&config, &own).expect("a certificate");
+            assert_eq!(end / 86_400 - now.as_second() / 86_400, days_left);
+            let mut rest = read();
+            rest["users"][1] = ours["users"][0].clone();
+            assert_eq!(rest, merged);
+        }
     }
 }

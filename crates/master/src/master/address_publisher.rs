@@ -10,10 +10,13 @@ use crate::{admin, bootstrap};
 
 /// How often to check whether the masters' addresses have changed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often to check the expiry of the admin's certificate, in wall-clock time.
+const EXPIRY_CHECK_SECONDS: i64 = 3600;
 /// How long the cluster usually takes at most to record this master's new address.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Publishes every change of the masters' addresses and of the CAs, and replaces a certificate that was revoked.
+/// Publishes every change of the masters' addresses and of the CAs, and replaces a certificate that was revoked
+/// or expires soon.
 pub(super) async fn publish_changes(shared: Arc<MasterContext>) {
     let mut published = None;
     let mut key_changes = shared.keys.subscribe();
@@ -23,6 +26,7 @@ pub(super) async fn publish_changes(shared: Arc<MasterContext>) {
             shared.master_addresses(),
             shared.describe_cluster(),
             shared.node.state().changed_at(REVOCATIONS),
+            shared.now().as_second() / EXPIRY_CHECK_SECONDS,
         );
         if published.as_ref() != Some(&current) {
             refresh_kubeconfig(&shared, &current.0);
@@ -55,9 +59,13 @@ pub(super) async fn warn_if_unrecorded(shared: Arc<MasterContext>) {
 
 /// Updates the admin's kubeconfig, if a master of this cluster wrote it.
 fn refresh_kubeconfig(shared: &MasterContext, addresses: &[String]) {
-    if let Err(error) =
-        admin::refresh_kubeconfig(&shared.config, addresses, &shared.keys(), &shared.node.state())
-    {
+    if let Err(error) = admin::refresh_kubeconfig(
+        &shared.config,
+        addresses,
+        &shared.keys(),
+        &shared.node.state(),
+        shared.now(),
+    ) {
         tracing::warn!(%error, "failed to update the admin kubeconfig");
     }
 }

@@ -99,7 +99,7 @@ fn encode_certificate_ends(master: &MasterContext, encoder: &mut DescriptorEncod
         ("server-ca", expires_at(keys.server_authority().der())),
         ("client-port", client_port),
         ("peer-port", peer_port),
-        ("admin-kubeconfig", kubeconfig_expires_at(&master.config)),
+        ("admin-kubeconfig", kubeconfig_expires_at(&master.config, &keys)),
     ] {
         let Some(end) = end else { continue };
         ConstGauge::new(end).encode(family.encode_family(&[("certificate", certificate)])?)?;

@@ -24,7 +24,7 @@ const CA_DAYS: i64 = 3650;
 const MASTER_DAYS: i64 = 7;
 /// Agents and other clients renew in time, or join again with a token.
 const CLIENT_DAYS: i64 = 30;
-/// Nothing renews an admin's certificate.
+/// Nothing renews the copies of an admin's kubeconfig.
 const ADMIN_DAYS: i64 = 365;
 /// The tolerated difference between clocks.
 pub(super) const SKEW_SECONDS: i64 = 300;
