@@ -27,7 +27,7 @@ use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
     CA_FILE, ClusterKeys, MasterPort, PEER_CA_FILE, PkiFiles, PortTls, SealingKey, certificate_der,
-    create_private_folder, generate_key_and_csr, pem_certificates,
+    check_clock, create_private_folder, generate_key_and_csr, pem_certificates,
 };
 use crate::tokens::JoinToken;
 
@@ -68,6 +68,10 @@ pub(crate) async fn prepare_membership(
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
     let dir = &config.data_dir;
+    // A member starts anyway, and renews its certificates when the clock is set.
+    if matches!(is_member(config), Ok(false)) {
+        check_clock(now)?;
+    }
     create_private_folder(dir)?;
     let files = PkiFiles::open(dir)?;
     restore::found_cluster(config, encryption, &files, now).await?;

@@ -16,7 +16,7 @@ use xebec_state::{Operation, State, TransactionReply, json_scan};
 
 use super::cluster::api_error;
 use crate::master::MasterContext;
-use crate::pki::{ClusterKeys, KeyGeneration, KeyRotation, RotationStep, SealingKey};
+use crate::pki::{ClusterKeys, KeyGeneration, KeyRotation, RotationStep, SealingKey, check_clock};
 use crate::tokens;
 
 /// How long all masters may take to agree on the feature level.
@@ -48,6 +48,7 @@ impl MasterContext {
                 "these nodes run an earlier release, and their pods would lose access for up to an hour";
             refuse_if_any(&state, "nodes", is_earlier, why, "upgrade them").await?;
         }
+        check_clock(self.now()).map_err(conflict)?;
         self.finish_upgrade().await?;
         let name = uuid::Uuid::new_v4().to_string();
         let now = self.now();
