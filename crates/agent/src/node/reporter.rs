@@ -16,6 +16,7 @@ use xebec_files::boot_id;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
+use xebec_package::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
 
 use super::RUNTIME_HANDLER;
 use super::addresses::{find_secondary, internal_ips};
@@ -179,6 +180,7 @@ impl NodeReporter {
 
     fn annotations(&self) -> Value {
         json!({
+            ABILITIES_ANNOTATION: abilities::declaration(),
             ROUTING_ANNOTATION: self.routing.as_str(),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
         })
@@ -221,13 +223,12 @@ impl NodeReporter {
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
         let release = read("/etc/os-release");
         let pretty = release.lines().find_map(|line| line.strip_prefix("PRETTY_NAME="));
-        let version = env!("CARGO_PKG_VERSION");
         json!({
             "architecture": xebec_api::release::ARCHITECTURE, "operatingSystem": "linux",
             "bootID": boot_id(), "machineID": self.name, "systemUUID": self.name,
             "kernelVersion": read("/proc/sys/kernel/osrelease"),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),
-            "containerRuntimeVersion": format!("xebec://{version}"),
+            "containerRuntimeVersion": RUNTIME_VERSION,
             "kubeletVersion": xebec_api::release::version(), "kubeProxyVersion": "",
         })
     }

@@ -10,6 +10,7 @@ use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
 use xebec_model::well_known::ACCOUNT_TOKEN_SECRET;
 use xebec_model::{container_status, node, pod, secret};
+use xebec_package::abilities::{self, ABILITIES_ANNOTATION, KEY_ROTATION};
 use xebec_raft::FeatureLevel;
 use xebec_rpc::raft::v1::RotationStatus;
 use xebec_state::{Operation, State, TransactionReply, json_scan};
@@ -21,8 +22,6 @@ use crate::tokens;
 
 /// How long all masters may take to agree on the feature level.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-/// The ends of the versions whose agents renew nothing when the keys change.
-const EARLIER_AGENTS: [&str; 2] = ["+xebec.0.1.0", "+xebec.0.2.0"];
 /// How many nodes or pods a refusal names.
 const NAMED_OBJECTS: usize = 5;
 
@@ -40,13 +39,9 @@ impl MasterContext {
             return Ok(());
         }
         if !force {
-            let is_earlier = |node: &Object| {
-                let version = node::status::node_info::KUBELET_VERSION.get(node);
-                EARLIER_AGENTS.iter().any(|end| version.ends_with(end))
-            };
             let why =
                 "these nodes run an earlier release, and their pods would lose access for up to an hour";
-            refuse_if_any(&state, "nodes", is_earlier, why, "upgrade them").await?;
+            refuse_if_any(&state, "nodes", cannot_follow_rotation, why, "upgrade them").await?;
         }
         check_clock(self.now()).map_err(conflict)?;
         self.finish_upgrade().await?;
@@ -107,6 +102,11 @@ impl MasterContext {
             TransactionReply::Refused(_) => Err(is_rotating()),
         }
     }
+}
+
+fn cannot_follow_rotation(node: &Object) -> bool {
+    let version = node::status::node_info::CONTAINER_RUNTIME_VERSION.get(node);
+    abilities::agent_lacks(KEY_ROTATION, version, node.annotation(ABILITIES_ANNOTATION).unwrap_or_default())
 }
 
 /// Most programs read `ca.crt` once. Xebec's own read it for each connection.
@@ -192,5 +192,26 @@ mod tests {
         assert!(check(sidecar.clone(), "2026-01-03T00:00:00Z"));
         assert!(!check(sidecar, "2026-01-01T00:00:00Z"));
         assert!(!check(json!([]), "2026-01-03T00:00:00Z"));
+    }
+
+    #[test]
+    fn only_agents_with_the_ability_allow_a_rotation() {
+        let own = abilities::declaration();
+        for (case, version, declaration, is_refused) in [
+            ("release 0.1.0", "xebec://0.1.0", "", true),
+            ("release 0.2.0", "xebec://0.2.0-dev", "", true),
+            ("release 0.3.0", "xebec://0.3.0-dev", "", false),
+            ("this release", abilities::RUNTIME_VERSION, own.as_str(), false),
+            ("back on 0.2.0", "xebec://0.2.0-dev", own.as_str(), true),
+            ("an unknown name", "xebec://nightly", "", true),
+            ("other abilities", "xebec://9.0.0", "xebec://9.0.0 sailing", true),
+            ("no agent yet", "", "", false),
+        ] {
+            let node = json!({
+                "metadata": {"annotations": {ABILITIES_ANNOTATION: declaration}},
+                "status": {"nodeInfo": {"containerRuntimeVersion": version}},
+            });
+            assert_eq!(cannot_follow_rotation(&Object::from_typed(&node)), is_refused, "{case}");
+        }
     }
 }

@@ -25,6 +25,8 @@ fn has_other_release(view: &dyn ClusterView) -> bool {
     let own = xebec_api::release::version();
     view.scan(NODES, None).filter(node_health::is_ready).any(|node| {
         let version = node::status::node_info::KUBELET_VERSION.get(&node);
-        version.contains("xebec") && version != own
+        // Release 0.1.0 names itself only as the runtime.
+        let runtime = node::status::node_info::CONTAINER_RUNTIME_VERSION.get(&node);
+        (version.contains("xebec") || runtime.starts_with("xebec://")) && version != own
     })
 }
