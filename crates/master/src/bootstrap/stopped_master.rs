@@ -82,13 +82,10 @@ async fn read_content(
 ) -> Result<(BackupContent, ClusterKeys), MasterError> {
     let dir = &config.data_dir;
     let name = &config.name;
-    let (mut identity, cipher) = open_folder(config).await?;
+    let (identity, cipher) = open_folder(config).await?;
     let StoppedState { state, history } = match source {
         DataSource::StateOnly => xebec_raft::read_state_without_log(dir, name, &cipher)?,
-        DataSource::StateAndLog => {
-            xebec_raft::upgrade_folder(dir, name, &cipher, &mut identity)?;
-            xebec_raft::read_stopped_state(dir, name, &cipher)?
-        }
+        DataSource::StateAndLog => xebec_raft::read_stopped_state(dir, name, &cipher, &identity)?,
     };
     let sealing_key = PkiFiles::open(dir)?.read_sealing_key()?;
     let keys = ClusterKeys::load(&state, &sealing_key).map_err(|error| damaged_sealing_key(config, error))?;

@@ -21,6 +21,7 @@ use crate::node::stopped_state::state_after_log;
 use crate::node::stores::OpenStores;
 use crate::settings::RaftSettings;
 use crate::state::database::StateDatabase;
+use crate::state::store::AppliedState;
 use crate::types::LogId;
 
 /// Gives the folder of master `name` the current format, unless it has it. `cipher` is the folder's present one.
@@ -36,21 +37,10 @@ pub fn upgrade_folder(
     if identity.format >= identity::WAL_FORMAT {
         return Ok(());
     }
-    let damaged = |cause| StartError::from_database_error(dir, name, cause);
-    let [log_dir, state_dir] = generation::folders(dir, cipher);
-    check_files_accessible(&log_dir)?;
-    check_files_accessible(&state_dir)?;
-    if !derived_files::has_records(&log_dir) {
-        return Err(StartError::LostLog { dir: dir.to_owned(), name: name.to_owned() });
-    }
+    let [log_dir, _] = generation::folders(dir, cipher);
     // Its lock keeps other processes out until the end.
-    let old = catch_sled_panic(&log_dir, || SledLog::open(&log_dir, cipher.clone())).map_err(damaged)?;
-    let (_, loaded) = catch_sled_panic(&state_dir, || {
-        StateDatabase::open(&state_dir, cipher.clone(), RaftSettings::SHIPPED)
-    })
-    .map_err(damaged)?;
-    old.positions.check_against_state(loaded.applied.last, loaded.durable_position).map_err(damaged)?;
-    let positions = without_applied(old.positions, loaded.applied.last);
+    let (old, applied) = open_earlier_format(dir, name, cipher)?;
+    let positions = without_applied(old.positions, applied.last);
     write_log(&log_dir, segments::is_log_file, || {
         WriteAheadLog::open(&log_dir, cipher.clone())?.import(positions, |indexes| old.read(indexes))?;
         check_copy(WriteAheadLog::open(&log_dir, cipher.clone())?.positions(), positions)
@@ -61,6 +51,28 @@ pub fn upgrade_folder(
     );
     // The next start of Raft deletes the old log.
     Ok(())
+}
+
+/// Opens the log and reads the state of a folder in the format of release 0.2.0, which it keeps.
+pub(crate) fn open_earlier_format(
+    dir: &Path,
+    name: &str,
+    cipher: &RecordCipher,
+) -> Result<(SledLog, AppliedState), StartError> {
+    let damaged = |cause| StartError::from_database_error(dir, name, cause);
+    let [log_dir, state_dir] = generation::folders(dir, cipher);
+    check_files_accessible(&log_dir)?;
+    check_files_accessible(&state_dir)?;
+    if !derived_files::has_records(&log_dir) {
+        return Err(StartError::LostLog { dir: dir.to_owned(), name: name.to_owned() });
+    }
+    let log = catch_sled_panic(&log_dir, || SledLog::open(&log_dir, cipher.clone())).map_err(damaged)?;
+    let (_, loaded) = catch_sled_panic(&state_dir, || {
+        StateDatabase::open(&state_dir, cipher.clone(), RaftSettings::SHIPPED)
+    })
+    .map_err(damaged)?;
+    log.positions.check_against_state(loaded.applied.last, loaded.durable_position).map_err(damaged)?;
+    Ok((log, loaded.applied))
 }
 
 /// Gives the folder of a stopped master the format of release 0.2.0, unless it has it.

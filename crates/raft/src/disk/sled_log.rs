@@ -31,8 +31,8 @@ const COMMITTED: &[u8] = b"mcommitted";
 const TRUNCATIONS: &[u8] = b"mtruncations";
 
 /// A verified log.
-pub(super) struct SledLog {
-    pub(super) positions: LogPositions,
+pub(crate) struct SledLog {
+    pub(crate) positions: LogPositions,
     tree: SledTree,
     cipher: RecordCipher,
 }
@@ -55,7 +55,7 @@ impl SledLog {
     }
 
     /// The first entries of a range, up to about [`BATCH_BYTES`].
-    pub(super) fn read(&self, indexes: Range<u64>) -> Result<Vec<Entry>, DatabaseError> {
+    pub(crate) fn read(&self, indexes: Range<u64>) -> Result<Vec<Entry>, DatabaseError> {
         read_entries(&self.tree, &self.cipher, indexes.start, indexes.end)
     }
 }

@@ -1,6 +1,7 @@
 //! Reads the newest state from the folder of a stopped master, without Raft and without other masters.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use futures::future::BoxFuture;
@@ -9,14 +10,19 @@ use xebec_history::{AppliedChange, HistoryRecord};
 use xebec_state::{State, Transaction, TransactionReply};
 
 use crate::disk::database::{DatabaseError, catch_sled_panic, lock_folder};
+use crate::disk::identity::{Identity, WAL_FORMAT};
+use crate::disk::migration::open_earlier_format;
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::{derived_files, generation, rebuild};
 use crate::encryption::load_cipher;
 use crate::history::store::HistoryStore;
+use crate::log::positions::LogPositions;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
 use crate::settings::RaftSettings;
 use crate::state::database::StateDatabase;
+use crate::state::store::AppliedState;
+use crate::types::Entry;
 
 /// What the folder of a stopped master holds.
 pub struct StoppedState {
@@ -27,11 +33,23 @@ pub struct StoppedState {
 }
 
 /// The state after every entry of the log. Nobody can tell which of the last ones were committed. So it has them
-/// all: a client that got no answer to a write must expect that it took effect.
+/// all: a client that got no answer to a write must expect that it took effect. The folder keeps its format.
 ///
 /// # Errors
 /// [`StartError`], as for a start of master `name`.
-pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<StoppedState, StartError> {
+pub fn read_stopped_state(
+    dir: &Path,
+    name: &str,
+    cipher: &RecordCipher,
+    identity: &Identity,
+) -> Result<StoppedState, StartError> {
+    if identity.format < WAL_FORMAT {
+        let (log, applied) = open_earlier_format(dir, name, cipher)?;
+        let replayed = replay(&applied, log.positions, |indexes| log.read(indexes));
+        let state = replayed.map_err(|cause| StartError::from_database_error(dir, name, cause))?.state;
+        // That format has no history.
+        return Ok(StoppedState { state, history: Vec::new() });
+    }
     let stores = OpenStores::open_whole(dir, name, cipher)?;
     let StoppedState { state, history } = state_after_log(&stores, dir, name)?;
     let history = stores.store.history.export(stores.applied.state.revision()).chain(history).collect();
@@ -45,22 +63,27 @@ pub(crate) fn state_after_log(
     name: &str,
 ) -> Result<StoppedState, StartError> {
     let OpenStores { log, applied, .. } = stores;
-    let damaged = |cause| StartError::from_database_error(dir, name, cause);
+    replay(applied, log.positions(), |indexes| log.read(indexes))
+        .map_err(|cause| StartError::from_database_error(dir, name, cause))
+}
+
+/// `read` returns the first entries of a range of the log.
+fn replay(
+    applied: &AppliedState,
+    log: LogPositions,
+    read: impl Fn(Range<u64>) -> Result<Vec<Entry>, DatabaseError>,
+) -> Result<StoppedState, DatabaseError> {
     let mut state = applied.state.clone();
-    let mut rest = log.positions().indexes();
+    let mut rest = log.indexes();
     // After an interrupted snapshot the log ends before the state, or has entries that the snapshot replaced.
-    rest.start = if applied.last < log.positions().last {
-        applied.last.map_or(0, |last| last.index + 1)
-    } else {
-        rest.end
-    };
+    rest.start =
+        if applied.last < log.last { applied.last.map_or(0, |last| last.index + 1) } else { rest.end };
     let mut history = Vec::new();
-    while let entries @ [.., last] = &log.read(rest.clone()).map_err(damaged)?[..] {
+    while let entries @ [.., last] = &read(rest.clone())?[..] {
         for entry in entries {
             let EntryPayload::Normal(command) = &entry.payload else { continue };
-            let invalid = |why: String| {
-                damaged(DatabaseError::Missing { what: format!("entry {}: {why}", entry.log_id.index) })
-            };
+            let invalid =
+                |why: String| DatabaseError::Missing { what: format!("entry {}: {why}", entry.log_id.index) };
             let transaction =
                 Transaction::decode(command.0.clone()).map_err(|error| invalid(error.to_string()))?;
             let change = AppliedChange::new(&state, &transaction);

@@ -32,7 +32,8 @@ fn downgrade(dir: &Path) {
 }
 
 fn assert_has_last_write(dir: &Path) {
-    let state = crate::read_stopped_state(dir, "m1", &RecordCipher::default()).expect("opens").state;
+    let state =
+        crate::read_stopped_state(dir, "m1", &RecordCipher::default(), &identity(dir)).expect("opens").state;
     assert!(state.get(&Key::new("configmaps", "harbour", "last")).is_some());
 }
 
@@ -46,6 +47,8 @@ fn released_folder_goes_forth_and_back() {
     let layout =
         || (identity(dir).format, dir.join("log/db").exists(), segments::has_segments(&dir.join("log")));
     for _ in 0..2 {
+        assert_has_last_write(dir);
+        assert_eq!(layout(), (1, true, false), "reading converts nothing");
         upgrade(dir).expect("converted");
         generation::remove_others(dir, &RecordCipher::default()).expect("removed");
         assert_eq!(layout(), (3, false, true));
