@@ -3,6 +3,8 @@
 //! The state has the CA and the ServiceAccount key, and the head has the key that unseals them. Nothing of
 //! Raft is in an archive, so it fits a cluster of any size. The records of the history are attachments of the snapshot.
 
+use std::collections::VecDeque;
+
 use bytes::{Bytes, BytesMut};
 use prost::Message;
 use xebec_history::HistoryRecord;
@@ -25,6 +27,17 @@ pub struct BackupContent {
     pub state: State,
     /// The history of changes.
     pub history: Vec<HistoryRecord>,
+}
+
+/// An archive that was read to its end. Its history may have gigabytes, so it is verified and left in the file.
+pub struct VerifiedArchive {
+    /// When the backup was taken, in microseconds since 1970.
+    pub taken_at_us: i64,
+    /// The key that encrypts the cluster's keys in the state.
+    pub sealing_key: Vec<u8>,
+    /// All objects.
+    pub state: State,
+    pub(crate) history_records: usize,
 }
 
 #[derive(Message)]
@@ -68,11 +81,19 @@ impl BackupContent {
         });
         chunks.flat_map(split_chunk)
     }
+}
 
-    /// Decodes and verifies an archive. The first chunk must hold the whole head.
-    pub(crate) fn decode(
-        mut chunks: impl Iterator<Item = Result<Vec<u8>, BackupError>>,
-    ) -> Result<Self, BackupError> {
+/// Decodes an archive, and yields the records of its history as they arrive.
+pub(crate) struct ArchiveReader<C> {
+    head: ArchiveHead,
+    chunks: C,
+    snapshot: SnapshotReader,
+    records: VecDeque<Bytes>,
+}
+
+impl<C: Iterator<Item = Result<Vec<u8>, BackupError>>> ArchiveReader<C> {
+    /// The first chunk must hold the whole head.
+    pub(crate) fn new(mut chunks: C) -> Result<Self, BackupError> {
         let first = chunks.next().transpose()?.unwrap_or_default();
         let (head, rest) = split_head(&first).ok_or_else(|| BackupError::Damaged("invalid head".into()))?;
         if head.format > FORMAT {
@@ -80,17 +101,29 @@ impl BackupContent {
         }
         let mut snapshot = SnapshotReader::default();
         snapshot.add(rest)?;
-        for chunk in chunks {
-            snapshot.add(&chunk?)?;
+        Ok(Self { head, chunks, snapshot, records: VecDeque::new() })
+    }
+
+    pub(crate) fn next_record(&mut self) -> Result<Option<HistoryRecord>, BackupError> {
+        loop {
+            self.records.extend(self.snapshot.attachments.drain(..));
+            if let Some(record) = self.records.pop_front() {
+                return HistoryRecord::decode(record)
+                    .map(Some)
+                    .map_err(|error| BackupError::Damaged(error.to_string()));
+            }
+            let Some(chunk) = self.chunks.next() else { return Ok(None) };
+            self.snapshot.add(&chunk?)?;
         }
-        let history: Result<_, _> = snapshot.attachments.drain(..).map(HistoryRecord::decode).collect();
-        let history = history.map_err(|error| BackupError::Damaged(error.to_string()))?;
-        Ok(Self {
-            taken_at_us: head.taken_at_us,
-            sealing_key: head.sealing_key,
-            state: snapshot.finish()?,
-            history,
-        })
+    }
+
+    pub(crate) fn verify(mut self) -> Result<VerifiedArchive, BackupError> {
+        let mut history_records = 0;
+        while self.next_record()?.is_some() {
+            history_records += 1;
+        }
+        let ArchiveHead { taken_at_us, sealing_key, .. } = self.head;
+        Ok(VerifiedArchive { taken_at_us, sealing_key, state: self.snapshot.finish()?, history_records })
     }
 }
 
@@ -124,10 +157,17 @@ pub(crate) mod tests {
         archive.encode().flatten().collect()
     }
 
+    pub(crate) fn encoded_again(archive: VerifiedArchive) -> Vec<u8> {
+        let VerifiedArchive { taken_at_us, sealing_key, state, .. } = archive;
+        encoded(BackupContent { taken_at_us, sealing_key, state, history: Vec::new() })
+    }
+
     #[test]
     fn large_objects_travel_in_bounded_chunks() {
         let chunks = archive(3 * CHUNK_BYTES).encode().inspect(|chunk| assert!(chunk.len() <= CHUNK_BYTES));
-        let decoded = BackupContent::decode(chunks.map(|chunk| Ok(chunk.to_vec()))).expect("valid");
+        let decoded = ArchiveReader::new(chunks.map(|chunk| Ok(chunk.to_vec())))
+            .and_then(ArchiveReader::verify)
+            .expect("valid");
         assert_eq!(decoded.state.hash(), archive(3 * CHUNK_BYTES).state.hash());
         assert_eq!((decoded.taken_at_us, decoded.sealing_key), (7, vec![9; 32]));
     }
@@ -139,7 +179,9 @@ pub(crate) mod tests {
 
     #[test]
     fn cut_and_newer_archives_are_refused() {
-        let decode = |bytes: &[u8]| BackupContent::decode(std::iter::once(Ok(bytes.to_vec())));
+        let decode = |bytes: &[u8]| {
+            ArchiveReader::new(std::iter::once(Ok(bytes.to_vec()))).and_then(ArchiveReader::verify)
+        };
         let mut bytes = encoded(archive(5));
         for length in 0..bytes.len() {
             assert!(matches!(decode(&bytes[..length]), Err(BackupError::Damaged(_))), "{length}");

@@ -15,7 +15,7 @@ use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 use self::segment_cipher::{SALT_BYTES, SegmentCipher, TAG_BYTES};
-use crate::archive::BackupContent;
+use crate::archive::{ArchiveReader, VerifiedArchive};
 use crate::error::BackupError;
 
 const MAGIC: [u8; 8] = *b"XEBECBAK";
@@ -30,7 +30,7 @@ pub fn is_backup(mut file: impl Read) -> bool {
     read_array(&mut file).is_ok_and(|magic| magic == MAGIC)
 }
 
-/// Writes a backup file from the chunks of an encoded [`BackupContent`], in constant memory.
+/// Writes a backup file from the chunks of an encoded [`BackupContent`](crate::BackupContent), in constant memory.
 pub struct BackupWriter<W> {
     file: W,
     cipher: SegmentCipher,
@@ -107,7 +107,8 @@ impl<W: Write> BackupWriter<W> {
 
 /// A backup file that is intact and has a known format.
 pub struct BackupFile<R> {
-    segments: io::Take<R>,
+    file: R,
+    encrypted_bytes: u64,
     salt: [u8; SALT_BYTES],
 }
 
@@ -129,17 +130,30 @@ impl<R: Read + Seek> BackupFile<R> {
             return Err(BackupError::Newer);
         }
         let salt = read_array(&mut file)?;
-        Ok(Self { segments: file.take(hashed_bytes - HEADER_BYTES as u64), salt })
+        Ok(Self { file, encrypted_bytes: hashed_bytes - HEADER_BYTES as u64, salt })
     }
 
-    /// Decrypts the archive into memory, and verifies it.
+    /// Decrypts the archive, and verifies it.
     ///
     /// # Errors
     /// If the passphrase is wrong, or the content is forged or newer.
-    pub fn decrypt(self, passphrase: &[u8]) -> Result<BackupContent, BackupError> {
+    pub fn decrypt(&mut self, passphrase: &[u8]) -> Result<VerifiedArchive, BackupError> {
+        ArchiveReader::new(self.decrypt_chunks(passphrase)?)?.verify()
+    }
+
+    /// Decrypts the archive lazily, from its start. Each chunk is authenticated.
+    ///
+    /// # Errors
+    /// If the file is unreadable.
+    pub fn decrypt_chunks(
+        &mut self,
+        passphrase: &[u8],
+    ) -> Result<impl Iterator<Item = Result<Vec<u8>, BackupError>>, BackupError> {
         let mut cipher = SegmentCipher::new(passphrase, &self.salt)?;
-        let mut segments = read_chunks(self.segments, SEGMENT_BYTES + TAG_BYTES).peekable();
-        BackupContent::decode(std::iter::from_fn(|| {
+        self.file.seek(SeekFrom::Start(HEADER_BYTES as u64))?;
+        let encrypted = self.file.by_ref().take(self.encrypted_bytes);
+        let mut segments = read_chunks(encrypted, SEGMENT_BYTES + TAG_BYTES).peekable();
+        Ok(std::iter::from_fn(move || {
             let segment = segments.next()?;
             Some(segment.and_then(|segment| cipher.open(segment, segments.peek().is_none())))
         }))

@@ -12,6 +12,6 @@ mod encryption;
 mod error;
 pub mod staging;
 
-pub use archive::BackupContent;
+pub use archive::{BackupContent, VerifiedArchive};
 pub use encryption::{BackupFile, BackupWriter, WrittenBackup, is_backup};
 pub use error::BackupError;

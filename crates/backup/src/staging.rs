@@ -5,12 +5,13 @@
 //! replaces it, and a master refuses it instead of founding an empty cluster.
 
 use std::fs::{self, DirEntry, File, TryLockError};
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::path::Path;
 
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, if_found, sync_folder};
+use xebec_history::HistoryRecord;
 
-use crate::archive::{BackupContent, CHUNK_BYTES};
+use crate::archive::{ArchiveReader, BackupContent, CHUNK_BYTES, VerifiedArchive};
 use crate::encryption::read_chunks;
 use crate::error::BackupError;
 
@@ -37,11 +38,14 @@ fn holds_data(entry: &DirEntry) -> bool {
     !is_empty_folder && entry.file_name() != PARTIAL_FILE && entry.file_name() != "lost+found"
 }
 
-/// Puts an archive into an unused data folder, atomically and durably. Creates the folder.
+/// Puts the chunks of an archive into an unused data folder, atomically and durably. Creates the folder.
 ///
 /// # Errors
 /// If the folder is in use or cannot be written.
-pub fn store(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError> {
+pub fn store(
+    data_dir: &Path,
+    chunks: impl Iterator<Item = Result<impl AsRef<[u8]>, BackupError>>,
+) -> Result<(), BackupError> {
     create_folder(data_dir)?;
     let folder = File::open(data_dir)?;
     folder.try_lock().map_err(|error| match error {
@@ -49,7 +53,7 @@ pub fn store(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError>
         TryLockError::Error(error) => error.into(),
     })?;
     check_unused(data_dir)?;
-    store_beside_data(data_dir, archive)
+    write_archive(data_dir, chunks)
 }
 
 /// Like [`store`], in a folder with data. A master that still has its identity discards the archive.
@@ -57,9 +61,18 @@ pub fn store(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError>
 /// # Errors
 /// If the folder cannot be written.
 pub fn store_beside_data(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError> {
+    write_archive(data_dir, archive.encode().map(Ok))
+}
+
+fn write_archive(
+    data_dir: &Path,
+    chunks: impl Iterator<Item = Result<impl AsRef<[u8]>, BackupError>>,
+) -> Result<(), BackupError> {
     let mut file =
         AtomicFile::create_at(&data_dir.join(STAGED_FILE), data_dir.join(PARTIAL_FILE), PRIVATE_MODE)?;
-    archive.encode().try_for_each(|chunk| file.write_all(&chunk))?;
+    for chunk in chunks {
+        file.write_all(chunk?.as_ref())?;
+    }
     file.commit()?;
     // The user may have made the folder a moment ago.
     Ok(sync_folder(&data_dir.join(".."))?)
@@ -75,12 +88,25 @@ pub fn is_staged(data_dir: &Path) -> bool {
 ///
 /// # Errors
 /// [`BackupError::Interrupted`], or if the archive cannot be read.
-pub fn load(data_dir: &Path) -> Result<Option<BackupContent>, BackupError> {
+pub fn load(data_dir: &Path) -> Result<Option<VerifiedArchive>, BackupError> {
     if data_dir.join(PARTIAL_FILE).exists() {
         return Err(BackupError::Interrupted);
     }
     let file = if_found(File::open(data_dir.join(STAGED_FILE)))?;
-    file.map(|file| BackupContent::decode(read_chunks(file, CHUNK_BYTES))).transpose()
+    file.map(|file| ArchiveReader::new(read_chunks(file, CHUNK_BYTES))?.verify()).transpose()
+}
+
+/// Reads the history of the staged archive lazily. It stops before the objects, which [`load`] has returned.
+///
+/// # Errors
+/// If the archive cannot be read.
+pub fn read_history(
+    data_dir: &Path,
+    archive: &VerifiedArchive,
+) -> Result<impl Iterator<Item = io::Result<HistoryRecord>> + use<>, BackupError> {
+    let mut reader = ArchiveReader::new(read_chunks(File::open(data_dir.join(STAGED_FILE))?, CHUNK_BYTES))?;
+    let records = std::iter::from_fn(move || reader.next_record().map_err(io::Error::other).transpose());
+    Ok(records.take(archive.history_records))
 }
 
 /// Removes the staged archive durably, if there is one.
@@ -99,14 +125,28 @@ pub fn remove(data_dir: &Path) -> Result<(), BackupError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::archive::tests::{archive, encoded};
+    use crate::archive::tests::{archive, encoded, encoded_again};
+
+    fn store(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError> {
+        super::store(data_dir, archive.encode().map(Ok))
+    }
+
+    #[test]
+    fn history_of_many_chunks_is_read_after_the_objects() {
+        let dir = tempfile::tempdir().expect("temporary folder");
+        let history: Vec<_> = (1..20_000).map(|revision| HistoryRecord::cluster_gap(revision, 7)).collect();
+        store(dir.path(), BackupContent { history: history.clone(), ..archive(1) }).expect("staged");
+        let loaded = load(dir.path()).expect("valid").expect("staged");
+        let read: io::Result<Vec<_>> = read_history(dir.path(), &loaded).expect("opened").collect();
+        assert_eq!(read.expect("valid"), history);
+    }
 
     #[test]
     fn staged_archive_is_never_replaced() {
         let dir = tempfile::tempdir().expect("temporary folder");
         store(dir.path(), archive(1)).expect("staged");
         assert!(matches!(store(dir.path(), archive(2)), Err(BackupError::FolderInUse(_))));
-        assert_eq!(load(dir.path()).expect("valid").map(encoded), Some(encoded(archive(1))));
+        assert_eq!(load(dir.path()).expect("valid").map(encoded_again), Some(encoded(archive(1))));
         remove(dir.path()).expect("removed");
         assert!(matches!(load(dir.path()), Ok(None)));
     }

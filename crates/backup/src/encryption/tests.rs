@@ -5,7 +5,8 @@ use std::io::Cursor;
 use ring::digest::digest;
 
 use super::*;
-use crate::archive::tests::{archive, encoded};
+use crate::archive::BackupContent;
+use crate::archive::tests::{archive, encoded, encoded_again};
 
 const PASSPHRASE: &[u8] = b"three masts";
 
@@ -18,7 +19,7 @@ fn encrypt(archive: BackupContent) -> Vec<u8> {
     file
 }
 
-fn decrypt(file: &[u8]) -> Result<BackupContent, BackupError> {
+fn decrypt(file: &[u8]) -> Result<VerifiedArchive, BackupError> {
     BackupFile::verify(Cursor::new(file))?.decrypt(PASSPHRASE)
 }
 
@@ -35,7 +36,7 @@ fn archives_round_trip_at_the_end_of_a_segment() {
     for size in [SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1].map(|total| total - overhead) {
         let file = encrypt(archive(size));
         assert!(!String::from_utf8_lossy(&file).contains("password"));
-        assert_eq!(encoded(decrypt(&file).expect("valid")), encoded(archive(size)));
+        assert_eq!(encoded_again(decrypt(&file).expect("valid")), encoded(archive(size)));
     }
 }
 

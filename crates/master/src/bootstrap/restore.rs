@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use jiff::Timestamp;
 use xebec_apiserver::store::decode_entry;
-use xebec_backup::{BackupContent, staging};
+use xebec_backup::{VerifiedArchive, staging};
 use xebec_model::config_map;
 use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
@@ -45,10 +45,12 @@ async fn install_archive(
     config: &MasterConfig,
     encryption: &EncryptionPlan,
     files: &PkiFiles,
-    archive: BackupContent,
+    archive: VerifiedArchive,
     now: Timestamp,
 ) -> Result<(), MasterError> {
-    let BackupContent { taken_at_us, sealing_key, mut state, history } = archive;
+    let history =
+        staging::read_history(&config.data_dir, &archive).map_err(|error| restore_error(config, error))?;
+    let VerifiedArchive { taken_at_us, sealing_key, mut state, .. } = archive;
     let keys = ClusterKeys::load(&state, &sealing_key)?;
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
     check_no_other_master(config, &state, &keys.server_authority().hash()).await.map_err(|address| {

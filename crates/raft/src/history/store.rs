@@ -213,12 +213,19 @@ impl HistoryStore {
 
     /// Stores an export as the whole history up to a revision. An empty export, as from an earlier release, leaves
     /// those revisions missing.
-    pub(crate) fn import(&self, records: Vec<HistoryRecord>, revision: u64) -> io::Result<()> {
+    pub(crate) fn import(
+        &self,
+        records: impl IntoIterator<Item = io::Result<HistoryRecord>>,
+        revision: u64,
+    ) -> io::Result<()> {
+        let mut records = records.into_iter().peekable();
         self.fill(|folder| {
-            if !records.is_empty() {
+            if records.peek().is_some() {
                 folder.seen.insert(0..revision + 1);
             }
-            folder.add(records)
+            let mut read = Ok(());
+            folder.add(records.map_while(|record| record.map_err(|error| read = Err(error)).ok()).fuse())?;
+            read
         })
     }
 

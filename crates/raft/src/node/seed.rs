@@ -33,7 +33,7 @@ pub fn seed_databases(
     raft_id: u64,
     member: Member,
     state: State,
-    history: Vec<HistoryRecord>,
+    history: impl IntoIterator<Item = io::Result<HistoryRecord>>,
 ) -> io::Result<()> {
     generation::DATABASES.iter().try_for_each(|name| clear_folder(&dir.join(name)))?;
     rebuild::clear(dir)?;

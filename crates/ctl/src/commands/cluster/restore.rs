@@ -30,9 +30,9 @@ pub(crate) async fn run(args: &RestoreArgs, out: &mut Output) -> Result<()> {
     );
     let folder_name = || format!("--data-dir {}", args.data_dir.display());
     staging::check_unused(&args.data_dir).with_context(folder_name)?;
-    let VerifiedBackup { taken_at, content, .. } = verify::read(&args.file, &args.passphrase, out).await?;
-    let objects = content.state.object_count();
-    staging::store(&args.data_dir, content).with_context(folder_name)?;
+    let mut backup = verify::read(&args.file, &args.passphrase, out).await?;
+    backup.stage(&args.data_dir).with_context(folder_name)?;
+    let VerifiedBackup { taken_at, objects, .. } = backup;
     if taken_at > Timestamp::now() {
         output::warning("this host's clock is behind the backup: set it before you start the master");
     }

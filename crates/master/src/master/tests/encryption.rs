@@ -117,7 +117,7 @@ fn backup_of_an_encrypted_master_restores_with_or_without_keys() {
             state: State::clone(&state),
             history: Vec::new(),
         };
-        staging::store(&config.data_dir, archive).expect("staged");
+        staging::store(&config.data_dir, archive.encode().map(Ok)).expect("staged");
         for start in ["restore", "restart"] {
             assert_eq!(IsolatedMaster::start(&config).formats(), (2, is_plain), "{start}");
         }

@@ -35,7 +35,7 @@ async fn a_lost_history_is_copied_from_the_member_that_has_most() {
     write(&members[0], "two", false).await;
     eventually("the writes", || members.iter().all(|member| member.node.state().revision() == 2)).await;
     let gap = xebec_history::HistoryRecord::cluster_gap(2, 0);
-    members[0].node.handle.history.import(vec![gap], 2).expect("stored");
+    members[0].node.handle.history.import([Ok(gap)], 2).expect("stored");
 
     let third = members.remove(2).stop().await;
     std::fs::remove_dir_all(dir.path().join("m3/state/history")).expect("removed");
