@@ -66,7 +66,10 @@ groups:
         annotations:
           summary: "The cluster's CA expires within 90 days. Run `xebec rotate-keys`."
       - alert: XebecCertificateExpires
-        expr: xebec_certificate_expiration_timestamp_seconds{certificate!~"ca|server-ca"} - time() < 14 * 86400
+        # The certificates of the ports last a week, and a master renews them every day.
+        expr: >-
+          xebec_certificate_expiration_timestamp_seconds{certificate=~".+-port"} - time() < 4 * 86400
+          or xebec_certificate_expiration_timestamp_seconds{certificate="admin-kubeconfig"} - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate {{ $labels.certificate }} of master {{ $labels.instance }} expires within 14 days."
+          summary: "The certificate {{ $labels.certificate }} of master {{ $labels.instance }} was not renewed, and expires soon. See its log."

@@ -4,8 +4,10 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::UNIX_EPOCH;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
 use xebec_client::Client;
 use xebec_rpc::v1::ClusterStatusRequest;
 use xebec_rpc::v1::cluster_client::ClusterClient;
@@ -75,6 +77,15 @@ fn copy_folder(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-a").args([from, to]).status().expect("cp runs").success());
 }
 
+fn back_up(masters: &Masters) {
+    let [backup, passphrase] =
+        ["backup", "passphrase"].map(|name| masters.dir().join(name).display().to_string());
+    write_private(passphrase.as_ref(), "three masts");
+    masters.eventually("a backup", || {
+        masters.xctl().run(&["cluster", "backup", &backup, "--passphrase-file", &passphrase])
+    });
+}
+
 /// Waits until `xctl why cluster` has this text.
 fn wait_for_explanation(masters: &Masters, xctl: &Xctl, text: &str) {
     masters.eventually(text, || {
@@ -100,12 +111,7 @@ fn three_full_disks_stop_only_growth() {
     names.iter().for_each(|name| masters.disk(name).fill(0));
     names.iter().for_each(|name| masters.start(name));
     writer.delete_one(&masters);
-    let [backup, passphrase] =
-        ["backup", "passphrase"].map(|name| masters.dir().join(name).display().to_string());
-    write_private(passphrase.as_ref(), "three masts");
-    masters.eventually("a backup", || {
-        masters.xctl().run(&["cluster", "backup", &backup, "--passphrase-file", &passphrase])
-    });
+    back_up(&masters);
     names.iter().for_each(|name| masters.disk(name).free());
     writer.write(&masters);
     writer.assert_healthy(&masters);
@@ -114,6 +120,7 @@ fn three_full_disks_stop_only_growth() {
 #[test]
 fn quota_refuses_growth_until_objects_are_deleted() {
     let masters = Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n");
+    assert_no_alert_while_healthy(&masters);
     let mut writer = RecordingWriter::default();
     for _ in 0..16 {
         masters.eventually("a write", || writer.try_write(&masters, 1_000_000));
@@ -287,4 +294,51 @@ fn alert_rules_pass_their_tests() {
         return skip("promtool is not installed");
     };
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Has Prometheus evaluate the shipped rules on the masters' real metrics, which stand still. Nothing is even pending until
+/// the next daily renewal and backup. After four days without either, exactly their alerts are.
+fn assert_no_alert_while_healthy(masters: &Masters) {
+    if Command::new("promtool").arg("--version").output().is_err() {
+        return skip("promtool is not installed");
+    }
+    back_up(masters);
+    let overdue = json!([
+        {"labels": r#"{alertname="XebecCertificateExpires"}"#, "value": 2 * masters.names().len()},
+        {"labels": r#"{alertname="XebecNoRecentBackup"}"#, "value": 1},
+    ]);
+    let checks = json!([
+        {"expr": "count_over_time(ALERTS[2d])", "eval_time": "25h", "exp_samples": []},
+        {"expr": "count by (alertname) (ALERTS)", "eval_time": "4d", "exp_samples": overdue},
+    ]);
+    masters.eventually("no alert", || {
+        let test = json!({
+            "rule_files": [concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/prometheus/alerts.yaml")],
+            "evaluation_interval": "1h",
+            "tests": [{"interval": "4m", "input_series": scrape(masters, 4 * 24 * 15)?, "promql_expr_test": checks}],
+        });
+        let path = masters.dir().join("alerts_test.json");
+        fs::write(&path, test.to_string())?;
+        let output = Command::new("promtool").args(["test", "rules"]).arg(path).output()?;
+        ensure!(output.status.success(), "{output:?}");
+        Ok(())
+    });
+}
+
+/// The `xebec_*` metrics of all masters, as constant series for promtool. Its clock starts at 0, so times count from now.
+fn scrape(masters: &Masters, samples: usize) -> Result<Vec<Value>> {
+    let now = UNIX_EPOCH.elapsed()?.as_secs_f64();
+    let mut all = Vec::new();
+    for master in masters.names() {
+        let server = format!("--server=https://{}", masters.client_address(&master));
+        let page = masters.kubectl().run(&["get", "--raw", "/metrics", &server])?;
+        for line in page.lines().filter(|line| line.starts_with("xebec_")) {
+            let (series, value) = line.rsplit_once(' ').context("a sample has no value")?;
+            let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
+            let value = value.parse::<f64>()? - if name.ends_with("_timestamp_seconds") { now } else { 0.0 };
+            let series = format!(r#"{name}{{job="xebec",instance="{master}",{labels}"#);
+            all.push(json!({"series": series, "values": format!("{value}+0x{samples}")}));
+        }
+    }
+    Ok(all)
 }
