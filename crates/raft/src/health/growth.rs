@@ -2,6 +2,9 @@
 //!
 //! Beyond the limit, objects can still be deleted, and changed by a little. That is what it takes to scale a
 //! workload down, or to end a namespace. Once the room is exhausted, only deletions and heartbeats may still grow.
+//! The system pods have [room of their own](system_room).
+
+mod system_room;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -92,6 +95,7 @@ impl GrowthLimit {
             growth == 0
                 || key.is_internal()
                 || (growth <= SMALL_CHANGE_BYTES && old.is_some_and(is_change_allowed))
+                || system_room::fits(state, key, growth)
         })
     }
 
@@ -199,5 +203,35 @@ mod tests {
             the cluster's store is full: it has 3.01 MiB of objects, and its quota is 3.00 MiB: delete objects or raise cluster.store_quota; the largest kinds are secrets (3.00 MiB), pods (8.89 KiB), nodes (194 B); the largest namespaces are shop (3.00 MiB), web (8.89 KiB)
             the cluster's store is full: it has 3.01 MiB of objects, and master m1 has only 0 B of free disk: delete objects or free up disk space; the largest kinds are secrets (3.00 MiB), pods (8.89 KiB), nodes (194 B); the largest namespaces are shop (3.00 MiB), web (8.89 KiB)"#]]
         .assert_eq(&limits.map(|limit| limit.explain(&state)).join("\n"));
+    }
+
+    #[test]
+    fn full_store_has_bounded_room_for_system_pods() {
+        let mut state = state();
+        let limit = GrowthLimit::from_reports(vec![&report("m1", 0, MIB)], 1);
+        let create = |resource: &str, namespace: &str, name: &str| Transaction {
+            operations: vec![Operation::Put(Key::new(resource, namespace, name), "x".repeat(100_000).into())],
+            ..Transaction::default()
+        };
+        for (resource, namespace, name, expected) in [
+            ("pods", "kube-system", "kube-proxy-x7k2p", true),
+            ("apps/replicasets", "kube-system", "ingress-5d9c", true),
+            ("discovery.k8s.io/endpointslices", "kube-system", "kube-dns-b4", true),
+            ("configmaps", "kube-system", "masters", true),
+            ("endpoints", "default", "kubernetes", true),
+            ("events", "kube-system", "kube-proxy-x7k2p.1", false),
+            ("pods", "kube-system", "metrics-server", false),
+            ("pods", "shop", "kube-proxy-x7k2p", false),
+            ("pods", "default", "kubernetes", false),
+        ] {
+            assert_eq!(
+                limit.admits(&state, &create(resource, namespace, name)),
+                expected,
+                "{resource} {name}"
+            );
+        }
+        let pods = (0..100).map(|number| create("pods", "kube-system", &format!("ingress-{number}")));
+        let admitted = pods.take_while(|pod| limit.admits(&state, pod) && state.apply(pod, 1).is_ok());
+        assert_eq!(admitted.count(), 11);
     }
 }
