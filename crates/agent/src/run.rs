@@ -119,8 +119,6 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
     };
-    let upgrade = system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone());
-    tasks.spawn(until_stopped(&stop, upgrade));
     let session = MasterSession {
         node_name: config.name.clone(),
         client: client.clone(),
@@ -286,13 +284,16 @@ pub(crate) fn spawn_pod_tasks(
     let caches = [pods.clone(), services.clone()];
     let lists = RequiredLists(vec![("Pods", pods.clone()), ("Services", services.clone())]);
     let (victims, evictions) = mpsc::channel(1);
+    let (outdated_runs, upgrades) = mpsc::channel(1);
+    let upgrade = system_pods::upgrade(pods.clone(), runtime.clone(), outdated_runs);
     let image_collection = garbage_collection::run(runtime.clone(), pods.clone());
     let volume_upkeep = volumes.clone().maintain(pods.clone(), runtime.clone());
     let mut tasks = JoinSet::new();
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(volume_upkeep))));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(devices.clone().maintain()))));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), image_collection)));
-    tasks.spawn(supervisor.run(pod_changes, evictions));
+    tasks.spawn(until_stopped(stop, when_synced(caches.clone(), upgrade)));
+    tasks.spawn(supervisor.run(pod_changes, evictions, upgrades));
     tasks.spawn(until_stopped(stop, when_synced(caches, eviction.run(victims))));
     tasks.spawn(static_pods.run());
     if let Some(pinning) = cpu_pinning {

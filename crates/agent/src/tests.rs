@@ -29,6 +29,7 @@ mod startup;
 mod static_pods;
 mod status_writes;
 mod streams;
+mod system_pods;
 mod termination;
 mod test_cluster;
 mod volumes;

@@ -115,6 +115,13 @@ impl FakeRuntime {
         self.notify(pod_uid);
     }
 
+    /// Makes all existing containers look as if their image had been replaced since their start.
+    pub fn outdate_containers(&self) {
+        for run in self.lock().sandboxes.values_mut().flat_map(|entry| &mut entry.sandbox.containers) {
+            "sha256:earlier".clone_into(&mut run.image_id);
+        }
+    }
+
     /// Sets the memory usage of a running container.
     pub fn set_memory(&self, pod_uid: &str, id: &str, bytes: u64) {
         self.lock().memory.insert((pod_uid.to_owned(), id.to_owned()), bytes);

@@ -17,7 +17,7 @@ use crate::config::AgentConfig;
 use crate::error::AgentError;
 
 /// The maximum number of pods on a node.
-pub(super) const MAX_PODS: u32 = 110;
+pub(crate) const MAX_PODS: u32 = 110;
 /// Its key in a list of resources.
 pub(super) const POD_COUNT_RESOURCE: &str = "pods";
 

@@ -52,6 +52,7 @@
 //! - A rule can also restart all containers, from the first init container on ([`restart_all`]).
 //! - An ephemeral container starts as soon as the sandbox exists, and only once.
 //! - A container whose image changes restarts at once, whatever its policy.
+//! - A system pod keeps serving while it is upgraded or replaced ([`succession`]).
 //! - A run gets SIGTERM after its `preStop` hook, and SIGKILL after the grace period. A hook that outlasts the
 //!   grace period is aborted ([`PodStep::SkipPreStop`]), and the run gets SIGTERM and 2 more seconds.
 //! - [`stop_order`] decides in which order the runs of a pod stop.
@@ -71,6 +72,7 @@ pub(crate) mod restart_policy;
 pub(crate) mod review;
 pub(crate) mod start_failure;
 mod stop_order;
+pub(crate) mod succession;
 
 use std::time::Duration;
 
@@ -91,6 +93,8 @@ use super::ephemeral::earlier_run;
 
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
+/// How often a deleted proxy looks for its successor.
+const SUCCESSOR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Plans the next steps for a pod. `pod` is `None` when the API no longer has it.
 pub(crate) fn plan_pod(
@@ -132,6 +136,12 @@ fn plan_deleted_pod(
     match sandbox {
         None => PodPlan { steps: vec![PodStep::Forget], wake_at: None },
         Some(sandbox) if has_running_containers(sandbox) => {
+            if pod.is_some() && history.handover_end.is_some_and(|end| now < end) {
+                return PodPlan {
+                    steps: Vec::new(),
+                    wake_at: Some(time_after(now, SUCCESSOR_CHECK_INTERVAL)),
+                };
+            }
             stop_containers(pod, grace_seconds, sandbox, history, now)
         }
         Some(_) => PodPlan { steps: vec![PodStep::RemoveSandbox, PodStep::Forget], wake_at: None },

@@ -101,6 +101,8 @@ pub(crate) enum WorkerMessage {
     ProbeWarning { run: String, message: String },
     /// The run failed a liveness probe, a startup probe or a hook, and must stop. `check` names which.
     RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },
+    /// The run is a system container of an earlier build, and must make way for a new one.
+    RunOutdated { run: String },
     /// The pod's volumes no longer follow the API.
     VolumesNotUpdated { message: String },
     /// The pod must be evicted.

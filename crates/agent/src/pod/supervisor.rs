@@ -22,6 +22,7 @@ use super::static_pods::{is_static_pod, is_static_uid};
 use super::status::reporter::StatusReporter;
 use super::worker::factory::WorkerFactory;
 use crate::data_dir::DataDir;
+use crate::node::system_pods::OutdatedRun;
 
 /// The length of a worker's message queue.
 pub(super) const MESSAGE_QUEUE_LEN: usize = 64;
@@ -49,11 +50,12 @@ impl PodSupervisor {
         Self { factory, stop, workers: BTreeMap::new(), tasks: JoinSet::new() }
     }
 
-    /// Forwards pod changes and evictions to the workers until the agent stops.
+    /// Forwards pod changes, evictions and upgrades to the workers until the agent stops.
     pub(crate) async fn run(
         mut self,
         mut changes: broadcast::Receiver<Change>,
         mut evictions: mpsc::Receiver<EvictionVictim>,
+        mut upgrades: mpsc::Receiver<OutdatedRun>,
     ) {
         let stop = self.stop.clone();
         let is_listed = stop.run_until_cancelled(self.wait_for_lists()).await == Some(true);
@@ -70,6 +72,7 @@ impl PodSupervisor {
                     Err(RecvError::Closed) => return,
                 },
                 Some(victim) = evictions.recv() => self.evict(victim),
+                Some(run) = upgrades.recv() => self.upgrade(run),
                 Some(ended) = self.tasks.join_next() => match ended {
                     Ok(uid) => drop(self.workers.remove(&uid)),
                     Err(error) => tracing::error!(%error, "pod worker failed"),
@@ -136,6 +139,13 @@ impl PodSupervisor {
         let message = WorkerMessage::Evict { message: victim.message, cause: victim.cause };
         if worker.messages.try_send(message).is_err() {
             tracing::warn!(pod = victim.name, "failed to evict pod: its worker's queue is full");
+        }
+    }
+
+    fn upgrade(&self, run: OutdatedRun) {
+        if let Some(worker) = self.workers.get(&run.pod_uid) {
+            // The request is repeated if the queue is full.
+            let _ = worker.messages.try_send(WorkerMessage::RunOutdated { run: run.id });
         }
     }
 

@@ -12,8 +12,9 @@ use super::history::{PendingStop, PodHistory};
 use super::lost_sandbox;
 use super::plan::{PodPlan, PodStep};
 use super::restart_policy::{effective_restart_policy, restarts_after};
+use super::succession::HANDOVER_TIME;
 use crate::pod::api_status::find_status;
-use crate::pod::container_run::{active_run, exit_code, is_running, newest_run};
+use crate::pod::container_run::{active_run, all_runs, exit_code, is_running, newest_run};
 
 /// The inputs for the plan of one container.
 #[derive(Clone, Copy)]
@@ -32,6 +33,7 @@ pub(super) struct ContainerContext<'a> {
 pub(super) fn plan_container(container: &Container, context: &ContainerContext<'_>, plan: &mut PodPlan) {
     let name = container::NAME.get(container);
     let run = newest_run(Some(context.sandbox), name);
+    stop_runs(name, context, plan);
     let must_wait = context.is_blocked || context.history.is_pulling(name);
     if must_wait && !run.is_some_and(|(_, state)| is_running(state)) {
         return;
@@ -50,8 +52,8 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
         return;
     };
     let ContainerPhase::Exited { code, finished_at, .. } = &state.phase else {
-        if let Some(pending_stop) = context.history.pending_stops.get(&state.id) {
-            stop_run(&state.id, pending_stop, context, plan);
+        if let Some(at) = context.history.successor_start(context.pod, &state.id) {
+            plan.push_at(at, context.now, start(attempt + 1));
         }
         return;
     };
@@ -60,6 +62,22 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
     } else if restarts(*code) || context.history.restarting.contains(&state.id) {
         let pause = restart_pause(context.pod, context.history.backoff_count(name));
         plan.push_at(time_after(*finished_at, pause), context.now, start(attempt + 1));
+    }
+}
+
+/// Stops the runs of a container that must end. One with a successor first gets time to hand over.
+fn stop_runs(container: &str, context: &ContainerContext<'_>, plan: &mut PodPlan) {
+    let Some((_, newest)) = newest_run(Some(context.sandbox), container) else { return };
+    let handover_end = time_after(newest.started_at, HANDOVER_TIME);
+    let runs =
+        all_runs(Some(context.sandbox)).filter(|((name, _), run)| *name == container && is_running(run));
+    for (_, run) in runs {
+        let Some(pending_stop) = context.history.pending_stops.get(&run.id) else { continue };
+        if run.id != newest.id && context.now < handover_end {
+            plan.wake_by(handover_end);
+        } else {
+            stop_run(&run.id, pending_stop, context, plan);
+        }
     }
 }
 

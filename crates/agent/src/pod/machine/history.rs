@@ -27,6 +27,10 @@ pub(crate) struct PodHistory {
     /// Runs that stop because their container changed. The next run starts at once, whatever the restart
     /// policy.
     pub(crate) replaced: BTreeSet<String>,
+    /// Runs of an earlier build that make way for [their successors](super::succession).
+    pub(crate) outdated: BTreeSet<String>,
+    /// Until when a deleted proxy keeps running for its successor.
+    pub(super) handover_end: Option<Timestamp>,
     /// Runs that end, or have ended, because all containers restart.
     pub(crate) restarting: BTreeSet<String>,
     /// Failed starts, by container.

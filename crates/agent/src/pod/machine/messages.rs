@@ -52,6 +52,7 @@ impl PodHistory {
             WorkerMessage::RunFailed { run, check, grace_seconds } => {
                 return self.stop_failed_run(pod?, run, check, *grace_seconds);
             }
+            WorkerMessage::RunOutdated { run } => return self.upgrade_run(pod?, run),
             WorkerMessage::Evict { message, cause } => return self.evict(pod, message, *cause),
         }
         None

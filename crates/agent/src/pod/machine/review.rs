@@ -10,10 +10,10 @@ use xebec_api::object::Object;
 use xebec_model::{ContainerStatus, RestartPolicy, container, container_status, pod};
 use xebec_runtime::{ContainerState, Sandbox};
 
-use super::active_deadline;
 use super::history::{ImagePull, PendingStop, PodFailure, PodHistory};
 use super::plan::SideEffect;
 use super::restart_policy::effective_restart_policy;
+use super::{active_deadline, deletion_grace_seconds};
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::pod::admission::node_pressure::pressure_rejection;
@@ -37,6 +37,8 @@ pub(crate) struct PodFacts<'a> {
     pub(crate) drain_order: Option<DrainOrder>,
     /// The pod needs no [lease](crate::fencing), or the node has one for it.
     pub(crate) has_permit: bool,
+    /// The pod is a deleted proxy, whose successor has room on the node and has not arrived.
+    pub(crate) expects_successor: bool,
 }
 
 impl PodHistory {
@@ -60,11 +62,13 @@ impl PodHistory {
         self.fail_if_interrupted(pod, sandbox);
         let drain_order = if facts.lacks_lists { None } else { facts.drain_order };
         self.record_drain(drain_order, drain_stage(pod), sandbox);
+        self.postpone_proxy_stop(pod, deletion_grace_seconds(pod), facts.expects_successor, facts.now);
         // Restarts come last: a pod that the drain has just failed gets none.
         if !pod::is_active(pod) || self.failure.is_some() {
             return effects;
         }
         let Some(live) = live else { return effects };
+        self.stop_superseded_runs(live);
         if let Some(container) = self.record_restart_of_all(pod, live) {
             let message =
                 format!("Container {container} matched a restart rule, all containers will be restarted");
@@ -112,6 +116,7 @@ impl PodHistory {
         let still_runs = |id: &str| is_alive && runs.iter().any(|run| run.id == id && is_running(run));
         self.readiness.retain(|id, _| still_runs(id));
         self.pending_stops.retain(|id, _| still_runs(id));
+        self.outdated.retain(|id| still_runs(id));
         self.started.retain(|id| still_runs(id));
         self.post_start_pending.retain(|id| still_runs(id));
         self.pre_stops.retain(|id, _| still_runs(id));

@@ -367,6 +367,7 @@ fn facts<'a>(pod: &'a Object, sandbox: Option<&'a Sandbox>) -> PodFacts<'a> {
         lacks_lists: false,
         drain_order: None,
         has_permit: true,
+        expects_successor: false,
     }
 }
 

@@ -11,7 +11,7 @@ use xebec_model::pod::{self, is_terminal};
 use xebec_model::resources::requests;
 
 use super::totals::SizeAmounts;
-use crate::node::capacity::CapacityReader;
+use crate::node::capacity::{CapacityReader, MAX_PODS};
 use crate::pod::admission::isolation::PodRejection;
 
 /// Why the node does not grant a size.
@@ -80,6 +80,17 @@ impl RequestAllocator {
         grants
             .insert(pod.uid().to_owned(), if rejection.is_none() { wanted } else { SizeAmounts::default() });
         rejection
+    }
+
+    /// Whether a scheduler could place a copy of this pod beside it.
+    pub(crate) fn has_room_for_copy(&self, pod: &Object) -> bool {
+        let mut pods = self.pods.list();
+        pods.retain(|pod| !is_terminal(pod));
+        let add =
+            |sum: SizeAmounts, pod: &Arc<Object>| sum.combine(requests(pod).into(), i128::saturating_add);
+        let used = pods.iter().fold(SizeAmounts::default(), add);
+        pods.len() < MAX_PODS as usize
+            && find_shortage(SizeAmounts::default(), requests(pod).into(), used, self.allocatable()).is_none()
     }
 
     fn allocatable(&self) -> SizeAmounts {

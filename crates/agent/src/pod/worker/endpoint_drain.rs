@@ -7,7 +7,6 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::Cache;
-use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_model::service;
 
 use crate::pod::machine::deletion_grace_seconds;
@@ -17,15 +16,12 @@ use crate::pod::model::BoundPod;
 /// The time until the last proxy has dropped an endpoint, with a margin for a busy host.
 const PROXY_UPDATE_TIME: Duration = Duration::from_millis(500);
 
-/// How long the containers of a deleted or drained pod run before they get SIGTERM. The delay is part of
+/// How long the containers of a deleted, drained or upgraded pod run before they get SIGTERM. The delay is part of
 /// the grace period.
 pub(super) fn drain_delay(services: &Cache, bound: &BoundPod, history: &PodHistory) -> Duration {
     let grace = deletion_grace_seconds(&bound.object);
-    if bound.object.is_terminating() && is_proxy_pod(&bound.object) && !history.is_stopped_by_drain() {
-        // It exits by itself once its successor has its sockets.
-        return Duration::from_secs(grace.max(0).unsigned_abs()) / 2;
-    }
-    let is_leaving = bound.object.is_terminating() || history.is_stopped_by_drain();
+    let is_leaving =
+        bound.object.is_terminating() || history.is_stopped_by_drain() || !history.outdated.is_empty();
     let is_selected = || services.list().iter().any(|service| service_selects(service, &bound.object));
     if !is_leaving || grace <= 0 || !is_selected() {
         return Duration::ZERO;

@@ -1,11 +1,15 @@
 //! Gathers the facts for the machine's [review](crate::pod::machine::review), and carries out its effects.
 
 use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_model::pod::is_active;
+use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_runtime::Sandbox;
 
 use super::PodWorker;
 use crate::pod::machine::plan::SideEffect;
 use crate::pod::machine::review::PodFacts;
+use crate::pod::machine::succession::is_deleted_proxy;
 use crate::pod::model::{BoundPod, WorkerMessage};
 use crate::pod::static_pods::is_static_uid;
 use crate::pod::termination_message::read_message;
@@ -44,9 +48,17 @@ impl PodWorker {
             pressure: *self.node.pressure.borrow(),
             lacks_lists: self.lacks_lists(),
             drain_order: *self.node.drain_orders.borrow(),
+            expects_successor: pod.is_some_and(|pod| self.expects_successor(pod)),
             has_permit: pod
                 .is_none_or(|pod| self.node.permits.borrow().allows(pod) || is_static_uid(&self.uid)),
         }
+    }
+
+    /// On a full node, the successor waits for the room of the deleted proxy.
+    fn expects_successor(&self, pod: &Object) -> bool {
+        is_deleted_proxy(pod)
+            && !self.node.pods.list().iter().any(|other| is_proxy_pod(other) && is_active(other))
+            && self.node.allocator.has_room_for_copy(pod)
     }
 
     pub(super) fn handle_message(&mut self, bound: Option<&BoundPod>, worker_message: &WorkerMessage) {
