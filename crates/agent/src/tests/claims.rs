@@ -162,6 +162,12 @@ async fn only_a_released_unused_folder_with_policy_delete_is_removed() {
     let volumes = |cluster: &TestCluster| cluster.api.store.list("persistentvolumes", "").len();
     cluster.until("the volume is deleted", |cluster| volumes(cluster) == 2).await;
     assert_eq!([&folder, &retained, &foreign].map(|path| path.exists()), [false, true, true]);
+
+    // A restored backup brings the claim and its volume back.
+    put_local_path_claim(&cluster, "data", &folder);
+    cluster.bind("b", spec_with_claim("data"));
+    until_refused(&cluster, "b", "of PersistentVolume \"pv-data\" is gone: restore it").await;
+    assert!(!folder.exists());
     cluster.stop().await;
 }
 
@@ -259,4 +265,30 @@ async fn mount_options_take_effect_and_the_unmount_keeps_the_data() {
     assert!(!mounted.exists() && folder.join("ca.crt").exists());
     host_mounts::unmount_all(|path| path.starts_with(&cluster.config.data_dir)).expect("unmounted");
     cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_container_starts_on_the_empty_mount_point_of_a_disk() {
+    if !enter_mount_namespace() {
+        return;
+    }
+    for mount_point in ["local-path", "local-path/pv-data"] {
+        let cluster = TestCluster::start().await;
+        let disk = tempfile::tempdir().expect("a folder");
+        let target = cluster.config.data_dir.join(mount_point);
+        fs::create_dir_all(&target).expect("mkdir");
+        let attach = || {
+            mount(Some(disk.path()), &target, None::<&str>, MsFlags::MS_BIND, None::<&str>).expect("mounted")
+        };
+        let detach = || host_mounts::unmount_all(|path| path == target).expect("unmounted");
+        attach();
+        let (uid, _) = run_with_local_path(&cluster).await;
+        detach();
+        cluster.runtime.exit(&uid, "web.0", 1, false);
+        until_refused(&cluster, "a", "of PersistentVolume \"pv-data\" has lost its disk: mount it").await;
+        attach();
+        cluster.until_running("a").await;
+        detach();
+        cluster.stop().await;
+    }
 }

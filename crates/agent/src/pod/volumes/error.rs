@@ -92,6 +92,10 @@ pub(crate) enum VolumeError {
         "folder {folder} of PersistentVolume {volume:?} is gone: restore it, or create it to start without the data"
     )]
     FolderLost { folder: PathBuf, volume: String },
+    #[error(
+        "folder {folder} of PersistentVolume {volume:?} has lost its disk: mount it, or create a file there to start without the data"
+    )]
+    DiskMissing { folder: PathBuf, volume: String },
 
     // CSI.
     #[error(transparent)]

@@ -92,7 +92,11 @@ impl ExternalVolumes {
     /// Makes a volume available at the path of its record. May be repeated after a failure or a cancellation.
     pub(super) async fn set_up(&self, bound: &BoundPod, name: &str) -> Result<(), VolumeError> {
         let uid = bound.object.uid();
-        if self.records.get_ready(uid, name)?.is_some_and(|record| record.is_in_place()) {
+        if self
+            .records
+            .get_ready(uid, name)?
+            .is_some_and(|record| record.is_in_place() && !self.has_lost_disk(&record))
+        {
             return Ok(());
         }
         let mut request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
@@ -113,6 +117,12 @@ impl ExternalVolumes {
         let _turn = self.ready_lock.lock().unwrap_or_else(PoisonError::into_inner);
         self.check_sole_user(&request)?;
         self.records.mark_ready(uid, name)
+    }
+
+    /// A disk can also be unmounted between two runs of a container.
+    fn has_lost_disk(&self, record: &VolumeRecord) -> bool {
+        matches!(record.backend, VolumeBackend::HostPath)
+            && self.local_path.has_lost_disk(&record.path, &record.volume_uid)
     }
 
     /// The scheduler does not see pods that name their node, or that were deleted by force and still run.

@@ -65,10 +65,12 @@ impl ExternalVolumes {
 
         if let Some(path) = spec::local::PATH.find(volume) {
             self.local_path.provide(volume)?;
+            self.local_path.check_disk(volume, path.as_ref(), volume.uid())?;
             return path_source(request, path, spec::local::FS_TYPE.find(volume).unwrap_or("auto"));
         }
         if let Some(path) = spec::host_path::PATH.find(volume) {
             host_path::set_up(path, spec::host_path::TYPE.get(volume))?;
+            self.local_path.check_disk(volume, path.as_ref(), volume.uid())?;
             return path_source(request, path, "auto");
         }
         match (spec::nfs::SERVER.find(volume), spec::nfs::PATH.find(volume)) {

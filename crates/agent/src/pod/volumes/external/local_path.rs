@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
-use xebec_files::{create_folder, if_found, sync_folder, write_durably};
+use xebec_files::{create_folder, sync_folder, write_durably};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_model::{ReclaimPolicy, VolumePhase, object};
@@ -17,8 +17,10 @@ use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::pod::volumes::error::VolumeError;
 
-/// The file among the marks that dates the data folder. No volume's name starts with a dot.
-const FIRST_START: &str = ".first-start";
+/// The file whose time says since when no mark is missing. No volume's name starts with a dot.
+const COMPLETE_SINCE: &str = ".complete-since";
+/// The folder among the marks with a file for each path that had a disk mounted.
+const MOUNT_MARKS: &str = ".mounted";
 /// How far the node's clock may be ahead of the leader's.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
@@ -47,17 +49,40 @@ impl LocalPathRoot {
     /// Creates the folder of a local-path volume, but only once: a database must not take a loss for a first start.
     pub(super) fn provide(&self, volume: &Object) -> Result<(), VolumeError> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
+        self.check_disk(volume, &self.root, "root")?;
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
-        if !folder.exists() && (mark.exists() || self.is_from_earlier_install(volume).map_err(&describe)?) {
+        if !folder.exists() && (mark.exists() || self.is_older_than_marks(volume).map_err(&describe)?) {
             return Err(VolumeError::FolderLost { folder: folder.clone(), volume: volume.name().to_owned() });
         }
         if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
     }
 
-    /// When an agent first ran in this data folder. The first call records it.
-    pub(super) fn first_start(&self) -> io::Result<Timestamp> {
-        let stamp = self.marks.join(FIRST_START);
+    /// Refuses an empty folder on which a disk was mounted before. `key` names the mark that remembers this.
+    pub(super) fn check_disk(&self, volume: &Object, folder: &Path, key: &str) -> Result<(), VolumeError> {
+        if self.has_lost_disk(folder, key) {
+            return Err(VolumeError::DiskMissing {
+                folder: folder.to_owned(),
+                volume: volume.name().to_owned(),
+            });
+        }
+        let marks = self.marks.join(MOUNT_MARKS);
+        let mark = marks.join(key);
+        if !mark.exists() && has_disk(folder) {
+            create_folder(&marks).and_then(|()| write_durably(&mark, b"")).map_err(VolumeError::at(&mark))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_lost_disk(&self, folder: &Path, key: &str) -> bool {
+        self.marks.join(MOUNT_MARKS).join(key).is_file()
+            && !has_disk(folder)
+            && fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
+    }
+
+    /// Since when every created folder has its mark. The first call records it.
+    pub(super) fn marks_complete_since(&self) -> io::Result<Timestamp> {
+        let stamp = self.marks.join(COMPLETE_SINCE);
         if !stamp.exists() {
             fs::create_dir_all(&self.marks)?;
             File::create(&stamp)?;
@@ -65,10 +90,11 @@ impl LocalPathRoot {
         Timestamp::try_from(fs::metadata(&stamp)?.modified()?).map_err(io::Error::other)
     }
 
-    /// A node that is installed anew under its old name has lost the marks together with the folders.
-    fn is_from_earlier_install(&self, volume: &Object) -> io::Result<bool> {
+    /// A node that is installed anew under its old name has lost the marks together with the folders. And releases
+    /// up to 0.3.0 removed a mark with its folder.
+    fn is_older_than_marks(&self, volume: &Object) -> io::Result<bool> {
         let created = object::metadata::CREATION_TIMESTAMP.find(volume);
-        let started = self.first_start()?;
+        let started = self.marks_complete_since()?;
         Ok(created.is_some_and(|created| started.duration_since(created) > MAX_CLOCK_SKEW))
     }
 
@@ -85,14 +111,18 @@ impl LocalPathRoot {
         write_durably(mark, b"")
     }
 
-    /// Removes the folder of a volume with all its data.
+    /// Removes the folder of a volume with all its data. Its mark stays, because a restored backup can bring the
+    /// volume back.
     pub(super) fn remove(&self, volume: &Object) -> io::Result<()> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
         assert!(is_to_be_deleted(volume), "only a released volume with the policy Delete loses its data");
         assert_eq!(folder.parent(), Some(&*self.root), "only folders directly below the root are removed");
-        host_mounts::unmount_and_remove(&folder)?;
-        if_found(fs::remove_file(self.marks.join(volume.name()))).map(drop)
+        host_mounts::unmount_and_remove(&folder)
     }
+}
+
+fn has_disk(folder: &Path) -> bool {
+    fs::canonicalize(folder).and_then(|resolved| host_mounts::is_mount_point(&resolved)).unwrap_or(false)
 }
 
 pub(super) fn is_to_be_deleted(volume: &Object) -> bool {

@@ -23,8 +23,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 impl ExternalVolumes {
     /// Never returns.
     pub(crate) async fn reclaim_local_paths(self: Arc<Self>) {
-        if let Err(error) = self.local_path.first_start() {
-            tracing::warn!(%error, "failed to record the node's first start");
+        if let Err(error) = self.local_path.marks_complete_since() {
+            tracing::warn!(%error, "failed to date the marks of local-path volumes");
         }
         let selector = format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&self.node_name));
         let selection = CacheSelection { label_selector: selector.clone(), ..CacheSelection::all(VOLUMES) };
