@@ -95,6 +95,11 @@ impl FakeRuntime {
         self.lock().execs.insert(command.to_owned(), (exit_code, output.to_owned()));
     }
 
+    /// Makes `exec` fail with this message until it is called with `None`.
+    pub fn fail_execs(&self, message: Option<&str>) {
+        self.lock().fail_execs = message.map(str::to_owned);
+    }
+
     /// Makes `run_sandbox` fail with this message until it is called with `None`.
     pub fn fail_sandboxes(&self, message: Option<&str>) {
         self.lock().fail_sandboxes = message.map(str::to_owned);
@@ -285,6 +290,9 @@ impl Runtime for FakeRuntime {
         let (code, text) = {
             let mut state = self.running(pod_uid, id)?;
             state.calls.push(format!("exec {pod_uid} {id}: {command}"));
+            if let Some(message) = state.fail_execs.clone() {
+                return Err(RuntimeError::Shim { pod_uid: pod_uid.into(), message });
+            }
             state.execs.get(&command).cloned().unwrap_or_default()
         };
         Ok(ExecHandle::finished(ExecEvent::Stdout(text.into_bytes().into()), code))

@@ -97,7 +97,7 @@ pub(crate) enum WorkerMessage {
     ReadinessChanged { run: String, ready: bool },
     /// One attempt of a probe failed.
     ProbeFailed { run: String, message: String },
-    /// One attempt of a probe passed, but proves little.
+    /// One attempt of a probe could not run, or passed but proves little.
     ProbeWarning { run: String, message: String },
     /// The run failed a liveness probe, a startup probe or a hook, and must stop. `check` names which.
     RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },

@@ -249,3 +249,25 @@ async fn exec_probe_runs_once_per_period_while_successes_are_counted() {
     assert_eq!(tries(&cluster), 3);
     cluster.stop().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn probe_that_cannot_run_does_not_count() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("nginx", Behavior::Run);
+    let probe = json!({"exec": {"command": ["check"]}, "periodSeconds": 5, "failureThreshold": 1});
+    cluster.runtime.fail_execs(Some("disk full"));
+    cluster.bind(
+        "a",
+        spec_with_probes(json!({"startupProbe": probe, "livenessProbe": probe, "readinessProbe": probe})),
+    );
+    cluster
+        .until_event("1 Warning ProbeWarning Startup probe could not run: shim of pod uid-1: disk full")
+        .await;
+    cluster.runtime.fail_execs(None);
+    cluster.until("ready", |cluster| cluster.condition("a", "Ready") == "True").await;
+    cluster.runtime.fail_execs(Some("disk full"));
+    cluster.advance_seconds(30).await;
+    assert_eq!(cluster.condition("a", "Ready"), "True");
+    assert_eq!(stop_calls(&cluster), [""; 0]);
+    cluster.stop().await;
+}

@@ -22,6 +22,7 @@ pub(super) struct FakeState {
     pub(super) images: BTreeMap<String, Behavior>,
     pub(super) registry: FakeRegistry,
     pub(super) execs: BTreeMap<String, (i32, String)>,
+    pub(super) fail_execs: Option<String>,
     pub(super) fail_sandboxes: Option<String>,
     pub(super) sandboxes: BTreeMap<String, FakeSandbox>,
     pub(super) calls: Vec<String>,

@@ -4,14 +4,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use xebec_model::field::IntOrString;
 use xebec_model::messages::probe::NO_SUCH_PORT;
 use xebec_model::{
     Container, ExecAction, HttpGetAction, Probe, container, container_port, exec_action, grpc_action,
     http_get_action, probe,
 };
-use xebec_runtime::Runtime;
+use xebec_runtime::{Runtime, RuntimeError};
 
 use super::success::ProbeSuccess;
 use super::{grpc, http};
@@ -27,21 +27,32 @@ pub(crate) struct ProbeTarget {
     pub(crate) counters: Arc<PodCounters>,
 }
 
+/// Why an attempt did not pass, as the event shows it.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ProbeError {
+    #[error("{0}")]
+    Failed(String),
+    /// The node could not run the probe, which says nothing about the container.
+    #[error("{0}")]
+    NotRun(String),
+}
+
 /// Probes once, within the probe's timeout.
-///
-/// # Errors
-/// Why the probe failed, as the event shows it.
 pub(super) async fn try_once(
     target: &ProbeTarget,
     container: &Container,
     probe: &Probe,
-) -> Result<ProbeSuccess, String> {
+) -> Result<ProbeSuccess, ProbeError> {
     let timeout = seconds(probe::TIMEOUT_SECONDS.find(probe), 1).max(Duration::from_secs(1));
     if let Some(action) = probe::EXEC.find(probe) {
         return exec(target, action, timeout).await;
     }
     let outcome = tokio::time::timeout(timeout, probe_network(target, container, probe)).await;
-    outcome.map_err(|_| format!("no answer within {timeout:?}"))?
+    let outcome = outcome.map_err(|_| ProbeError::Failed(format!("no answer within {timeout:?}")))?;
+    outcome.map_err(|message| match TcpSocket::new_v4() {
+        Ok(_) => ProbeError::Failed(message),
+        Err(error) => ProbeError::NotRun(format!("the agent cannot open a socket: {error}")),
+    })
 }
 
 async fn probe_network(
@@ -75,7 +86,7 @@ async fn probe_network(
 /// Sends the HTTP request of a hook. The host defaults to the pod's address.
 ///
 /// # Errors
-/// As for [`try_once`].
+/// Why the request failed, as the event shows it.
 pub(crate) async fn http_get(
     action: &HttpGetAction,
     container: &Container,
@@ -90,15 +101,26 @@ fn resolve_host(named: Option<&str>, ip: Option<IpAddr>) -> Result<String, Strin
     named.or_else(|| ip.map(|ip| ip.to_string())).ok_or_else(|| "the pod has no address".to_owned())
 }
 
-async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> Result<ProbeSuccess, String> {
+async fn exec(
+    target: &ProbeTarget,
+    action: &ExecAction,
+    timeout: Duration,
+) -> Result<ProbeSuccess, ProbeError> {
     let command = exec_action::COMMAND.get(action).map(str::to_owned).collect();
     let outcome = target.runtime.exec_sync(&target.pod_uid, &target.run, command, timeout).await;
-    let outcome = outcome.map_err(|error| error.to_string())?;
+    let outcome = outcome.map_err(|error| match error {
+        // A command that hangs or does not exist is the container's fault.
+        RuntimeError::ExecTimeout { .. } | RuntimeError::Start { .. } | RuntimeError::Invalid(_) => {
+            ProbeError::Failed(error.to_string())
+        }
+        _ => ProbeError::NotRun(error.to_string()),
+    })?;
     let output = String::from_utf8_lossy(&outcome.output);
     match (outcome.exit_code, output.trim()) {
         (0, _) => Ok(ProbeSuccess::Plain),
-        (code, "") => Err(format!("command exited with code {code}")),
-        (_, output) => Err(output.to_owned()),
+        (..0, _) => Err(ProbeError::NotRun("the pod's shim reported no exit code".to_owned())),
+        (code, "") => Err(ProbeError::Failed(format!("command exited with code {code}"))),
+        (_, output) => Err(ProbeError::Failed(output.to_owned())),
     }
 }
 

@@ -10,7 +10,7 @@ use xebec_model::{Container, Probe, container, probe};
 
 use xebec_api::excerpt::shorten;
 
-use super::attempt::{ProbeTarget, seconds, try_once};
+use super::attempt::{ProbeError, ProbeTarget, seconds, try_once};
 use super::success::ProbeSuccess;
 use crate::pod::model::{InitialProbeState, MAX_MESSAGE_BYTES, WorkerMessage};
 
@@ -85,8 +85,18 @@ impl ContainerProber {
         sleep(seconds(probe::INITIAL_DELAY_SECONDS.find(probe), 0).saturating_sub(self.age())).await;
     }
 
+    /// Repeats an attempt that the node cannot run, once in each period. As with the kubelet, it does not count.
     async fn attempt(&self, kind: &'static str, probe: &Probe) -> Result<(), String> {
-        let outcome = try_once(&self.target, &self.container, probe).await;
+        let outcome = loop {
+            match try_once(&self.target, &self.container, probe).await {
+                Ok(success) => break Ok(success),
+                Err(ProbeError::Failed(message)) => break Err(message),
+                Err(ProbeError::NotRun(cause)) => {
+                    self.warn(format!("{kind} probe could not run: {cause}")).await
+                }
+            }
+            sleep(period(probe)).await;
+        };
         self.target.counters.count_probe(
             &self.target.pod_uid,
             container::NAME.get(&self.container),
@@ -94,8 +104,7 @@ impl ContainerProber {
             outcome.is_ok(),
         );
         if let ProbeSuccess::WithWarning(warning) = outcome? {
-            let message = shorten(format!("{kind} probe warning: {warning}"), MAX_MESSAGE_BYTES);
-            self.send(WorkerMessage::ProbeWarning { run: self.target.run.clone(), message }).await;
+            self.warn(format!("{kind} probe warning: {warning}")).await;
         }
         Ok(())
     }
@@ -171,6 +180,11 @@ impl ContainerProber {
     async fn report_probe_failure(&self, kind: &str, message: &str) {
         let message = shorten(format!("{kind} {PROBE_FAILED}{message}"), MAX_MESSAGE_BYTES);
         self.send(WorkerMessage::ProbeFailed { run: self.target.run.clone(), message }).await;
+    }
+
+    async fn warn(&self, message: String) {
+        let message = shorten(message, MAX_MESSAGE_BYTES);
+        self.send(WorkerMessage::ProbeWarning { run: self.target.run.clone(), message }).await;
     }
 
     async fn send(&self, message: WorkerMessage) {

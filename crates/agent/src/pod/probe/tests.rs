@@ -24,7 +24,10 @@ async fn probe(probe: Value) -> Result<(), String> {
     let mut probe = Probe::from(probe);
     // The default of one second is too short for a busy machine.
     probe::TIMEOUT_SECONDS.set_default(&mut probe, 30);
-    try_once(&target(Arc::new(FakeRuntime::new())), &Container::default(), &probe).await.map(drop)
+    try_once(&target(Arc::new(FakeRuntime::new())), &Container::default(), &probe)
+        .await
+        .map(drop)
+        .map_err(|error| error.to_string())
 }
 
 /// Answers each connection by its request line: `/ok` and `/named` with success, others with 500.
@@ -177,7 +180,13 @@ async fn exec_probe_checks_the_exit_code() {
         [(vec!["check"], Ok(())), (vec!["cat", "/ready"], Err("cat: /ready: not there".into()))]
     {
         let probe = Probe::from(json!({"exec": {"command": command}}));
-        assert_eq!(try_once(&target, &Container::default(), &probe).await.map(drop), expected);
+        assert_eq!(
+            try_once(&target, &Container::default(), &probe)
+                .await
+                .map(drop)
+                .map_err(|error| error.to_string()),
+            expected
+        );
     }
 }
 
