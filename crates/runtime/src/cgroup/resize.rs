@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{CgroupHierarchies, WeightScale, limits};
+use super::{CgroupHierarchies, WeightScale, cgroup_tree, limits};
 use crate::{Resources, RuntimeError};
 
 impl CgroupHierarchies {
@@ -22,6 +22,23 @@ impl CgroupHierarchies {
             self.write_existing(path, setting.controller, &setting.file, &setting.value)?;
         }
         resources.cpuset.as_deref().map_or(Ok(()), |cpus| self.set_cpuset(path, cpus))
+    }
+
+    /// Keeps the cgroup of an exited container from standing in the way of a smaller pod. cgroup v1 refuses a CPU
+    /// quota below that of any descendant, and the files that the container has cached count as the pod's memory.
+    pub(crate) fn release_exited(&self, path: &str) -> Result<(), RuntimeError> {
+        if self.unified() {
+            let used_bytes = self
+                .controller_folder("memory", path)
+                .map(|folder| fs::read_to_string(folder.join("memory.current")));
+            let Some(Ok(used_bytes)) = used_bytes else { return Ok(()) };
+            return self.write_existing(path, "memory", "memory.reclaim", used_bytes.trim());
+        }
+        for folder in self.controller_folder("cpu", path).iter().flat_map(|folder| cgroup_tree(folder)) {
+            let quota = folder.join("cpu.cfs_quota_us");
+            fs::write(&quota, "-1").map_err(|error| RuntimeError::io_at("writing", &quota, error))?;
+        }
+        self.write_existing(path, "memory", "memory.force_empty", "0")
     }
 
     pub(crate) fn set_cpuset(&self, path: &str, cpus: &str) -> Result<(), RuntimeError> {

@@ -6,7 +6,7 @@ use xebec_files::write_without_sync;
 use super::{NodeRuntime, run_blocking};
 use crate::cgroup::WeightScale;
 use crate::shim::protocol::{RESIZED, read_json};
-use crate::{ContainerSpec, Resources, RuntimeError};
+use crate::{ContainerPhase, ContainerSpec, Resources, RuntimeError};
 
 /// Earlier shims ignore the CPU set and the huge pages of a container. On cgroup v1, they also reset the
 /// pod's limits to those of its creation whenever a container starts.
@@ -15,7 +15,8 @@ const FIRST_RESIZING_VERSION: u32 = 5;
 impl NodeRuntime {
     pub(super) async fn resize_pod(&self, uid: &str, resources: Resources) -> Result<(), RuntimeError> {
         let _lock = self.lock(uid).await;
-        if !self.require_sandbox(uid)?.alive {
+        let sandbox = self.require_sandbox(uid)?;
+        if !sandbox.alive {
             return Err(RuntimeError::NoSandbox { pod_uid: uid.to_owned() });
         }
         let hierarchies = self.shared.hierarchies.clone();
@@ -23,6 +24,12 @@ impl NodeRuntime {
         let record = self.run_dir(uid).join(RESIZED);
         let resources = Resources { cpuset: None, ..resources };
         run_blocking(move || {
+            for exited in sandbox.containers.iter().filter(|run| run.phase != ContainerPhase::Running) {
+                // Shared memory cannot be reclaimed. If that matters, the resize says so.
+                if let Err(error) = hierarchies.release_exited(&format!("{cgroup}/{}", exited.id)) {
+                    tracing::debug!(%error, id = exited.id, "an exited container keeps some resources");
+                }
+            }
             hierarchies.resize(&cgroup, &resources, WeightScale::Linear)?;
             let bytes = serde_json::to_vec(&resources).expect("limits have only string keys");
             write_without_sync(&record, &bytes)

@@ -82,6 +82,7 @@ pub(crate) fn all() -> Vec<Trial> {
         processes::host_name_can_be_the_fqdn,
         resize::limits_change_while_containers_run,
         resize::resized_limits_outlast_an_older_shim,
+        resize::exited_containers_do_not_hold_up_a_resize,
         resize::containers_run_on_their_cpus,
         users::pod_has_its_own_ids,
         users::ranges_survive_the_agent,

@@ -1,8 +1,8 @@
 //! Limits that change while a pod runs, and the CPUs of a container.
 
-use xebec_runtime::{Resources, Runtime, SandboxSpec};
+use xebec_runtime::{ContainerSpec, Resources, Runtime, SandboxSpec};
 
-use crate::test_node::{TestNode, is_unified};
+use crate::test_node::{TestNode, eventually, is_unified};
 
 fn limits(cpu_millis: u64, memory_mib: u64) -> Resources {
     Resources {
@@ -72,6 +72,27 @@ pub(super) async fn containers_run_on_their_cpus() {
     node.runtime.set_cpuset("u1", "a-0", last).await.expect("pins");
     for id in ["a-0", "b-0"] {
         assert_eq!(cpus(id).await, format!("Cpus_allowed_list:\t{last}\n"), "{id}");
+    }
+    node.remove_pods().await;
+}
+
+pub(super) async fn exited_containers_do_not_hold_up_a_resize() {
+    let node = TestNode::new().await;
+    node.runtime
+        .run_sandbox(SandboxSpec { resources: limits(800, 64), ..node.sandbox("u1") })
+        .await
+        .expect("runs");
+    // A file that is read repeatedly counts as memory in use.
+    let script = "head -c 24000000 /dev/zero > /file; cat /file /file /file > /dev/null";
+    let spec = ContainerSpec { resources: limits(800, 64), ..node.container("a-0", script) };
+    node.runtime.start_container("u1", spec).await.expect("starts");
+    node.wait_for_exit("u1", "a-0").await;
+    for (id, cpu_millis, memory_mib) in [("a-1", 300, 16), ("a-2", 900, 96)] {
+        let size = limits(cpu_millis, memory_mib);
+        // The kernel frees a page only once it is on the disk.
+        eventually(async || node.runtime.update_resources("u1", None, size.clone()).await.ok()).await;
+        node.start_sleeper("u1", id, |spec| spec.resources = size).await.expect("starts");
+        assert_eq!(read_limits(&node, "podu1"), [Some(cpu_millis * 100), Some(memory_mib << 20)]);
     }
     node.remove_pods().await;
 }
