@@ -16,16 +16,19 @@
 //!   device-allocations.json                      which container has which of their devices
 //!   cdi/                                         CDI files that are for this node only
 //!   seccomp/                                     profiles that the administrator provides
+//!   disk-reserve/                                space that is given up when the disk is full
 //!   drained                                      the boot ID during which `xebec drain` ran
 //!   fencing.json                                 the lease of a node that fences itself
 //!   pki/ca.crt                                   the cluster's CA certificate
 //! ```
 
 pub(crate) mod lock;
+mod reserve;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use self::reserve::DiskReserve;
 use crate::plugins::kubelet_dir::KubeletDir;
 
 /// The name of the folder that plugins know as `/var/lib/kubelet`.
@@ -98,6 +101,10 @@ impl DataDir {
 
     pub(crate) fn seccomp_profiles(&self) -> PathBuf {
         self.0.join("seccomp")
+    }
+
+    pub(crate) fn reserve(&self) -> DiskReserve {
+        DiskReserve(self.0.join("disk-reserve"))
     }
 
     pub(crate) fn drain_marker(&self) -> PathBuf {

@@ -10,6 +10,7 @@ pub(crate) mod rotation_config;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -39,6 +40,12 @@ pub(crate) fn find_run_log(folder: &Path, previous: bool) -> Option<PathBuf> {
     runs.sort();
     let index = runs.len().checked_sub(if previous { 2 } else { 1 })?;
     Some(runs.swap_remove(index).1)
+}
+
+/// A shim creates a deleted log only with the next line. Until then, the log of the run before would pass for it.
+pub(crate) fn create_if_deleted(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+    File::options().create(true).append(true).mode(0o640).open(path).map(drop)
 }
 
 /// The attempt that a log file belongs to; `None` for a rotated file.

@@ -91,6 +91,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     // Sandboxes reach the volumes by this path, where a symbolic link would point back to the host.
     let data_dir = std::fs::canonicalize(&config.data_dir).map_err(AgentError::at(&config.data_dir))?;
     let config = AgentConfig { data_dir, ..config };
+    let reserve = DataDir::new(&config.data_dir).reserve();
+    reserve.release_if_full();
     // Before the join, which ties the node's name to the key in this folder.
     let limits = check_host(&config)?;
     join::join(&config, &pki, clock.now()).await?;
@@ -106,6 +108,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
     tasks
         .spawn(until_stopped(&stop, PolicyEnforcer::new(gate_requests, runtime.clone(), pods, events).run()));
+    tasks.spawn(until_stopped(&stop, reserve.keep_filled()));
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health, &stop);
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {

@@ -34,7 +34,7 @@ pub mod runtime;
 
 pub use app_armor::host_has_app_armor;
 pub use cgroup::{NodeCgroup, NodeLimits};
-pub use disk::{DiskUsage, disk_usage};
+pub use disk::{DiskUsage, check_disk_headroom, disk_usage};
 pub use error::RuntimeError;
 pub use host_check::{HostFinding, check_cgroups, check_kernel, check_mount_calls};
 pub use network::{

@@ -94,7 +94,7 @@ impl KubeletLogLayout {
             // Folder and link change places at once, so the shim's path always leads to the folder.
             renameat2(AT_FDCWD, &by_uid, AT_FDCWD, &by_name, RenameFlags::RENAME_EXCHANGE)?;
         }
-        // People delete below `/var/log` to make room, and a shim cannot create a folder through a link.
+        // People delete below `/var/log` to make room, and older shims cannot create a folder through a link.
         fs::create_dir_all(&by_name)?;
         let links = self.create_folder(CONTAINERS)?;
         for run in runs {

@@ -2,7 +2,7 @@
 //! before it. A shim may rotate them at any time.
 
 use std::collections::VecDeque;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ fn file_names(log: &Path) -> impl Iterator<Item = PathBuf> {
 ///
 /// A rotation moves files in the direction of this search, so it may meet a file twice but misses none.
 pub(super) fn open_after(log: &Path, current: Option<&File>) -> io::Result<VecDeque<File>> {
-    let last_inode = current.map(File::metadata).transpose()?.map(|metadata| metadata.ino());
+    let current = current.map(File::metadata).transpose()?;
     let mut files = VecDeque::new();
     let mut inodes = Vec::new();
     for name in file_names(log) {
@@ -29,8 +29,9 @@ pub(super) fn open_after(log: &Path, current: Option<&File>) -> io::Result<VecDe
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             opened => opened?,
         };
-        let inode = file.metadata()?.ino();
-        if Some(inode) == last_inode {
+        let found = file.metadata()?;
+        let inode = found.ino();
+        if current.as_ref().is_some_and(|current| was_read(&found, current)) {
             break;
         }
         if !inodes.contains(&inode) {
@@ -39,6 +40,11 @@ pub(super) fn open_after(log: &Path, current: Option<&File>) -> io::Result<VecDe
         }
     }
     Ok(files)
+}
+
+/// The search never meets a current file that was deleted, so then it ends at the first older one.
+fn was_read(found: &Metadata, current: &Metadata) -> bool {
+    found.ino() == current.ino() || current.nlink() == 0 && found.modified().ok() < current.modified().ok()
 }
 
 #[cfg(test)]
@@ -61,5 +67,13 @@ mod tests {
         };
         assert_eq!(read(None), "abc");
         assert_eq!(read(Some(&File::open(path("0.log.4")).expect("opened"))), "bc");
+
+        let deleted = File::create(path("1.log.1")).expect("created");
+        deleted.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(1)).expect("dated");
+        File::create(path("1.log.2"))
+            .and_then(|older| older.set_modified(std::time::UNIX_EPOCH))
+            .expect("dated");
+        fs::remove_file(path("1.log.1")).expect("removed");
+        assert_eq!(open_after(&path("1.log"), Some(&deleted)).expect("opened").len(), 1);
     }
 }

@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::layer::{decompress, is_compressed};
 use super::rooted_dir::clean;
+use crate::disk::HeadroomReader;
 
 /// The maximum size of a JSON document (index, manifest, config).
 const MAX_DOCUMENT_BYTES: u64 = 8 << 20;
@@ -38,7 +39,7 @@ impl ImageArchive {
         let read = file.read_at(&mut magic, 0)?;
         if is_compressed(&magic[..read]) {
             let mut plain = unnamed_file(scratch)?;
-            io::copy(&mut decompress(file, cancel)?, &mut plain)?;
+            io::copy(&mut HeadroomReader { source: decompress(file, cancel)?, target: scratch }, &mut plain)?;
             plain.rewind()?;
             file = plain;
         }

@@ -26,6 +26,7 @@ use self::error::LayerError;
 pub(super) use self::layer_dir::{LayerDir, MAX_DEPTH, is_opaque, is_whiteout};
 use super::Digest;
 use super::digest::HashingStream;
+use crate::disk::HeadroomReader;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
@@ -53,7 +54,8 @@ pub(super) fn unpack_until(
     let mut compressed = HashingStream::new(source);
     let diff_id = {
         let mut plain = HashingStream::new(decompress(&mut compressed, cancel)?);
-        extract::extract(BufReader::with_capacity(BUFFER_BYTES, &mut plain), dir, extract::MAX_FILES)?;
+        let guarded = HeadroomReader { source: &mut plain, target: dir };
+        extract::extract(BufReader::with_capacity(BUFFER_BYTES, guarded), dir, extract::MAX_FILES)?;
         // Both digests include the padding after the last entry.
         io::copy(&mut plain, &mut io::sink())?;
         plain.finish().1

@@ -14,7 +14,7 @@ use oci_spec::image::{Descriptor, MediaType};
 use super::digest::HashingStream;
 use super::pack::file_header;
 use super::{Digest, ImageName, ImageStore, ProcessConfig, encode};
-use crate::RuntimeError;
+use crate::{RuntimeError, check_disk_headroom};
 
 /// The path of the executable in the image.
 pub const SYSTEM_ENTRYPOINT: &str = "/xebec";
@@ -50,8 +50,13 @@ impl ImageStore {
         version: &str,
     ) -> Result<String, RuntimeError> {
         let name = system_image_name(version);
-        let added = self.add_executable(executable, libraries, &name);
-        added.map_err(|error| RuntimeError::io_at("packing", executable, error))?;
+        match self.add_executable(executable, libraries, &name) {
+            // The agent must start, since it is what evicts pods from a full disk.
+            Err(error) if matches!(self.find(&name), Ok(Some(_))) => {
+                tracing::error!(%error, "the system pods keep their earlier build: make room, and restart the node");
+            }
+            added => added.map_err(|error| RuntimeError::io_at("packing", executable, error))?,
+        }
         Ok(name)
     }
 
@@ -85,6 +90,7 @@ impl ImageStore {
 fn copy_files(files: &[ImageFile<'_>], dir: &Path) -> io::Result<()> {
     for file in files {
         fs::create_dir_all(dir.join(file.folder()))?;
+        check_disk_headroom(dir, fs::metadata(file.source)?.len())?;
         fs::copy(file.source, dir.join(&file.path))?;
         // The system pods do not run as root, and the agent may have any umask.
         for path in file.path.ancestors() {

@@ -63,6 +63,15 @@ pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Ti
     Ok(true)
 }
 
+/// Fails if [`write()`] would take the last of the disk. Unchanged files need no room.
+pub(super) fn check_room(dir: &Path, files: &VolumeFiles, stored_bytes: usize) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    match xebec_runtime::check_disk_headroom(dir, stored_bytes as u64) {
+        Err(_) if holds_exactly(&dir.join(DATA_LINK), files).unwrap_or(false) => Ok(()),
+        outcome => outcome,
+    }
+}
+
 /// Whether the volume was written before.
 pub(super) fn is_written(dir: &Path) -> bool {
     dir.join(DATA_LINK).symlink_metadata().is_ok()

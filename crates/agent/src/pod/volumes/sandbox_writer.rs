@@ -14,6 +14,7 @@ use super::mounts::nested_mount_points;
 use super::{atomic_writer, fs_group, secret_memory, visible_files};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
+use crate::node::system_pods::is_system_pod;
 use crate::pod::model::BoundPod;
 use crate::pod::resize::totals::PodTotals;
 
@@ -74,10 +75,14 @@ impl SandboxWriter {
         let group = fs_group::fs_group(&bound.object);
         let is_new = !atomic_writer::is_written(&path);
         let points = if is_new { nested_mount_points(bound, name) } else { BTreeSet::new() };
-        atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now())
+        let stored_bytes: usize = files.iter().map(|(path, file)| stored_bytes(path, file)).sum();
+        let readable = fs_group::readable(files, group);
+        if !is_system_pod(&bound.object) {
+            atomic_writer::check_room(&path, &readable, stored_bytes).map_err(VolumeError::at(&path))?;
+        }
+        atomic_writer::write(&path, &readable, group, self.clock.now())
             .and_then(|_| points.iter().try_for_each(|point| visible_files::pin(&path, point)))
             .map_err(VolumeError::at(&path))?;
-        let stored_bytes = files.iter().map(|(path, file)| stored_bytes(path, file)).sum();
         volumes
             .insert(name.to_owned(), WrittenVolume { hash: Some(self.hasher.hash_one(files)), stored_bytes });
         Ok(())

@@ -16,6 +16,7 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 use super::hooks::LifecycleHook;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
+use crate::node::system_pods::is_system_pod;
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
@@ -70,6 +71,10 @@ impl PodWorker {
         step: &PodStep,
         bound: Option<&BoundPod>,
     ) -> Result<StepOutcome, RuntimeError> {
+        let is_start = matches!(step, PodStep::RunSandbox | PodStep::Start { .. });
+        if is_start && bound.is_some_and(|bound| is_system_pod(&bound.object)) {
+            self.node.data_dir.reserve().release_if_full();
+        }
         match (step, bound) {
             (PodStep::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
             (PodStep::Start { container, attempt }, Some(bound)) => {

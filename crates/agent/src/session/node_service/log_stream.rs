@@ -13,7 +13,7 @@ use xebec_runtime::Runtime;
 
 use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, invalid_argument, resolve_container};
 use crate::logs;
-use crate::pod::container_run::{is_running, run_id};
+use crate::pod::container_run::{is_running, newest_run, run_id};
 
 impl NodeService {
     pub(super) async fn send_logs(
@@ -24,6 +24,12 @@ impl NodeService {
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, &request.container)?;
         let folder = self.data_dir.container_logs(&sandbox.pod_uid, &container);
+        if let Some((attempt, _)) = newest_run(Some(&sandbox), &container)
+            && let Err(error) =
+                logs::create_if_deleted(&self.data_dir.run_log(&sandbox.pod_uid, &container, attempt))
+        {
+            tracing::debug!(%error, "cannot create a deleted log again");
+        }
         let path = logs::find_run_log(&folder, request.previous).ok_or_else(|| {
             let subject = if request.previous { "previous terminated container" } else { "log of container" };
             invalid_argument(format!("{subject} {container:?} in pod {:?} not found", request.pod))

@@ -19,10 +19,13 @@ use super::layer_dir::{
     LayerDir, LayerSummary, bounded_path, forget_implied, is_whiteout, make_opaque, note_implied, open_folder,
 };
 use super::tar_reader::{EntryKind, TarEntry, TarReader};
+use crate::disk::check_disk_headroom;
 use crate::tree_walk::descriptor_path;
 
 /// The entries and implied folders of one layer.
 pub(super) const MAX_FILES: u64 = 5_000_000;
+/// Folders and small files take far more of the disk than of the stream.
+const FILES_PER_DISK_CHECK: u64 = 64;
 const WHITEOUT_PREFIX: &[u8] = b".wh.";
 const OPAQUE_MARKER: &str = ".wh..wh..opq";
 /// Go counts nanoseconds in 63 bits. Later times, and those before 1970, become 0.
@@ -38,7 +41,12 @@ pub(super) fn extract(source: impl BufRead, dir: &Path, max_files: u64) -> io::R
         has_skipped_devices: false,
     };
     let mut current = OpenFolder::new(extractor.dir.folder(Path::new(""))?, PathBuf::new())?;
+    let mut checked_files = 0;
     while let Some(entry) = extractor.reader.next_entry()? {
+        if extractor.files >= checked_files + FILES_PER_DISK_CHECK {
+            checked_files = extractor.files;
+            check_disk_headroom(dir, 0)?;
+        }
         extractor.extract_entry(&entry, &mut current).map_err(|error| {
             io::Error::new(error.kind(), format!("{:.200}: {error}", entry.path.to_string_lossy()))
         })?;
