@@ -20,6 +20,7 @@ pub(crate) mod frame;
 mod handlers;
 mod helper;
 mod log;
+mod output_budget;
 mod overlay;
 mod paths;
 mod pod_init;

@@ -63,6 +63,13 @@ impl CgroupHierarchies {
                 &all - &processes_below(std::slice::from_ref(&target))
             })?;
         }
+        // As on v2, all shims together compete with the pods for CPU, and not each one with the agent.
+        if !self.unified()
+            && let Some(target) = self.controller_folder("cpu", shim_cgroup)
+        {
+            fs::create_dir_all(&target)?;
+            fs::write(target.join("cgroup.procs"), pid.to_string())?;
+        }
         Ok(())
     }
 }

@@ -110,7 +110,8 @@ pub(super) fn remove_cgroups(
 ) -> Result<(), RuntimeError> {
     let pod = pod_cgroup(node_cgroup, uid);
     hierarchies.kill(&pod);
-    let shim_removed = hierarchies.tracking().remove(&shim_cgroup(node_cgroup, uid));
+    let shim = shim_cgroup(node_cgroup, uid);
+    let shim_removed = hierarchies.tracking().remove(&shim).and(hierarchies.remove(&shim));
     hierarchies.remove(&pod).and(shim_removed).map_err(|error| RuntimeError::io("removing the cgroup", error))
 }
 

@@ -5,12 +5,14 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixListener;
 use std::process::ExitStatus;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
+use nix::sys::time::TimeValLike as _;
 use xebec_files::write_without_sync;
 
 use super::command::ExecCommand;
@@ -18,6 +20,7 @@ use super::connection::Connection;
 use super::container::ShimContainer;
 use super::frame::FrameKind;
 use super::helper::HelperProcess;
+use super::output_budget::OutputBudget;
 use super::protocol::{Response, STATE, ShimConfig};
 use super::sandbox::SandboxNamespaces;
 use crate::cgroup::CgroupHierarchies;
@@ -28,6 +31,8 @@ const MAX_CONNECTIONS: usize = 256;
 const DEADLINE_CHECK_MS: u16 = 1000;
 /// The time without events after which the shim counts as idle.
 const IDLE_MS: u16 = 10_000;
+/// Work for output is charged in steps of this size, since each charge reads the pod's current limits.
+const CHARGE_STEP: Duration = Duration::from_millis(2);
 
 pub(super) struct ShimServer {
     pub(super) config: ShimConfig,
@@ -51,6 +56,7 @@ pub(super) struct ShimServer {
     revision: u64,
     /// Whether there are unpublished changes.
     changed: bool,
+    output_budget: OutputBudget,
     /// Called when the shim becomes idle.
     on_idle: fn(),
     /// Whether `on_idle` was called since the last event.
@@ -110,6 +116,7 @@ impl ShimServer {
             kill_deadline: None,
             revision: 0,
             changed: true,
+            output_budget: OutputBudget::new(Instant::now()),
             on_idle,
             is_idle: false,
         })
@@ -117,17 +124,30 @@ impl ShimServer {
 
     /// Serves requests until the shutdown.
     pub(super) fn run(mut self) -> io::Result<()> {
+        let mut uncharged = Duration::ZERO;
         loop {
+            let cpu_before = cpu_time();
             self.publish();
             self.flush_connections();
             self.advance_termination();
             if self.try_stop() {
                 return Ok(());
             }
-            for token in self.wait()? {
-                self.handle(token);
+            let tokens = self.wait()?;
+            for token in &tokens {
+                self.handle(*token);
             }
             self.disconnect_stalled();
+            if tokens.iter().any(|token| matches!(token, PollToken::Output(..))) {
+                uncharged += cpu_time().saturating_sub(cpu_before);
+            }
+            if uncharged >= CHARGE_STEP {
+                self.output_budget.charge(
+                    std::mem::take(&mut uncharged),
+                    &self.config.pod_resources(),
+                    Instant::now(),
+                );
+            }
         }
     }
 
@@ -149,7 +169,7 @@ impl ShimServer {
     }
 
     /// All descriptors to poll, with their source.
-    fn interests(&self) -> Vec<(PollToken, BorrowedFd<'_>, PollFlags)> {
+    fn interests(&self, reads_output: bool) -> Vec<(PollToken, BorrowedFd<'_>, PollFlags)> {
         let read = PollFlags::POLLIN;
         let write = PollFlags::POLLOUT;
         let mut all = vec![(PollToken::Signal, self.signals.as_fd(), read)];
@@ -168,7 +188,7 @@ impl ShimServer {
         }
         for container in &self.containers {
             let serial = container.serial;
-            if !self.is_output_blocked(container) {
+            if reads_output && !self.is_output_blocked(container) {
                 let outputs = container.streams.open_outputs();
                 all.extend(outputs.map(|(stream, fd)| (PollToken::Output(serial, stream), fd, read)));
             }
@@ -201,6 +221,11 @@ impl ShimServer {
     /// Waits for events. Calls `on_idle` once after some time without events, to release memory:
     /// most shims then wait for weeks.
     fn wait(&mut self) -> io::Result<Vec<PollToken>> {
+        let pause = self.output_budget.pause(Instant::now());
+        if !pause.is_zero() {
+            let pause_ms = u16::try_from(pause.as_millis() + 1).unwrap_or(u16::MAX);
+            return self.wait_for(pause_ms.min(DEADLINE_CHECK_MS).into(), false);
+        }
         let is_blocked = self.containers.iter().any(|container| self.is_output_blocked(container));
         let has_deadline = is_blocked || self.kill_deadline.is_some();
         let timeout = match (has_deadline, self.is_idle) {
@@ -208,7 +233,7 @@ impl ShimServer {
             (false, false) => PollTimeout::from(IDLE_MS),
             (false, true) => PollTimeout::NONE,
         };
-        let ready = self.wait_for(timeout)?;
+        let ready = self.wait_for(timeout, true)?;
         let was_idle = ready.is_empty() && !has_deadline;
         if was_idle && !self.is_idle {
             (self.on_idle)();
@@ -217,8 +242,8 @@ impl ShimServer {
         Ok(ready)
     }
 
-    fn wait_for(&self, timeout: PollTimeout) -> io::Result<Vec<PollToken>> {
-        let interests = self.interests();
+    fn wait_for(&self, timeout: PollTimeout, reads_output: bool) -> io::Result<Vec<PollToken>> {
+        let interests = self.interests(reads_output);
         let mut fds: Vec<PollFd<'_>> =
             interests.iter().map(|(_, fd, flags)| PollFd::new(*fd, *flags)).collect();
         match poll(&mut fds, timeout) {
@@ -329,4 +354,11 @@ impl ShimServer {
             }
         }
     }
+}
+
+/// The CPU time of this process, without that of its children.
+fn cpu_time() -> Duration {
+    getrusage(UsageWho::RUSAGE_SELF).map_or(Duration::ZERO, |usage| {
+        Duration::from_micros((usage.user_time() + usage.system_time()).num_microseconds().unsigned_abs())
+    })
 }
