@@ -26,7 +26,7 @@ mod fencing;
 mod hollow;
 mod host_mounts;
 mod join;
-mod keyed_slots;
+mod keyed_locks;
 mod kubelet_port;
 mod logs;
 mod metrics;

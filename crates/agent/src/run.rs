@@ -53,6 +53,7 @@ use crate::plugins::PluginWatcher;
 use crate::pod::cpu_pinning::CpuPinning;
 use crate::pod::images::credential_providers::CredentialProviders;
 use crate::pod::images::garbage_collection;
+use crate::pod::images::pull_slots::pull_slots;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
 use crate::pod::resize::allocator::RequestAllocator;
@@ -262,7 +263,7 @@ pub(crate) fn spawn_pod_tasks(
     let factory = WorkerFactory {
         counters: metrics.counters.clone(),
         credential_providers: Arc::new(CredentialProviders::new(config.image_credential_provider.clone())),
-        pull_slots: Default::default(),
+        pull_slots: pull_slots(),
         node_addresses: node_addresses.clone(),
         data_dir,
         client: client.clone(),

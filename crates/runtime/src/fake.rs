@@ -365,7 +365,12 @@ impl Runtime for FakeRuntime {
         Ok(self.lock().image_info(image))
     }
 
-    async fn pull_image(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError> {
+    async fn pull_image(
+        &self,
+        _namespace: &str,
+        image: &str,
+        credentials: &[Credentials],
+    ) -> Result<ImageInfo, PullError> {
         self.pull(image, credentials).await
     }
 

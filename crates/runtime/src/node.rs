@@ -25,10 +25,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
-use tokio::sync::{Semaphore, broadcast};
+use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use xebec_api::ip::IpFamily;
+use xebec_shares::SharedLimit;
 
 pub use purge::purge_sandboxes;
 
@@ -86,7 +87,7 @@ struct SharedState {
     warned: Mutex<BTreeSet<String>>,
     events: broadcast::Sender<RuntimeEvent>,
     /// Limits concurrent connection attempts into pods.
-    connecting: Semaphore,
+    connecting: SharedLimit,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
@@ -128,7 +129,7 @@ impl NodeRuntime {
                 locks: Mutex::default(),
                 warned: Mutex::default(),
                 events: broadcast::channel(256).0,
-                connecting: Semaphore::new(connect::MAX_CONCURRENT_CONNECTS),
+                connecting: connect::attempt_limit(),
                 stop: CancellationToken::new(),
                 tasks: TaskTracker::new(),
             }),
@@ -364,8 +365,13 @@ impl Runtime for NodeRuntime {
         run_blocking(move || store.status(&name)).await
     }
 
-    async fn pull_image(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError> {
-        self.shared.puller.pull(image, credentials).await
+    async fn pull_image(
+        &self,
+        namespace: &str,
+        image: &str,
+        credentials: &[Credentials],
+    ) -> Result<ImageInfo, PullError> {
+        self.shared.puller.pull_for(namespace, image, credentials).await
     }
 
     async fn collect_images(&self, wanted: &[String]) -> Result<Vec<ImageInfo>, RuntimeError> {

@@ -109,8 +109,13 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Asks the mirrors and the registry for an image, and downloads what is missing. A pinned image
     /// is returned without a request. `credentials` are tried in order, before the node's own.
-    /// Dropping the future cancels the pull and keeps the finished layers.
-    async fn pull_image(&self, image: &str, credentials: &[Credentials]) -> Result<ImageInfo, PullError>;
+    /// Dropping the future cancels the pull and keeps the finished layers. Its memory counts for `namespace`.
+    async fn pull_image(
+        &self,
+        namespace: &str,
+        image: &str,
+        credentials: &[Credentials],
+    ) -> Result<ImageInfo, PullError>;
 
     /// Records which images are in use, so call it about once a minute. If the disk is over 85% full,
     /// removes images down to 80%, the longest unused first, and returns them. Keeps images that are

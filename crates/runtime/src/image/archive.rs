@@ -8,7 +8,7 @@ use std::path::Path;
 
 use tokio_util::sync::CancellationToken;
 
-use super::layer::{decompress, is_compressed};
+use super::layer::{ADMINISTRATOR, decompress, is_compressed};
 use super::rooted_dir::clean;
 use crate::disk::HeadroomReader;
 
@@ -39,7 +39,10 @@ impl ImageArchive {
         let read = file.read_at(&mut magic, 0)?;
         if is_compressed(&magic[..read]) {
             let mut plain = unnamed_file(scratch)?;
-            io::copy(&mut HeadroomReader { source: decompress(file, cancel)?, target: scratch }, &mut plain)?;
+            io::copy(
+                &mut HeadroomReader { source: decompress(file, ADMINISTRATOR, cancel)?, target: scratch },
+                &mut plain,
+            )?;
             plain.rewind()?;
             file = plain;
         }

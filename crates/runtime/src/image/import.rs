@@ -12,7 +12,7 @@ use super::archive::ImageArchive;
 use super::encode::ANNOTATION_IMAGE_NAME;
 use super::go_json::DocumentSource::Outside;
 use super::go_json::JsonShape::{self, List, Struct, Text};
-use super::layer::unpack_until;
+use super::layer::{ADMINISTRATOR, unpack_until};
 use super::pack::blob_path;
 use super::{Digest, ImageName, ImageStore, decode, encode, go_json};
 use crate::RuntimeError;
@@ -123,7 +123,7 @@ fn unpack_verified(
     dir: &Path,
     cancel: &CancellationToken,
 ) -> io::Result<()> {
-    let unpacked = unpack_until(archive.reader(&layer.file)?, dir, cancel)?;
+    let unpacked = unpack_until(archive.reader(&layer.file)?, dir, ADMINISTRATOR, cancel)?;
     if layer.digest.as_ref().is_some_and(|digest| *digest != unpacked.digest) {
         return Err(io::Error::other(format!("layer {} has the digest {}", layer.file, unpacked.digest)));
     }

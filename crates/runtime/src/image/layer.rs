@@ -21,7 +21,7 @@ use std::path::Path;
 use tokio_util::sync::CancellationToken;
 use xebec_files::rename_durably;
 
-pub(super) use self::decompress::{decompress, is_compressed};
+pub(super) use self::decompress::{ADMINISTRATOR, decompress, is_compressed};
 use self::error::LayerError;
 pub(super) use self::layer_dir::{LayerDir, MAX_DEPTH, is_opaque, is_whiteout};
 use super::Digest;
@@ -42,18 +42,19 @@ pub(super) struct UnpackedLayer {
 /// Unpacks a layer, compressed or not, into the empty directory `dir`.
 #[cfg(any(test, feature = "fuzz"))]
 pub(super) fn unpack(source: impl Read, dir: &Path) -> io::Result<UnpackedLayer> {
-    unpack_until(source, dir, &CancellationToken::new())
+    unpack_until(source, dir, ADMINISTRATOR, &CancellationToken::new())
 }
 
 /// Unpacks a layer, and fails soon after a cancellation.
 pub(super) fn unpack_until(
     source: impl Read,
     dir: &Path,
+    tenant: &str,
     cancel: &CancellationToken,
 ) -> io::Result<UnpackedLayer> {
     let mut compressed = HashingStream::new(source);
     let diff_id = {
-        let mut plain = HashingStream::new(decompress(&mut compressed, cancel)?);
+        let mut plain = HashingStream::new(decompress(&mut compressed, tenant, cancel)?);
         let guarded = HeadroomReader { source: &mut plain, target: dir };
         extract::extract(BufReader::with_capacity(BUFFER_BYTES, guarded), dir, extract::MAX_FILES)?;
         // Both digests include the padding after the last entry.

@@ -24,6 +24,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use self::resolve::{RemoteImage, RemoteLayer, resolve};
 use self::unpacker::LayerUnpacker;
+use super::layer::ADMINISTRATOR;
 use super::registry::{Endpoint, HttpClient, Repository, RetryPolicy, plan_endpoints};
 use super::{Credentials, Digest, ImageName, ImageStore, PullError, PullErrorKind, RegistriesConfig};
 use crate::blocking::run_blocking;
@@ -50,17 +51,19 @@ impl ImagePuller {
         ImagePuller { store, registries, retry: RetryPolicy::default(), layer_locks: Mutex::default() }
     }
 
-    /// Pulls an image as [`Runtime::pull_image`](crate::Runtime::pull_image) describes.
+    /// Pulls an image for the host's administrator.
     pub fn pull<'a>(
         &'a self,
         image: &'a str,
         credentials: &'a [Credentials],
     ) -> BoxFuture<'a, Result<ImageInfo, PullError>> {
-        Box::pin(self.find_or_download(image, credentials))
+        Box::pin(self.pull_for(ADMINISTRATOR, image, credentials))
     }
 
-    async fn find_or_download(
+    /// Pulls an image as [`Runtime::pull_image`](crate::Runtime::pull_image) describes.
+    pub(crate) async fn pull_for(
         &self,
+        tenant: &str,
         image: &str,
         credentials: &[Credentials],
     ) -> Result<ImageInfo, PullError> {
@@ -75,7 +78,7 @@ impl ImagePuller {
         }
         let mut errors = Vec::new();
         for endpoint in plan_endpoints(&self.registries, &name, credentials)? {
-            match Box::pin(self.pull_from_endpoint(&endpoint, &name)).await {
+            match Box::pin(self.pull_from_endpoint(tenant, &endpoint, &name)).await {
                 Ok(image) => return Ok(image),
                 Err(error) if error.kind == PullErrorKind::Disk => {
                     // The finished layers would keep the disk full.
@@ -92,6 +95,7 @@ impl ImagePuller {
 
     async fn pull_from_endpoint(
         &self,
+        tenant: &str,
         endpoint: &Endpoint,
         name: &ImageName,
     ) -> Result<ImageInfo, PullError> {
@@ -99,7 +103,7 @@ impl ImagePuller {
         let http = HttpClient::new(endpoint.clone(), self.retry).await?;
         let mut credentials = endpoint.credentials.iter();
         loop {
-            match self.pull_from_repository(&Repository::new(&http, credentials.next()), name).await {
+            match self.pull_from_repository(tenant, &Repository::new(&http, credentials.next()), name).await {
                 // These answers can depend on the account.
                 Err(PullError { kind: Credentials | NotFound | RateLimit, .. }) if credentials.len() > 0 => {}
                 result => return result,
@@ -109,6 +113,7 @@ impl ImagePuller {
 
     async fn pull_from_repository(
         &self,
+        tenant: &str,
         repository: &Repository<'_>,
         name: &ImageName,
     ) -> Result<ImageInfo, PullError> {
@@ -123,7 +128,7 @@ impl ImagePuller {
             resolve(repository, &reference).await?;
         let diff_ids: Vec<Digest> = layers.iter().map(|layer| layer.diff_id.clone()).collect();
         let staging = Arc::new(self.with_store(name, move |store, _| store.stage_pull(&diff_ids)).await?);
-        let unpacker = LayerUnpacker::new(staging.clone());
+        let unpacker = LayerUnpacker::new(staging.clone(), tenant);
         let fetched = stream::iter(layers)
             .map(Ok)
             .try_for_each_concurrent(PARALLEL_LAYERS, |layer| {

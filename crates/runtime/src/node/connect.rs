@@ -12,6 +12,7 @@ use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpSocket, UdpSocket};
 use tokio::sync::oneshot;
 use xebec_api::ip::IpFamily;
+use xebec_shares::{SharedLimit, TenantShare};
 
 use super::NodeRuntime;
 use super::sandboxes::live_identity;
@@ -19,9 +20,13 @@ use crate::RuntimeError;
 use crate::shim::protocol::{CONFIG, ShimConfig, read_json};
 
 /// The maximum number of concurrent connection attempts. Each one uses a thread.
-pub(super) const MAX_CONCURRENT_CONNECTS: usize = 32;
+const MAX_CONCURRENT_CONNECTS: usize = 64;
 /// The timeout of a connection attempt. It only matters if the server's backlog is full.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(super) fn attempt_limit() -> SharedLimit {
+    SharedLimit::new("connection attempts into pods", MAX_CONCURRENT_CONNECTS, TenantShare::Half)
+}
 
 impl NodeRuntime {
     pub(super) async fn connect_inside(
@@ -66,7 +71,8 @@ impl NodeRuntime {
         uid: &str,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let _permit = self.shared.connecting.acquire().await.expect("semaphore is never closed");
+        let namespace = self.require_sandbox(uid).map_err(io::Error::other)?.namespace;
+        let _permit = self.shared.connecting.take(&namespace, 1).await;
         let dir = self.run_dir(uid);
         let (done, outcome) = oneshot::channel();
         std::thread::Builder::new()

@@ -21,7 +21,7 @@ use xebec_runtime::image::{Credentials, ImageName};
 pub(crate) use self::config::CredentialProviderPaths;
 use self::config::{ProviderSpec, parse_duration};
 use super::keyring::{DockerAuth, Keyring, RegistryPattern};
-use crate::keyed_slots::KeyedSlots;
+use crate::keyed_locks::KeyedLocks;
 
 /// As for the kubelet.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -82,12 +82,12 @@ pub(crate) struct CredentialProviders {
     paths: Option<CredentialProviderPaths>,
     cache: Mutex<AnswerCache>,
     /// Pulls take turns at a provider, so that they share its answer.
-    turns: KeyedSlots<1>,
+    turns: KeyedLocks,
 }
 
 impl CredentialProviders {
     pub(crate) fn new(paths: Option<CredentialProviderPaths>) -> Self {
-        Self { paths, turns: KeyedSlots::default(), cache: LruCache::new(MAX_CACHED_ANSWERS).into() }
+        Self { paths, turns: KeyedLocks::default(), cache: LruCache::new(MAX_CACHED_ANSWERS).into() }
     }
 
     /// The credentials of all providers that match. A failure is only a warning: the image may be public.

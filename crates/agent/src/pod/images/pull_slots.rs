@@ -1,12 +1,13 @@
-//! Limits the parallel pulls of each namespace, since each pull takes memory and threads. One limit for the node
-//! would let a namespace with a slow registry hold up all others.
+//! Limits the parallel pulls of a node, since each pull takes memory and threads. Each namespace has a share, so that
+//! one with a slow registry does not hold up the others.
 
-use crate::keyed_slots::KeyedSlots;
+use xebec_shares::{SharedLimit, TenantShare};
 
-const MAX_PULLS_PER_NAMESPACE: usize = 4;
+const MAX_PULLS: usize = 16;
 
-/// The slots of all namespaces. Clones share them.
-pub(crate) type PullSlots = KeyedSlots<MAX_PULLS_PER_NAMESPACE>;
+pub(crate) fn pull_slots() -> SharedLimit {
+    SharedLimit::new("image pulls of this node", MAX_PULLS, TenantShare::Quarter)
+}
 
 #[cfg(test)]
 mod tests {
@@ -16,10 +17,10 @@ mod tests {
 
     #[test]
     fn namespace_waits_only_for_its_own_pulls() {
-        let slots = PullSlots::default();
-        let try_acquire = |namespace| slots.acquire(namespace).now_or_never();
+        let slots = pull_slots();
+        let try_acquire = |namespace| slots.take(namespace, 1).now_or_never();
         let mut running: Vec<_> = (0..100).filter_map(|_| try_acquire("busy")).collect();
-        assert_eq!(running.len(), MAX_PULLS_PER_NAMESPACE);
+        assert_eq!(running.len(), 4);
         assert!(try_acquire("other").is_some());
         running.pop();
         assert!(try_acquire("busy").is_some());

@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use xebec_runtime::image::{ImageName, PullError};
 use xebec_runtime::{Runtime, RuntimeError};
+use xebec_shares::SharedLimit;
 
 use super::credential_providers::CredentialProviders;
 use super::keyring::Keyring;
-use super::pull_slots::PullSlots;
 use crate::events::EventRecorder;
 use crate::pod::machine::backoff::MISSING_INPUT_DELAY;
 use crate::pod::model::BoundPod;
@@ -23,7 +23,7 @@ const MAX_PULL_SECRET_BYTES: usize = 2 << 20;
 /// The inputs of a pull.
 pub(crate) struct PullTask {
     pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) slots: PullSlots,
+    pub(crate) slots: SharedLimit,
     pub(crate) providers: Arc<CredentialProviders>,
     pub(crate) sources: Arc<SourceCache>,
     pub(crate) events: EventRecorder,
@@ -53,13 +53,13 @@ impl PullTask {
     async fn pull(&self) -> Result<(), PullError> {
         let Self { events, bound, container, image, .. } = self;
         let requested_at = Instant::now();
-        let _slot = self.slots.acquire(bound.object.namespace()).await;
+        let _slot = self.slots.take(bound.object.namespace(), 1).await;
         let mut credentials = self.read_keyring().await.lookup(&self.normalized_name);
         let warn = |message| events.warning(&bound.object, container, "CredentialProviderFailed", message);
         credentials.extend(Box::pin(self.providers.lookup(&self.normalized_name, warn)).await);
         events.normal(&bound.object, container, "Pulling", format!("Pulling image {image:?}"));
         let started_at = Instant::now();
-        let pulled = self.runtime.pull_image(image, &credentials).await?;
+        let pulled = self.runtime.pull_image(bound.object.namespace(), image, &credentials).await?;
         let message = format!(
             "Successfully pulled image {image:?} in {} ({} including waiting). Image size: {} bytes.",
             format_duration(started_at.elapsed()),

@@ -3,23 +3,31 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
+
 use super::config_sources::{SourceKey, SourceValue, size_bytes};
 
-/// The limit for all values. Beyond it the largest go first, so that they cannot displace the small ones that
-/// system pods need.
-const MAX_BYTES: usize = 64 << 20;
+/// The limit for all values. A namespace beyond its share loses its own largest ones.
+const MAX_BYTES: usize = 128 << 20;
 
 struct KeptValue {
     value: SourceValue,
     size_bytes: usize,
+    _room: SharePermit,
     /// The UIDs of the pods that have read it.
     readers: BTreeSet<String>,
 }
 
-#[derive(Default)]
 pub(super) struct LastValues {
     values: BTreeMap<SourceKey, KeptValue>,
-    size_bytes: usize,
+    room: SharedLimit,
+}
+
+impl Default for LastValues {
+    fn default() -> Self {
+        let room = SharedLimit::new("bytes for restarts without a master", MAX_BYTES, TenantShare::Half);
+        Self { values: BTreeMap::new(), room }
+    }
 }
 
 impl LastValues {
@@ -29,9 +37,8 @@ impl LastValues {
         if let Some(kept) = self.values.get(key).filter(|kept| kept.value == value) {
             return kept.value.clone();
         }
-        if let Some(kept) = self.values.remove(key) {
-            self.size_bytes -= kept.size_bytes;
-            self.insert(key, &value, kept.readers);
+        if let Some(readers) = self.values.remove(key).map(|kept| kept.readers) {
+            self.insert(key, &value, readers);
         }
         value
     }
@@ -53,17 +60,23 @@ impl LastValues {
             kept.readers.remove(uid);
             !kept.readers.is_empty()
         });
-        self.size_bytes = self.values.values().map(|kept| kept.size_bytes).sum();
     }
 
     fn insert(&mut self, key: &SourceKey, value: &SourceValue, readers: BTreeSet<String>) {
-        let kept = KeptValue { value: value.clone(), size_bytes: size_bytes(value), readers };
-        self.size_bytes += kept.size_bytes;
-        self.values.insert(key.clone(), kept);
-        while self.size_bytes > MAX_BYTES
-            && let Some((largest, kept)) = self.values.iter().max_by_key(|(_, kept)| kept.size_bytes)
-        {
-            self.size_bytes -= kept.size_bytes;
+        let size_bytes = size_bytes(value);
+        loop {
+            if let Ok(room) = self.room.try_take(&key.namespace, size_bytes) {
+                self.values.insert(
+                    key.clone(),
+                    KeptValue { value: value.clone(), size_bytes, _room: room, readers },
+                );
+                return;
+            }
+            let larger = self
+                .values
+                .iter()
+                .filter(|(other, kept)| other.namespace == key.namespace && kept.size_bytes > size_bytes);
+            let Some((largest, _)) = larger.max_by_key(|(_, kept)| kept.size_bytes) else { return };
             let largest = largest.clone();
             self.values.remove(&largest);
         }
@@ -94,7 +107,7 @@ mod tests {
         values.forget("u1");
         assert_eq!(["u1", "u2", "u3"].map(|uid| values.get(uid, &key)), [None, Some(value(2)), None]);
         values.forget("u2");
-        assert_eq!((values.values.len(), values.size_bytes), (0, 0));
+        assert_eq!((values.values.len(), values.room.held()), (0, 0));
     }
 
     #[test]
@@ -104,5 +117,17 @@ mod tests {
         values.keep_for_pod("proxy", &key("masters"), &value(50));
         (0..100).for_each(|number| values.keep_for_pod("tenant", &key(&number.to_string()), &large));
         assert_eq!((values.get("proxy", &key("masters")), values.values.len()), (Some(value(50)), 64));
+    }
+
+    #[test]
+    fn small_values_do_not_displace_those_of_another_namespace() {
+        let mut values = LastValues::default();
+        let [before, after] =
+            ["before", "after"].map(|name| SourceKey { namespace: "shop".to_owned(), ..key(name) });
+        let small = value(1 << 19);
+        values.keep_for_pod("db", &before, &value(1 << 20));
+        (0..300).for_each(|number| values.keep_for_pod("greedy", &key(&number.to_string()), &small));
+        values.keep_for_pod("db", &after, &value(1 << 20));
+        assert!(values.get("db", &before).is_some() && values.get("db", &after).is_some());
     }
 }

@@ -10,6 +10,7 @@ use tracing::Instrument as _;
 use xebec_client::{Cache, Client};
 use xebec_model::pod;
 use xebec_runtime::Runtime;
+use xebec_shares::SharedLimit;
 
 use super::tasks::PodTasks;
 use super::{PodWorker, pod_span};
@@ -23,7 +24,6 @@ use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::node::start_permit::StartPermit;
 use crate::pod::images::credential_providers::CredentialProviders;
-use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::references::config_sources::SourceCache;
@@ -42,7 +42,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) data_dir: DataDir,
     pub(crate) client: Client,
     pub(crate) runtime: Arc<dyn Runtime>,
-    pub(crate) pull_slots: PullSlots,
+    pub(crate) pull_slots: SharedLimit,
     pub(crate) credential_providers: Arc<CredentialProviders>,
     pub(crate) counters: Arc<PodCounters>,
     pub(crate) clock: Clock,

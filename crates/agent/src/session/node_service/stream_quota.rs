@@ -2,46 +2,57 @@
 //! its files, so without a bound one user could take all of the agent's.
 
 use futures::StreamExt;
-use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use super::{ResponseStream, invalid_argument};
-use crate::keyed_slots::KeyedSlots;
 
 /// The limit for `logs`, `exec` and `attach`.
-const MAX_STREAMS_PER_NAMESPACE: usize = 256;
+const MAX_STREAMS: usize = 1024;
 /// The limit for port-forward, which also carries the masters' calls to webhooks.
-const MAX_CONNECTIONS_PER_NAMESPACE: usize = 1024;
+const MAX_CONNECTIONS: usize = 4096;
 
-/// The free streams of each namespace that has any open. Clones share them.
-#[derive(Clone, Default)]
+/// The open streams of this node. Clones share them.
+#[derive(Clone)]
 pub(crate) struct StreamQuota {
-    streams: KeyedSlots<MAX_STREAMS_PER_NAMESPACE>,
-    connections: KeyedSlots<MAX_CONNECTIONS_PER_NAMESPACE>,
+    streams: SharedLimit,
+    connections: SharedLimit,
 }
 
 /// The right to one stream.
-pub(super) struct StreamPermit(OwnedSemaphorePermit);
+pub(super) struct StreamPermit(SharePermit);
+
+impl Default for StreamQuota {
+    fn default() -> Self {
+        Self {
+            streams: SharedLimit::new(
+                "logs, exec and attach streams of this node",
+                MAX_STREAMS,
+                TenantShare::Quarter,
+            ),
+            connections: SharedLimit::new(
+                "forwarded connections of this node",
+                MAX_CONNECTIONS,
+                TenantShare::Quarter,
+            ),
+        }
+    }
+}
 
 impl StreamQuota {
     pub(super) fn acquire(&self, namespace: &str) -> Result<StreamPermit, Status> {
-        take_slot(&self.streams, namespace, "logs, exec and attach streams")
+        take_one(&self.streams, namespace)
     }
 
     pub(super) fn acquire_connection(&self, namespace: &str) -> Result<StreamPermit, Status> {
-        take_slot(&self.connections, namespace, "forwarded connections")
+        take_one(&self.connections, namespace)
     }
 }
 
 /// The refusal is a bad request, which no master repeats.
-fn take_slot<const COUNT: usize>(
-    slots: &KeyedSlots<COUNT>,
-    namespace: &str,
-    noun: &str,
-) -> Result<StreamPermit, Status> {
-    slots.semaphore(namespace).try_acquire_owned().map(StreamPermit).map_err(|_| {
-        invalid_argument(format!("namespace {namespace:?} has {COUNT} open {noun} on this node: close some"))
-    })
+fn take_one(limit: &SharedLimit, namespace: &str) -> Result<StreamPermit, Status> {
+    let permit = limit.try_take(namespace, 1);
+    permit.map(StreamPermit).map_err(|refusal| invalid_argument(format!("namespace {refusal}: close some")))
 }
 
 impl StreamPermit {
@@ -67,9 +78,9 @@ mod tests {
             Some(quota.acquire(namespace).ok()?.attach_to::<()>(futures::stream::pending().boxed()))
         };
         let mut streams: Vec<_> = (0..1000).map_while(|_| open("shop")).collect();
-        assert_eq!((streams.len(), open("other").is_some()), (MAX_STREAMS_PER_NAMESPACE, true));
+        assert_eq!((streams.len(), open("other").is_some()), (256, true));
         let connections: Vec<_> = (0..2000).map_while(|_| quota.acquire_connection("shop").ok()).collect();
-        assert_eq!(connections.len(), MAX_CONNECTIONS_PER_NAMESPACE);
+        assert_eq!(connections.len(), 1024);
         streams.pop();
         assert!(open("shop").is_some());
     }

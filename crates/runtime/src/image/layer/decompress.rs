@@ -4,22 +4,30 @@
 //! libzstd allows. Large windows therefore share one budget in the process.
 
 use std::io::{self, BufRead, BufReader, Read};
+use std::sync::LazyLock;
 use std::thread;
 use std::time::Duration;
 
-use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 use zstd::zstd_safe::{DCtx, InBuffer, OutBuffer, get_error_name};
 
 use super::{BUFFER_BYTES, LayerError};
 
 /// A decoder up to this size never waits. It suffices for Go's encoder, and for zstd up to level 19.
 const FREE_WINDOW_BYTES: usize = 10 << 20;
-const WINDOW_BUDGET_BYTES: usize = 192 << 20;
+/// Half of it holds the largest window, so a stalled download leaves room for that of another tenant.
+const WINDOW_BUDGET_BYTES: usize = 288 << 20;
 const WINDOW_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// One permit for each byte.
-static WINDOW_BUDGET: Semaphore = Semaphore::const_new(WINDOW_BUDGET_BYTES);
+/// The tenant of imports and of `xebec image pull`. No namespace has this name.
+pub(in crate::image) const ADMINISTRATOR: &str = "the administrator";
+
+static WINDOW_BUDGET: LazyLock<SharedLimit> = LazyLock::new(window_budget);
+
+fn window_budget() -> SharedLimit {
+    SharedLimit::new("bytes for zstd windows", WINDOW_BUDGET_BYTES, TenantShare::Half)
+}
 
 fn is_gzip(start: &[u8]) -> bool {
     matches!(start, [0x1f, 0x8b, 0x08, ..])
@@ -39,6 +47,7 @@ pub(in crate::image) fn is_compressed(start: &[u8]) -> bool {
 /// its last buffer can expand to gigabytes.
 pub(in crate::image) fn decompress<'a>(
     source: impl Read + 'a,
+    tenant: &'a str,
     cancel: &'a CancellationToken,
 ) -> io::Result<impl Read + 'a> {
     let mut source = BufReader::with_capacity(BUFFER_BYTES, source);
@@ -48,7 +57,7 @@ pub(in crate::image) fn decompress<'a>(
     let source: Box<dyn Read + 'a> = if is_gzip(&start) {
         Box::new(flate2::bufread::MultiGzDecoder::new(whole))
     } else if is_zstd(&start) {
-        Box::new(ZstdReader::new(whole, &WINDOW_BUDGET, cancel.clone()))
+        Box::new(ZstdReader::new(whole, &WINDOW_BUDGET, tenant, cancel.clone()))
     } else {
         Box::new(whole)
     };
@@ -73,19 +82,24 @@ struct ZstdReader<'a, R> {
     source: R,
     decoder: DCtx<'static>,
     is_between_frames: bool,
-    budget: &'a Semaphore,
-    reserved: Option<SemaphorePermit<'a>>,
+    budget: &'a SharedLimit,
+    tenant: &'a str,
+    reserved: Option<SharePermit>,
+    /// The size up to which the decoder needs no further permit.
+    covered_bytes: usize,
     cancel: CancellationToken,
 }
 
 impl<'a, R> ZstdReader<'a, R> {
-    fn new(source: R, budget: &'a Semaphore, cancel: CancellationToken) -> Self {
+    fn new(source: R, budget: &'a SharedLimit, tenant: &'a str, cancel: CancellationToken) -> Self {
         ZstdReader {
             source,
             decoder: DCtx::create(),
             is_between_frames: true,
             budget,
+            tenant,
             reserved: None,
+            covered_bytes: FREE_WINDOW_BYTES,
             cancel,
         }
     }
@@ -93,15 +107,16 @@ impl<'a, R> ZstdReader<'a, R> {
     /// Waits until the budget covers the decoder. A window that was just allocated occupies no memory yet.
     fn reserve_window(&mut self) -> io::Result<()> {
         let needed_bytes = self.decoder.sizeof();
-        if needed_bytes <= self.reserved.as_ref().map_or(FREE_WINDOW_BYTES, SemaphorePermit::num_permits) {
+        if needed_bytes <= self.covered_bytes {
             return Ok(());
         }
         // The decoder has freed its previous window. Its permits go back before the wait, since two readers that
         // wait while they hold permits could deadlock.
         self.reserved = None;
         while !self.cancel.is_cancelled() {
-            self.reserved = self.budget.try_acquire_many(needed_bytes.min(WINDOW_BUDGET_BYTES) as u32).ok();
+            self.reserved = self.budget.try_take(self.tenant, needed_bytes).ok();
             if self.reserved.is_some() {
+                self.covered_bytes = needed_bytes;
                 return Ok(());
             }
             thread::sleep(WINDOW_POLL_INTERVAL);
@@ -148,21 +163,24 @@ mod tests {
 
     #[test]
     fn large_windows_wait_for_each_other_and_small_ones_do_not() {
-        let budget = Semaphore::new(WINDOW_BUDGET_BYTES);
+        let budget = window_budget();
         let running = CancellationToken::new();
         let canceled = CancellationToken::new();
         canceled.cancel();
         let read_all = |frames: &[u8], cancel: &CancellationToken| {
-            let mut reader = ZstdReader::new(frames, &budget, cancel.clone());
+            let mut reader = ZstdReader::new(frames, &budget, "shop", cancel.clone());
             io::copy(&mut reader, &mut io::sink()).map_err(|error| error.to_string())
         };
         let small = frame(23);
         let large = frame(27);
         let late_large = [small.as_slice(), &large].concat();
-        let mut holder = ZstdReader::new(large.as_slice(), &budget, running.clone());
+        let mut holder = ZstdReader::new(large.as_slice(), &budget, "shop", running.clone());
         holder.read_exact(&mut [0]).expect("the budget is free");
         assert_eq!(read_all(&small, &canceled), Ok(1 << 20));
         assert_eq!(read_all(&late_large, &canceled), Err("the pull was canceled".into()));
+        ZstdReader::new(large.as_slice(), &budget, "blog", running.clone())
+            .read_exact(&mut [0])
+            .expect("another tenant has room");
         drop(holder);
         assert_eq!(read_all(&late_large, &running), Ok(2 << 20));
         assert_eq!(

@@ -165,6 +165,6 @@ fn cancellation_ends_an_endless_layer() {
     let dir = TempDir::new().expect("tempdir");
     let cancel = CancellationToken::new();
     cancel.cancel();
-    let error = unpack_until(io::repeat(0), dir.path(), &cancel).expect_err("is canceled");
+    let error = unpack_until(io::repeat(0), dir.path(), "shop", &cancel).expect_err("is canceled");
     assert_eq!(error.to_string(), "the pull was canceled");
 }

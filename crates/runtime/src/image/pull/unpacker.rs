@@ -26,12 +26,13 @@ const QUEUED_CHUNKS: usize = 8;
 /// The unpacking threads of one pull.
 pub(super) struct LayerUnpacker {
     staging: Arc<PullDir>,
+    tenant: String,
     threads: TaskTracker,
 }
 
 impl LayerUnpacker {
-    pub(super) fn new(staging: Arc<PullDir>) -> LayerUnpacker {
-        LayerUnpacker { staging, threads: TaskTracker::new() }
+    pub(super) fn new(staging: Arc<PullDir>, tenant: &str) -> LayerUnpacker {
+        LayerUnpacker { staging, tenant: tenant.to_owned(), threads: TaskTracker::new() }
     }
 
     /// Returns the input for the compressed layer, and the outcome.
@@ -43,6 +44,7 @@ impl LayerUnpacker {
         let (input, chunks) = mpsc::channel(QUEUED_CHUNKS);
         let (report, outcome) = oneshot::channel();
         let staging = self.staging.clone();
+        let tenant = self.tenant.clone();
         let running = self.threads.token();
         let cancel = CancellationToken::new();
         let cancel_on_drop = cancel.clone().drop_guard();
@@ -50,7 +52,7 @@ impl LayerUnpacker {
             let partial = staging.path().join(layer.diff_id.hex());
             let source = ChunkReader { chunks, current: Bytes::new() };
             // The pull may have been canceled.
-            let _ = report.send(unpack_verified(source, &layer, &partial, &target, &cancel));
+            let _ = report.send(unpack_verified(source, &layer, &partial, &target, &tenant, &cancel));
             // Otherwise, an async task would delete these files when it drops the directory.
             let _ = fs::remove_dir_all(partial);
             drop((staging, running));
@@ -74,13 +76,14 @@ fn unpack_verified(
     layer: &RemoteLayer,
     partial: &Path,
     target: &Path,
+    tenant: &str,
     cancel: &CancellationToken,
 ) -> Result<(), PullError> {
     let subject = format!("layer {}", layer.digest);
     let disk_error =
         |error: io::Error| PullError::new(PullErrorKind::Disk, format!("unpacking {subject}: {error}"));
     fs::create_dir(partial).map_err(disk_error)?;
-    let unpacked = unpack_until(source, partial, cancel).map_err(|error| match error.kind() {
+    let unpacked = unpack_until(source, partial, tenant, cancel).map_err(|error| match error.kind() {
         ErrorKind::StorageFull
         | ErrorKind::QuotaExceeded
         | ErrorKind::ReadOnlyFilesystem

@@ -13,7 +13,7 @@ pub(super) async fn pulled_image_runs_and_is_kept_while_in_use() {
     assert!(store.rm("busybox").expect("removes"));
     let registry = Registry::start(Ipv4Addr::LOCALHOST.into(), RegistryOptions::default()).expect("starts");
     let image = registry.push(&node.dir.join("busybox.tar"), "busybox").expect("pushes");
-    let digest = node.runtime.pull_image(&image, &[]).await.expect("pulls").digest;
+    let digest = node.runtime.pull_image("default", &image, &[]).await.expect("pulls").digest;
     let repository = image.split_inclusive("busybox").next().expect("a name").to_owned();
     drop(registry);
     assert!(!node.runtime.reclaim_images().await.expect("reclaims"), "the image was just pulled");

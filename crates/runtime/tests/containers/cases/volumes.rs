@@ -51,7 +51,7 @@ pub(super) async fn image_volumes_are_read_only_and_kept() {
         start(vec![volume(None, "/all")]).await.expect_err("not pulled").reason(),
         "ErrImageNeverPull"
     );
-    node.runtime.pull_image(&image, &[]).await.expect("pulls");
+    node.runtime.pull_image("default", &image, &[]).await.expect("pulls");
     let error = start(vec![volume(Some("none"), "/all")]).await.expect_err("no such path").to_string();
     assert!(error.contains("subPath \"none\": No such file"), "{error}");
 

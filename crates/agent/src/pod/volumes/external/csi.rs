@@ -31,7 +31,7 @@ use self::publication::{CsiPublication, check_lifecycle};
 use super::records::{CsiVolume, VolumeBackend, VolumeRecord, VolumeRecords};
 use super::request::VolumeRequest;
 use crate::host_mounts;
-use crate::keyed_slots::KeyedSlots;
+use crate::keyed_locks::KeyedLocks;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::plugins::proto::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use crate::pod::volumes::error::VolumeError;
@@ -45,7 +45,7 @@ pub(super) struct CsiVolumes {
     records: Arc<VolumeRecords>,
     tokens: Arc<TokenCache>,
     /// One lock for each volume, so that one pod never unstages what another is about to publish.
-    locks: KeyedSlots<1>,
+    locks: KeyedLocks,
     pub(super) drivers: Arc<CsiDrivers>,
     /// The Node's `volumesInUse`, as the API has them.
     pub(super) reported_in_use: watch::Sender<Vec<String>>,
