@@ -98,10 +98,10 @@ impl HollowNode {
             ..node_reporter(&config, &client, &clock, &host, health, None)
         };
         let metrics = NodeMetrics::new(&config, &runtime, &clock, None);
-        let node = node_service(&config, &runtime, &clock, &stop);
+        let node = node_service(&config, &runtime, None, &clock, &stop);
         let tunnels = TunnelServer {
             node,
-            stats: StatsService { runtime, metrics },
+            stats: StatsService { runtime, pods: None, metrics },
             images: ImageService::new(&config),
             csi: CsiRelayService(Arc::default()),
             packages: PackageInstaller { is_allowed: false },

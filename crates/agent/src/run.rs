@@ -107,8 +107,10 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
     let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, metrics, pods, events } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
-    tasks
-        .spawn(until_stopped(&stop, PolicyEnforcer::new(gate_requests, runtime.clone(), pods, events).run()));
+    tasks.spawn(until_stopped(
+        &stop,
+        PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events).run(),
+    ));
     tasks.spawn(until_stopped(&stop, reserve.keep_filled()));
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health, &stop);
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
@@ -117,8 +119,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         tasks.spawn(until_stopped(&stop, server.run(listener)));
     }
     let tunnels = TunnelServer {
-        node: node_service(&config, &runtime, &clock, &stop),
-        stats: StatsService { runtime: runtime.clone(), metrics },
+        node: node_service(&config, &runtime, Some(pods.clone()), &clock, &stop),
+        stats: StatsService { runtime: runtime.clone(), pods: Some(pods), metrics },
         images: ImageService::new(&config),
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
@@ -188,7 +190,7 @@ pub(crate) struct PodTasks {
     pub(crate) devices: Arc<DeviceClaims>,
     pub(crate) fencing: SelfFencing,
     pub(crate) metrics: NodeMetrics,
-    pods: Arc<Cache>,
+    pub(crate) pods: Arc<Cache>,
     events: EventRecorder,
 }
 
@@ -434,10 +436,12 @@ pub(crate) fn node_reporter(
 pub(crate) fn node_service(
     config: &AgentConfig,
     runtime: &Arc<dyn Runtime>,
+    pods: Option<Arc<Cache>>,
     clock: &Clock,
     stop: &CancellationToken,
 ) -> NodeService {
     NodeService {
+        pods,
         runtime: runtime.clone(),
         data_dir: DataDir::new(&config.data_dir),
         clock: clock.clone(),

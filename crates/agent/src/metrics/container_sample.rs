@@ -6,6 +6,7 @@ use xebec_metrics::{Labels, labels};
 use xebec_runtime::{CgroupDetails, CgroupUsage, ContainerState, ContainerUsage, Sandbox};
 
 use crate::pod::container_run::parse_run_id;
+use crate::pod::static_pods::is_static_uid;
 
 /// A name, a help text, and how to read the value.
 pub(super) type ContainerMetric = (&'static str, &'static str, fn(&ContainerSample<'_>) -> f64);
@@ -37,7 +38,8 @@ pub(super) fn join<'a>(pods: &'a [Sandbox], usage: &[ContainerUsage]) -> Vec<Con
     let mut runs: Vec<_> =
         pods.iter().flat_map(|pod| pod.containers.iter().map(move |run| (pod, run))).collect();
     // A deleted pod may still run beside its successor of the same name. The later run gets the series.
-    runs.sort_by_key(|(_, run)| run.started_at);
+    // A static pod never takes that of a pod from the API.
+    runs.sort_by_key(|(pod, run)| (!is_static_uid(&pod.pod_uid), run.started_at));
     let samples = runs.into_iter().filter_map(|(pod, run)| {
         let found = usage.get(&(&pod.pod_uid, &run.id))?;
         let (name, _) = parse_run_id(&run.id)?;

@@ -15,6 +15,7 @@ use futures::stream::BoxStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_client::Cache;
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::node_server::Node;
 use xebec_rpc::v1;
@@ -24,7 +25,7 @@ use self::stream_quota::StreamQuota;
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::pod::container_run::{active_run, all_runs};
-use crate::pod::static_pods::is_static_uid;
+use crate::pod::static_pods::api_uid;
 
 /// The number of messages in a stream's buffer.
 const STREAM_BUFFER: usize = 16;
@@ -33,6 +34,8 @@ const STREAM_BUFFER: usize = 16;
 #[derive(Clone)]
 pub(crate) struct NodeService {
     pub(crate) runtime: Arc<dyn Runtime>,
+    /// The pods that the API has on this node. A hollow node may not watch them.
+    pub(crate) pods: Option<Arc<Cache>>,
     pub(crate) data_dir: DataDir,
     pub(crate) clock: Clock,
     pub(crate) quota: StreamQuota,
@@ -44,8 +47,8 @@ impl NodeService {
         let sandboxes = self.runtime.list().await.map_err(|error| runtime_status(&error))?;
         let found = sandboxes
             .into_iter()
-            .filter(|sandbox| pod.matches(sandbox))
-            .max_by_key(|sandbox| (sandbox.pod_uid == pod.uid, sandbox.alive));
+            .filter(|sandbox| pod.matches(sandbox, self.pods.as_deref()))
+            .max_by_key(|sandbox| sandbox.alive);
         found.ok_or_else(|| invalid_argument(format!("pod {:?} has not started on this node yet", pod.name)))
     }
 
@@ -73,11 +76,10 @@ struct PodRef<'a> {
 }
 
 impl PodRef<'_> {
-    /// A request for a static pod has the UID of its mirror.
-    fn matches(&self, sandbox: &Sandbox) -> bool {
+    fn matches(&self, sandbox: &Sandbox, pods: Option<&Cache>) -> bool {
         sandbox.namespace == self.namespace
             && sandbox.name == self.name
-            && (self.uid.is_empty() || sandbox.pod_uid == self.uid || is_static_uid(&sandbox.pod_uid))
+            && api_uid(sandbox, pods).is_some_and(|uid| self.uid.is_empty() || uid == self.uid)
     }
 }
 

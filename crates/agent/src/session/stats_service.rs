@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status};
+use xebec_client::Cache;
 use xebec_rpc::node::v1::stats_server::Stats;
 use xebec_rpc::node::v1::{ScrapeRequest, ScrapeResponse, UsageRequest, UsageResponse, usage_response};
 use xebec_rpc::v1;
@@ -16,6 +17,7 @@ use super::unavailable;
 use crate::metrics::{MetricsPath, NodeMetrics, UNKNOWN_PATH};
 use crate::node::host_usage::node_usage;
 use crate::pod::container_run::parse_run_id;
+use crate::pod::static_pods::api_uid;
 
 /// The time between the two samples.
 const SAMPLE_WINDOW: Duration = Duration::from_secs(1);
@@ -24,6 +26,8 @@ const SAMPLE_WINDOW: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct StatsService {
     pub(crate) runtime: Arc<dyn Runtime>,
+    /// The pods that the API has on this node. A hollow node may not watch them.
+    pub(crate) pods: Option<Arc<Cache>>,
     pub(crate) metrics: NodeMetrics,
 }
 
@@ -59,6 +63,7 @@ impl Stats for StatsService {
         let sandboxes = self.runtime.list().await.map_err(unavailable)?;
         let pods: BTreeMap<&str, (&str, &str)> = sandboxes
             .iter()
+            .filter(|sandbox| api_uid(sandbox, self.pods.as_deref()).is_some())
             .map(|sandbox| (sandbox.pod_uid.as_str(), (sandbox.namespace.as_str(), sandbox.name.as_str())))
             .collect();
         let window = after.at.duration_since(before.at);

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use serde_json::json;
 use xebec_model::well_known::MIRROR_POD;
+use xebec_rpc::node::v1::node_server::Node as _;
+use xebec_rpc::v1::LogsRequest;
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;
 
@@ -104,5 +106,31 @@ async fn node_without_the_setting_stops_its_static_pods_gracefully() {
     cluster.until("no mirror", |cluster| cluster.pod("web-n1").is_none()).await;
     let expected = [format!("signal_container {uid} web.0 15"), format!("remove_sandbox {uid}")];
     assert_eq!(cluster.runtime.take_calls(), expected);
+    cluster.stop().await;
+}
+
+/// All streams find their sandbox in the same way.
+#[tokio::test(start_paused = true)]
+async fn only_its_mirror_leads_to_a_static_pod() {
+    let cluster = start_cluster().await;
+    let has_log = async |uid: &str| {
+        let request = LogsRequest {
+            namespace: "default".into(),
+            pod: "web-n1".into(),
+            pod_uid: uid.into(),
+            ..LogsRequest::default()
+        };
+        cluster.node_service().logs(tonic::Request::new(request)).await.is_ok()
+    };
+    write_manifest(&cluster, "web:1");
+    until_mirrored(&cluster, "web:1").await;
+    assert!(has_log(cluster.pod("web-n1").expect("a mirror").uid()).await);
+
+    cluster.runtime.fail_sandboxes(Some("no address"));
+    cluster.api.store.remove("pods", "default", "web-n1").expect("a pod");
+    let namesake = cluster.bind("web-n1", json!({"containers": [{"name": "web", "image": "web:2"}]}));
+    assert!(!has_log(&namesake).await, "before the node knows the pod");
+    cluster.until_state("web-n1", "waiting", "ContainerCreating").await;
+    assert!(!has_log(&namesake).await && !has_log("").await);
     cluster.stop().await;
 }

@@ -182,7 +182,7 @@ impl TestCluster {
     /// The service that masters call for streams.
     pub(super) fn node_service(&self) -> NodeService {
         let runtime: Arc<dyn Runtime> = self.runtime.clone();
-        run::node_service(&self.config, &runtime, &self.clock, &self.stop)
+        run::node_service(&self.config, &runtime, Some(self.pod_tasks.pods.clone()), &self.clock, &self.stop)
     }
 
     /// Sets the level of a host resource.
