@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::{Container, Volume, container, pod, volume};
+use xebec_runtime::Sandbox;
 
 use super::admission::isolation::PodRejection;
 use super::admission::{field_types, spec_size};
@@ -28,15 +32,27 @@ pub(crate) struct InitialProbeState {
 pub(crate) enum DesiredPod {
     /// The pod is bound to this node.
     Bound(Arc<Object>),
+    /// The API no longer has the pod, but the node saw no deletion, as after the restore of a backup. The pod stops
+    /// gracefully, by its last known spec.
+    Vanished(Arc<Object>),
     /// The API no longer has the pod.
     Deleted,
 }
 
 impl DesiredPod {
-    /// The pod, while the API has it.
+    pub(crate) fn vanished(mut pod: Object, now: Timestamp) -> Self {
+        metadata::DELETION_TIMESTAMP.set(&mut pod, now);
+        Self::Vanished(Arc::new(pod))
+    }
+
+    pub(crate) fn has_vanished(&self) -> bool {
+        matches!(self, Self::Vanished(_))
+    }
+
+    /// The pod, unless it is deleted.
     pub(crate) fn object(&self) -> Option<&Arc<Object>> {
         match self {
-            Self::Bound(object) => Some(object),
+            Self::Bound(object) | Self::Vanished(object) => Some(object),
             Self::Deleted => None,
         }
     }
@@ -146,4 +162,10 @@ pub(crate) fn find_regular_container<'a>(pod: &'a Object, name: &str) -> Option<
 
 pub(crate) fn find_image_volume<'a>(pod: &'a Object, image: &str) -> Option<&'a Volume> {
     pod::spec::VOLUMES.get(pod).find(|volume| volume::image::REFERENCE.find(volume) == Some(image))
+}
+
+/// Enough of a pod to stop it with the default grace period.
+pub(crate) fn pod_without_spec(sandbox: &Sandbox) -> Object {
+    let metadata = json!({"namespace": sandbox.namespace, "name": sandbox.name, "uid": sandbox.pod_uid});
+    Object::from_typed(&json!({"metadata": metadata}))
 }

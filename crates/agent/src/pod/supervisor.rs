@@ -17,7 +17,8 @@ use xebec_api::object::Object;
 use xebec_client::{Change, ListState};
 use xebec_model::pod;
 
-use super::model::{DesiredPod, EvictionVictim, WorkerMessage};
+use super::container_run::has_running_containers;
+use super::model::{DesiredPod, EvictionVictim, WorkerMessage, pod_without_spec};
 use super::static_pods::{is_static_pod, is_static_uid};
 use super::status::reporter::StatusReporter;
 use super::worker::factory::WorkerFactory;
@@ -66,7 +67,7 @@ impl PodSupervisor {
             tokio::select! {
                 change = changes.recv() => match change {
                     Ok(Change::Applied(pod)) => self.run_pod(&pod),
-                    Ok(Change::Deleted(pod)) => self.delete_pod(pod.uid()),
+                    Ok(Change::Deleted(pod)) => self.delete_pod(&pod),
                     // The watch missed changes: compare with the whole list.
                     Err(RecvError::Lagged(_)) => self.resync().await,
                     Err(RecvError::Closed) => return,
@@ -128,10 +129,36 @@ impl PodSupervisor {
         }
     }
 
-    fn delete_pod(&mut self, uid: &str) {
-        if let Some(worker) = self.workers.get(uid) {
+    fn delete_pod(&self, deleted: &Object) {
+        let Some(worker) = self.workers.get(deleted.uid()) else { return };
+        // A deletion has a revision of its own. Without one, the pod was only missing from a new list.
+        let is_unchanged = worker
+            .desired
+            .borrow()
+            .object()
+            .is_some_and(|known| known.resource_version() == deleted.resource_version());
+        if is_unchanged {
+            self.mark_vanished(worker);
+        } else {
             worker.desired.send_replace(DesiredPod::Deleted);
         }
+    }
+
+    fn mark_vanished(&self, worker: &WorkerHandle) {
+        worker.desired.send_modify(|desired| {
+            if let DesiredPod::Bound(pod) = desired {
+                *desired = DesiredPod::vanished(Object::clone(pod), self.factory.clock.now());
+            }
+        });
+    }
+
+    /// How to end a pod that an earlier agent has left, and that the API does not have.
+    fn describe_leftover(&self, uid: &str) -> DesiredPod {
+        let Some(sandbox) = self.factory.runtime.sandbox(uid).filter(has_running_containers) else {
+            return DesiredPod::Deleted;
+        };
+        let recorded = self.factory.volumes.restart_records.read_pod(uid);
+        DesiredPod::vanished(recorded.unwrap_or_else(|| pod_without_spec(&sandbox)), self.factory.clock.now())
     }
 
     fn evict(&self, victim: EvictionVictim) {
@@ -166,9 +193,8 @@ impl PodSupervisor {
             self.run_pod(pod);
         }
         let is_bound = |uid: &str| pods.iter().any(|pod| pod.uid() == uid);
-        let deleted: Vec<String> = self.workers.keys().filter(|uid| !is_bound(uid)).cloned().collect();
-        for uid in deleted {
-            self.delete_pod(&uid);
+        for (_, worker) in self.workers.iter().filter(|(uid, _)| !is_bound(uid)) {
+            self.mark_vanished(worker);
         }
         let mut present = pods_with_files(&self.factory.data_dir);
         match self.factory.runtime.list().await {
@@ -178,7 +204,7 @@ impl PodSupervisor {
         for uid in present.iter().filter(|uid| !is_bound(uid) && !is_static_uid(uid)) {
             if !self.workers.contains_key(uid) {
                 tracing::info!(uid, "removing a pod that no longer exists in the API");
-                self.start(uid, DesiredPod::Deleted);
+                self.start(uid, self.describe_leftover(uid));
             }
         }
     }

@@ -265,6 +265,9 @@ impl PodWorker {
     /// Reports the status, and records events for containers in back-off.
     fn report(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let (Some(bound), Some(stored)) = (bound, self.stored.clone()) else { return };
+        if self.desired.borrow().has_vanished() {
+            return;
+        }
         if sandbox.is_none_or(|sandbox| !sandbox.alive) && pod::is_terminal(&bound.object) {
             // The final status is complete.
             return;

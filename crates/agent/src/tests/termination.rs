@@ -319,3 +319,25 @@ async fn succeeded_container_does_not_run_again_in_a_new_sandbox() {
     assert_eq!(cluster.runtime.take_calls(), [format!("stop_sandbox {uid}")]);
     cluster.stop().await;
 }
+
+/// As after the restore of a backup that has an earlier pod of the same name.
+#[tokio::test(start_paused = true)]
+async fn vanished_pod_stops_gracefully_before_its_namesake_starts() {
+    let mut cluster = TestCluster::start().await;
+    cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
+    let mut spec = single_container("stubborn", "Always");
+    spec["containers"][0]["lifecycle"] = json!({"preStop": {"exec": {"command": ["flush"]}}});
+    let uid = cluster.bind("a", spec.clone());
+    cluster.until_running("a").await;
+    cluster.runtime.take_calls();
+    let restore = |cluster: &TestCluster| {
+        cluster.api.store.remove("pods", "default", "a").expect("a pod");
+        cluster.bind("a", spec);
+    };
+    cluster.restart_after(restore).await;
+    cluster.advance_seconds(25).await;
+    assert_eq!(cluster.runtime.take_calls(), ["exec uid-1 web.0: flush", "signal_container uid-1 web.0 15"]);
+    cluster.until_running("a").await;
+    assert_eq!(cluster.runtime.sandbox(&uid), None);
+    cluster.stop().await;
+}

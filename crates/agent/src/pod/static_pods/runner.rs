@@ -4,19 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_model::object;
-use xebec_runtime::Sandbox;
 
 use super::folder::ManifestFolder;
 use super::is_static_uid;
 use super::mirror::MirrorSync;
 use crate::config::AgentConfig;
-use crate::pod::model::DesiredPod;
+use crate::pod::model::{DesiredPod, pod_without_spec};
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::supervisor::MESSAGE_QUEUE_LEN;
 use crate::pod::worker::factory::WorkerFactory;
@@ -142,10 +140,4 @@ impl StaticPodRunner {
         object::metadata::DELETION_TIMESTAMP.set(&mut pod, self.factory.clock.now());
         Arc::new(pod)
     }
-}
-
-/// Enough of a pod to stop it with the default grace period.
-fn pod_without_spec(sandbox: &Sandbox) -> Object {
-    let metadata = json!({"namespace": sandbox.namespace, "name": sandbox.name, "uid": sandbox.pod_uid});
-    Object::from_typed(&json!({"metadata": metadata}))
 }

@@ -19,7 +19,7 @@ use crate::events::EventRecorder;
 use crate::node::system_pods::is_system_pod;
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::{host_ports, runtime_class};
-use crate::pod::container_run::{parse_run_id, run_id};
+use crate::pod::container_run::{has_running_containers, parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
 use crate::pod::model::{BoundPod, DesiredPod, MAX_MESSAGE_BYTES, WorkerMessage, find_regular_container};
@@ -29,6 +29,7 @@ use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::static_pods::is_static_uid;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
+use crate::pod::volumes::has_external_volumes;
 
 /// How long the set-up of a deleted pod may go on. A mount that works ends in this time, so its unmount does
 /// not overtake it.
@@ -131,6 +132,7 @@ impl PodWorker {
             return Ok(());
         }
         self.history.awaits_room = false;
+        self.check_predecessors(bound).await?;
         isolation::check_user_namespace(&bound.object).map_err(RuntimeError::Invalid)?;
         runtime_class::check(&self.node.client, &bound.object).await.map_err(RuntimeError::Invalid)?;
         let prepared = self.node.volumes.prepare_sandbox(bound);
@@ -138,6 +140,26 @@ impl PodWorker {
         let spec = self.node.sandbox_specs.build(bound);
         self.sizing.record_pod(PodTotals::from_spec(&bound.object));
         self.node.runtime.run_sandbox(spec).await.map(drop)
+    }
+
+    /// A pod that has left the API may still be stopping, and no controller waits for it. So the node holds back a
+    /// pod that has its name, or may use its claims.
+    async fn check_predecessors(&self, bound: &BoundPod) -> Result<(), RuntimeError> {
+        let has_left_api = |other: &Sandbox| {
+            let stored = self.node.pods.get(&other.namespace, &other.name);
+            !is_static_uid(&other.pod_uid) && stored.is_none_or(|stored| stored.uid() != other.pod_uid)
+        };
+        let may_share_claim =
+            |other: &Sandbox| has_external_volumes(bound) && self.node.volumes.must_release(&other.pod_uid);
+        let predecessor = self.node.runtime.list().await?.into_iter().find(|other| {
+            other.namespace == bound.object.namespace()
+                && has_running_containers(other)
+                && has_left_api(other)
+                && (other.name == bound.object.name() || may_share_claim(other))
+        });
+        predecessor.map_or(Ok(()), |other| {
+            Err(RuntimeError::Invalid(format!("waiting for the removed pod {:?} to stop", other.name)))
+        })
     }
 
     /// Records that a run, or the whole pod, was told to stop. Returns whether the run still needs its
@@ -377,8 +399,9 @@ impl PodWorker {
             .await
             .map_err(|error| RuntimeError::Invalid(error.to_string()))?;
         self.node.volumes.remove_pod_files(&self.uid);
+        let is_in_api = !is_static_uid(&self.uid) && !self.desired.borrow().has_vanished();
         match pod {
-            Some(pod) if !is_static_uid(&self.uid) => self.delete_from_api(pod).await,
+            Some(pod) if is_in_api => self.delete_from_api(pod).await,
             _ => Ok(()),
         }
     }
