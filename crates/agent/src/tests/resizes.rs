@@ -171,6 +171,10 @@ async fn pod_that_bypasses_the_scheduler_needs_room() {
     };
     cluster.until("one of two runs", |cluster| outcomes(cluster) == r#""Failed""Running""#).await;
     assert!(["b", "c"].iter().any(|name| cluster.status(name)["reason"] == "OutOfcpu"));
+    cluster.bind("late", sized_pod(size("100m", "64Mi")));
+    cluster
+        .until("no room beside the others", |cluster| cluster.status("late")["reason"] == "OutOfcpu")
+        .await;
     cluster.stop().await;
 }
 

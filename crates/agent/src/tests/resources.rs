@@ -81,7 +81,10 @@ async fn containers_get_only_the_cpus_of_the_nodes_cgroup() {
 async fn container_waits_for_its_exclusive_cpus() {
     let cluster = start_with_static_policy().await;
     run_pod(&cluster, "first", guaranteed("6")).await;
-    cluster.bind("second", guaranteed("2"));
+    // Only a critical pod is admitted without room.
+    let mut critical = guaranteed("2");
+    critical["priorityClassName"] = "system-node-critical".into();
+    cluster.bind("second", critical);
     cluster.until_state("second", "waiting", "CreateContainerError").await;
     let message = "not enough cpus available to satisfy request: requested=2, available=1";
     assert_eq!(cluster.container("second")["state"]["waiting"]["message"], message);

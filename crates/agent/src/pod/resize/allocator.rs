@@ -57,25 +57,22 @@ impl RequestAllocator {
     pub(crate) fn allocate(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
         let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = requests(desired).into();
-        let used = self.used_by_others(&mut grants, desired.uid());
+        let used = self.used_by_others(&mut grants, desired.uid(), is_placed);
         check_room(requests(allocated).into(), wanted, used, self.allocatable())?;
         grants.insert(desired.uid().to_owned(), wanted);
         Ok(())
     }
 
-    /// Grants its requests to a new pod, or says why not. One that is bound by a scheduler only has to fit the
-    /// empty node: the scheduler may know of ends that this node has not seen yet.
+    /// Grants its requests to a new pod, or says why not.
     pub(crate) fn admit(&self, pod: &Object) -> Option<PodRejection> {
         let wanted: SizeAmounts = requests(pod).into();
-        let reject_beside = |used| {
-            let shortage = find_shortage(SizeAmounts::default(), wanted, used, self.allocatable())?;
-            Some(PodRejection { reason: shortage.reason, message: shortage.message() })
-        };
-        if is_placed(pod) {
-            return reject_beside(SizeAmounts::default());
-        }
         let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
-        let rejection = reject_beside(self.used_by_others(&mut grants, pod.uid()));
+        // Among scheduled pods the first comes first. A pod that names the node also leaves room for those that wait.
+        let holds_room = if is_placed(pod) { has_started } else { is_placed };
+        let used = self.used_by_others(&mut grants, pod.uid(), holds_room);
+        let shortage = find_shortage(SizeAmounts::default(), wanted, used, self.allocatable());
+        let rejection =
+            shortage.map(|shortage| PodRejection { reason: shortage.reason, message: shortage.message() });
         // A pod holds nothing while it waits for its rejection.
         grants
             .insert(pod.uid().to_owned(), if rejection.is_none() { wanted } else { SizeAmounts::default() });
@@ -98,13 +95,18 @@ impl RequestAllocator {
         SizeAmounts { cpu_millis: node.cpu_millis.into(), memory_bytes: node.memory_bytes.into() }
     }
 
-    /// Also drops the grants of pods that have ended.
-    fn used_by_others(&self, grants: &mut BTreeMap<String, SizeAmounts>, own_uid: &str) -> SizeAmounts {
+    /// `holds_room` decides for pods without a grant. Also drops the grants of pods that have ended.
+    fn used_by_others(
+        &self,
+        grants: &mut BTreeMap<String, SizeAmounts>,
+        own_uid: &str,
+        holds_room: fn(&Object) -> bool,
+    ) -> SizeAmounts {
         let mut others = self.pods.list();
         others.retain(|pod| pod.uid() != own_uid && !is_terminal(pod));
         grants.retain(|uid, _| uid == own_uid || others.iter().any(|pod| pod.uid() == uid));
         let held = others.iter().filter_map(|pod| {
-            grants.get(pod.uid()).copied().or_else(|| is_placed(pod).then(|| reported_requests(pod)))
+            grants.get(pod.uid()).copied().or_else(|| holds_room(pod).then(|| reported_requests(pod)))
         });
         held.fold(SizeAmounts::default(), |sum, held| sum.combine(held, i128::saturating_add))
     }
@@ -113,6 +115,10 @@ impl RequestAllocator {
 /// Whether a scheduler has placed the pod, or this node has reported on it.
 fn is_placed(pod: &Object) -> bool {
     condition::find(pod, "PodScheduled").is_some()
+}
+
+fn has_started(pod: &Object) -> bool {
+    pod::status::START_TIME.is_set(pod)
 }
 
 fn reported_requests(pod: &Object) -> SizeAmounts {
