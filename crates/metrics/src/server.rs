@@ -29,6 +29,7 @@ const CONNECTION_LIFETIME: Duration = Duration::from_secs(30);
 const MAX_HEAD_BYTES: usize = 32 << 10;
 /// How long to wait after `accept` failed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const BIND_PAUSE: Duration = Duration::from_secs(1);
 
 /// Serves `/metrics` without TLS, until the handle is dropped.
 pub fn spawn(
@@ -44,14 +45,20 @@ pub fn spawn(
 /// Answers a request by its path and its peer.
 pub type Responder = Arc<dyn Fn(&str, IpAddr) -> Response<String> + Send + Sync>;
 
-/// Serves a port without TLS. Returns only if the port is busy.
+/// Serves a port without TLS. Waits for a busy one, which a predecessor may still hold. Never returns.
 pub fn listen(address: SocketAddr, respond: Responder) -> Pin<Box<dyn Future<Output = ()> + Send>> {
     Box::pin(async move {
-        match TcpListener::bind(address).await {
-            Ok(listener) => serve(listener, respond).await,
-            Err(error) => {
-                tracing::warn!(%address, %error, "cannot listen: free the port, and delete this pod")
+        let mut has_warned = false;
+        loop {
+            match TcpListener::bind(address).await {
+                Ok(listener) => return serve(listener, respond).await,
+                Err(_) if has_warned => {}
+                Err(error) => {
+                    tracing::warn!(%address, %error, "cannot listen; retrying until the port is free")
+                }
             }
+            has_warned = true;
+            sleep(BIND_PAUSE).await;
         }
     })
 }
