@@ -9,6 +9,7 @@ pub mod container_start;
 pub mod eviction;
 pub mod failure_policy;
 pub mod image_pull;
+pub mod missing_data;
 pub mod pod_rejection;
 pub mod port_conflict;
 pub mod preemption;

@@ -5,6 +5,7 @@ pub(crate) mod certificate_orders;
 pub(crate) mod failed_pod;
 pub(crate) mod image;
 pub(crate) mod log_clue;
+pub(crate) mod missing_data;
 pub(crate) mod missing_reference;
 pub(crate) mod node_selection;
 pub(crate) mod preemption;

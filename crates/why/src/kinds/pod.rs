@@ -11,8 +11,8 @@ use xebec_model::{PodPhase, condition, event, object};
 
 use super::node;
 use crate::causes::{
-    failed_pod, image, log_clue, missing_reference, preemption, probe, quantity_mistake, restart,
-    service_dependency, terminating, unbound_claim, unschedulable,
+    failed_pod, image, log_clue, missing_data, missing_reference, preemption, probe, quantity_mistake,
+    restart, service_dependency, terminating, unbound_claim, unschedulable,
 };
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
@@ -39,6 +39,9 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     };
     if let Some(lost) = explain_lost_node(facts, pod, node) {
         return lost;
+    }
+    if let Some(missing) = missing_data::find(pod) {
+        return missing_data::explain(pod, pod, &missing);
     }
     let containers = container::in_start_order(pod);
     if let Some(explanation) =

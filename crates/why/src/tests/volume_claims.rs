@@ -3,7 +3,7 @@
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
-use super::{Situation, node, owned_by, pod};
+use super::{Situation, node, owned_by, pod, pod_with_state};
 
 const CLAIM: &str = "PersistentVolumeClaim/data";
 
@@ -126,4 +126,18 @@ fn volume_follows_its_claim() {
             "PersistentVolume v has lost its claim shop/data, and nothing carries out its policy Delete; remove its data by hand, then delete the volume."
         ],
     );
+}
+
+#[test]
+fn bound_claim_has_lost_its_folder() {
+    let mut bound = claim("local-path");
+    bound["spec"]["volumeName"] = "pvc-1".into();
+    bound["status"]["phase"] = "Bound".into();
+    let message = r#"MountVolume.SetUp failed for volume "v" : folder /data/pvc-1 of PersistentVolume "pvc-1" is gone: restore it, or create it to start without the data"#;
+    let waiting = json!({"waiting": {"reason": "ContainerCreating", "message": message}});
+    let mut user = pod_with_state("db-0", &waiting, &json!({}));
+    user["spec"]["volumes"] = unscheduled_user()["spec"]["volumes"].take();
+    let lost = situation(bound).with(user);
+    lost.check(CLAIM, &expect!["PersistentVolumeClaim data lacks its data: the folder /data/pvc-1 on node n1 is gone; restore that folder, or create it with mode 777 to start without the data."]);
+    lost.check("Pod/db-0", &expect!["Pod db-0 lacks its data: the folder /data/pvc-1 on node n1 is gone; restore that folder, or create it with mode 777 to start without the data."]);
 }

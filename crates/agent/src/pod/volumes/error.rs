@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use xebec_api::quantity::QuantityError;
 use xebec_client::ApiError;
+use xebec_model::messages::missing_data::MissingData;
 use xebec_runtime::RuntimeError;
 
 use super::bounded_files::ContentsError;
@@ -88,14 +89,8 @@ pub(crate) enum VolumeError {
     BlockOnNfs,
     #[error("cannot mount {device}: {source}{advice}")]
     Mount { device: String, source: io::Error, advice: &'static str },
-    #[error(
-        "folder {folder} of PersistentVolume {volume:?} is gone: restore it, or create it to start without the data"
-    )]
-    FolderLost { folder: PathBuf, volume: String },
-    #[error(
-        "folder {folder} of PersistentVolume {volume:?} has lost its disk: mount it, or create a file there to start without the data"
-    )]
-    DiskMissing { folder: PathBuf, volume: String },
+    #[error("{0}")]
+    MissingData(MissingData),
 
     // CSI.
     #[error(transparent)]

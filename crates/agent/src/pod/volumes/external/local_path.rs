@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
+use xebec_model::messages::missing_data::{MissingData, MissingDataCause};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_model::{ReclaimPolicy, VolumePhase, object};
@@ -53,7 +54,7 @@ impl LocalPathRoot {
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
         if !folder.exists() && (mark.exists() || self.is_older_than_marks(volume).map_err(&describe)?) {
-            return Err(VolumeError::FolderLost { folder: folder.clone(), volume: volume.name().to_owned() });
+            return Err(missing_data(volume, &folder, MissingDataCause::FolderGone));
         }
         if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
     }
@@ -61,10 +62,7 @@ impl LocalPathRoot {
     /// Refuses an empty folder on which a disk was mounted before. `key` names the mark that remembers this.
     pub(super) fn check_disk(&self, volume: &Object, folder: &Path, key: &str) -> Result<(), VolumeError> {
         if self.has_lost_disk(folder, key) {
-            return Err(VolumeError::DiskMissing {
-                folder: folder.to_owned(),
-                volume: volume.name().to_owned(),
-            });
+            return Err(missing_data(volume, folder, MissingDataCause::DiskUnmounted));
         }
         let marks = self.marks.join(MOUNT_MARKS);
         let mark = marks.join(key);
@@ -119,6 +117,14 @@ impl LocalPathRoot {
         assert_eq!(folder.parent(), Some(&*self.root), "only folders directly below the root are removed");
         host_mounts::unmount_and_remove(&folder)
     }
+}
+
+fn missing_data(volume: &Object, folder: &Path, cause: MissingDataCause) -> VolumeError {
+    VolumeError::MissingData(MissingData {
+        folder: folder.display().to_string(),
+        volume: volume.name().to_owned(),
+        cause,
+    })
 }
 
 fn has_disk(folder: &Path) -> bool {
