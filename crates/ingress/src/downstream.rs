@@ -2,6 +2,7 @@
 //! reading.
 
 pub(crate) mod client_info;
+pub(crate) mod client_slots;
 pub(crate) mod connection;
 pub(crate) mod gateway_sockets;
 pub(crate) mod handshake;

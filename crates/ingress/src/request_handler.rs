@@ -24,6 +24,7 @@ use crate::access_log::{AccessLog, AccessRecord, RequestLine};
 use crate::acme_challenges::answer_for_token;
 use crate::certificates::Certificates;
 use crate::downstream::client_info::ClientInfo;
+use crate::downstream::client_slots::ClientSlots;
 use crate::downstream::handshake::TlsConfigs;
 use crate::message::client_response::prepare_for_client;
 use crate::message::compression::{BodyEncoder, accepts_gzip};
@@ -51,8 +52,7 @@ pub(crate) struct RequestHandler {
     pub(crate) certificates: Certificates,
     pub(crate) tls_configs: TlsConfigs,
     pub(crate) mirror_slots: Arc<Semaphore>,
-    /// Relayed connections may be idle for ever, so they must leave room for requests.
-    pub(crate) relay_slots: Semaphore,
+    pub(crate) client_slots: ClientSlots,
     pub(crate) passwords: PasswordVerifier,
     pub(crate) limits: ClientCounters,
     /// True when the server is stopping. HTTP/1 responses then close their connection.
@@ -60,7 +60,14 @@ pub(crate) struct RequestHandler {
 }
 
 /// Passes the endpoint's side of an upgrade from the request to its connection.
-pub(crate) type UpgradeSlot = Mutex<Option<OnUpgrade>>;
+pub(crate) type UpgradeSlot = Mutex<Option<EndpointUpgrade>>;
+
+/// The connection to an endpoint that has switched protocols.
+pub(crate) struct EndpointUpgrade {
+    pub(crate) stream: OnUpgrade,
+    /// Makes it count as a running request.
+    pub(crate) lease: ConnectionLease,
+}
 
 /// A response that is not an error of the ingress.
 #[allow(clippy::large_enum_variant, reason = "the large variant is the usual one, and a box would allocate")]
@@ -115,7 +122,7 @@ impl RequestHandler {
         ClientInfo {
             load_balancer: Some(peer),
             certificate: sender.certificate,
-            ..ClientInfo::new(address, sender.arrival)
+            ..ClientInfo::new(address, sender.arrival, sender.connection_load)
         }
     }
 
@@ -159,11 +166,15 @@ impl RequestHandler {
         let gzip = self.table.load().compresses.then(|| accepts_gzip(request.headers()));
         let mut effects = AccessEffects::default();
         let mut response = match self.apply_rule(rule, request, client, &mut record, &mut effects).await {
+            Ok(RuleResponse::FromEndpoint(mut response, lease))
+                if response.status() == StatusCode::SWITCHING_PROTOCOLS =>
+            {
+                let upgrade = EndpointUpgrade { stream: hyper::upgrade::on(&mut response), lease };
+                *upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(upgrade);
+                record.set_status(response.status().as_u16());
+                response.map(|_| ResponseBody::generated(String::new(), record))
+            }
             Ok(RuleResponse::FromEndpoint(mut response, lease)) => {
-                if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-                    *upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner) =
-                        Some(hyper::upgrade::on(&mut response));
-                }
                 record.set_status(response.status().as_u16());
                 let encoder = gzip.and_then(|is_accepted| BodyEncoder::start(&mut response, is_accepted));
                 response.map(|body| {
@@ -228,6 +239,13 @@ impl RequestHandler {
             RouteDecision::Forward(forwarding) => forwarding,
         };
 
+        // Before the access checks, because a request may wait in them too.
+        let has_tls = forwarding.protocol.has_tls
+            || rule.check_server.get().is_some_and(|it| it.policy.protocol.has_tls);
+        let admitted = self
+            .client_slots
+            .admit(&rule.namespace, has_tls, &client.connection_load)
+            .inspect_err(|_| effects.fields.push((header::CONNECTION, HeaderValue::from_static("close"))))?;
         if rule.policy.access.is_some() || rule.certificate_check().is_some() {
             Box::pin(AccessCheck { handler: self, client, head: &mut head, is_https, effects }.run(rule))
                 .await?;
@@ -236,7 +254,8 @@ impl RequestHandler {
         let body = adapt_request(&mut head, body, &rule.policy, &forwarding);
         let mut exchange =
             EndpointExchange::for_client(self, &rule.policy, &forwarding, client.arrival.pod_port, record);
-        let (mut response, lease) = attempts::send(&mut exchange, &mut head, body).await?;
+        let (mut response, mut lease) = attempts::send(&mut exchange, &mut head, body).await?;
+        lease.request = Some(admitted);
         prepare_for_client(&mut response, upgrade)?;
         if let Some(cookie) = forwarding.new_session_cookie(lease.endpoint()) {
             response.headers_mut().append(header::SET_COOKIE, cookie);

@@ -29,6 +29,7 @@ use crate::access::limits::ClientCounters;
 use crate::access::passwords::PasswordVerifier;
 use crate::access_log::AccessLog;
 use crate::certificates::{CertificateCache, CertificateError, Certificates};
+use crate::downstream::client_slots::ClientSlots;
 use crate::downstream::connection::ConnectionContext;
 use crate::downstream::gateway_sockets::GatewaySockets;
 use crate::downstream::handshake::TlsConfigs;
@@ -70,6 +71,8 @@ pub(crate) struct ServerSettings {
     pub(crate) https: SocketAddr,
     /// The maximum number of client connections.
     pub(crate) max_connections: usize,
+    /// The maximum number of connections to endpoints.
+    pub(crate) max_endpoint_connections: usize,
 }
 
 /// The HTTP server. It needs a table before it listens, so that no request finds it without rules.
@@ -104,22 +107,22 @@ impl TaskGroup {
 }
 
 impl IngressServer {
-    /// Creates a server that does not listen yet, with this limit on connections to endpoints.
+    /// Creates a server that does not listen yet.
     pub(crate) fn new(
         log_to: impl AsyncWrite + Unpin + Send + 'static,
-        max_endpoint_connections: usize,
+        settings: &ServerSettings,
     ) -> Result<Self, ServerError> {
         let log = Arc::new(AccessLog::default());
         let handler = RequestHandler {
             table: ArcSwap::default(),
             log: Arc::clone(&log),
             metrics: IngressMetrics::default(),
-            upstream: Arc::new(EndpointConnections::new(max_endpoint_connections)),
+            upstream: Arc::new(EndpointConnections::new(settings.max_endpoint_connections)),
             suspects: SuspectEndpoints::default(),
             certificates: Certificates::new()?,
             tls_configs: TlsConfigs::new()?,
             mirror_slots: Arc::new(Semaphore::new(MAX_MIRRORED)),
-            relay_slots: Semaphore::new(max_endpoint_connections / 2),
+            client_slots: ClientSlots::new(settings.max_connections),
             passwords: PasswordVerifier::new(),
             limits: ClientCounters::new(),
             stopping: AtomicBool::new(false),
@@ -144,11 +147,9 @@ impl IngressServer {
 
     /// Opens the sockets. Returns their addresses, HTTP first.
     pub(crate) fn listen(&mut self, settings: &ServerSettings) -> Result<[SocketAddr; 2], ServerError> {
-        let slots = Arc::new(Semaphore::new(settings.max_connections));
         let mut addresses = [settings.http, settings.https];
         let listener = Listener {
             context: self.context.clone(),
-            slots,
             connections: self.connections.clone(),
             abort: self.abort.clone(),
             stop: self.listeners.stop.clone(),

@@ -57,8 +57,13 @@ pub fn run(
 
 async fn run_ingress(config: IngressConfig, cancel: CancellationToken) -> Result<(), IngressError> {
     let client = config.api.connect()?;
-    let settings =
-        ServerSettings { http: config.http, https: config.https, max_connections: connection_limit() };
+    let limit = connection_limit();
+    let settings = ServerSettings {
+        http: config.http,
+        https: config.https,
+        max_connections: limit,
+        max_endpoint_connections: limit,
+    };
     let mut group = CacheGroup::new(config.api.copy_folder()).without_debounce();
     let caches = IngressCaches::start(&mut group, &client);
     let result = serve(&mut group, &caches, client, &settings, &cancel).await;
@@ -79,7 +84,7 @@ async fn serve(
     if !group.synced(cancel).await {
         return Ok(());
     }
-    let mut server = IngressServer::new(tokio::io::stdout(), settings.max_connections)?;
+    let mut server = IngressServer::new(tokio::io::stdout(), settings)?;
     gateways.refresh(group);
     caches.publish(caches.build_table(&gateways), &mut server);
     let [http, https] = server.listen(settings)?;

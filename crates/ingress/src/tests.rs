@@ -13,6 +13,7 @@ mod lost_packets;
 mod refused_requests;
 mod requests;
 mod restrictions;
+mod shares;
 mod shutdown;
 mod test_endpoint;
 mod test_ingress;

@@ -7,6 +7,7 @@ use http::HeaderValue;
 use xebec_ingress_routes::gateway::Arrival;
 
 use crate::access::client_certificates::PresentedChain;
+use crate::downstream::client_slots::ConnectionLoad;
 
 /// The client of a request.
 #[derive(Clone, Debug)]
@@ -18,10 +19,11 @@ pub(crate) struct ClientInfo {
     pub(crate) arrival: Arc<Arrival>,
     /// The trusted load balancer that sends requests for its clients, if there is one.
     pub(crate) load_balancer: Option<IpAddr>,
+    pub(crate) connection_load: ConnectionLoad,
 }
 
 impl ClientInfo {
-    pub(crate) fn new(ip: IpAddr, arrival: Arc<Arrival>) -> Self {
+    pub(crate) fn new(ip: IpAddr, arrival: Arc<Arrival>, connection_load: ConnectionLoad) -> Self {
         let address = HeaderValue::try_from(ip.to_string());
         Self {
             address: address.expect("an IP address is a valid header value"),
@@ -29,6 +31,7 @@ impl ClientInfo {
             ip,
             certificate: None,
             load_balancer: None,
+            connection_load,
         }
     }
 

@@ -11,7 +11,6 @@ use http::{Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
-use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
@@ -25,7 +24,7 @@ use crate::guard::head::{MAX_HEAD_BYTES, RequestRejection};
 use crate::guard::{ConnectionState, RequestGuard};
 use crate::memory_bounds::{CLIENT_BUFFER, HTTP2_WINDOW};
 use crate::message::response_body::ResponseBody;
-use crate::request_handler::{RequestHandler, UpgradeSlot, error_text};
+use crate::request_handler::{EndpointUpgrade, RequestHandler, UpgradeSlot, error_text};
 
 /// The maximum number of concurrent requests on an HTTP/2 connection.
 const MAX_STREAMS: u32 = 128;
@@ -170,12 +169,13 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
 }
 
 /// Relays the bytes of an upgraded connection until either side ends.
-async fn relay_upgraded(mut guard: RequestGuard, upstream: OnUpgrade) {
-    let Ok(upstream) = upstream.await else { return };
+async fn relay_upgraded(mut guard: RequestGuard, upgrade: EndpointUpgrade) {
+    let Ok(upstream) = upgrade.stream.await else { return };
     let mut upstream = TokioIo::new(upstream);
     if let Err(error) = tokio::io::copy_bidirectional(&mut guard, &mut upstream).await {
         tracing::debug!(%error, "an upgraded connection failed");
     }
+    drop(upgrade.lease);
 }
 
 /// Responds with the reason, then closes the connection so that the client can read it.

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::sync::Semaphore;
-
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::downstream::client_slots::ConnectionLoad;
 use crate::downstream::connection::{ConnectionContext, serve};
 use crate::downstream::reception::{ReceivedConnection, Reception};
 use crate::keepalive::enable_keepalive;
@@ -24,8 +23,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 #[derive(Clone)]
 pub(crate) struct Listener {
     pub(crate) context: ConnectionContext,
-    /// Limits the connections of all listeners.
-    pub(crate) slots: Arc<Semaphore>,
     pub(crate) connections: TaskTracker,
     /// Aborts all connections.
     pub(crate) abort: CancellationToken,
@@ -47,10 +44,7 @@ impl Listener {
     pub(crate) async fn run(self, socket: TcpListener, pod_port: u16) {
         // In this order, so that a port without clients holds no slot.
         let next = async || {
-            Ok::<_, io::Error>((
-                socket.accept().await?,
-                Arc::clone(&self.slots).acquire_owned().await.map_err(io::Error::other)?,
-            ))
+            Ok::<_, io::Error>((socket.accept().await?, self.context.handler.client_slots.take().await))
         };
         while let Some(accepted) = self.stop.run_until_cancelled(next()).await {
             match accepted {
@@ -60,7 +54,9 @@ impl Listener {
                     let context = self.context.clone();
                     let abort = self.abort.clone();
                     self.connections.spawn(async move {
-                        abort.run_until_cancelled_owned(serve_client(context, stream, peer, pod_port)).await;
+                        abort
+                            .run_until_cancelled_owned(serve_until_dismissed(context, stream, peer, pod_port))
+                            .await;
                         drop(slot);
                     });
                 }
@@ -73,8 +69,27 @@ impl Listener {
     }
 }
 
-async fn serve_client(context: ConnectionContext, stream: TcpStream, peer: IpAddr, pod_port: u16) {
-    let received = Box::pin(Reception::new(&context.handler, pod_port).receive(stream, peer)).await;
+async fn serve_until_dismissed(shared: ConnectionContext, stream: TcpStream, peer: IpAddr, pod_port: u16) {
+    let load = ConnectionLoad::default();
+    let finish = shared.finish.child_token();
+    let context = ConnectionContext { handler: Arc::clone(&shared.handler), finish: finish.clone() };
+    tokio::select! {
+        biased;
+        () = serve_client(context, stream, peer, pod_port, load.clone()) => {}
+        () = shared.handler.client_slots.dismiss_when_needed(&load, &finish) => {
+            tracing::debug!(%peer, "aborted an idle connection to make room");
+        }
+    }
+}
+
+async fn serve_client(
+    context: ConnectionContext,
+    stream: TcpStream,
+    peer: IpAddr,
+    pod_port: u16,
+    load: ConnectionLoad,
+) {
+    let received = Box::pin(Reception::new(&context.handler, pod_port).receive(stream, peer, load)).await;
     match received {
         Ok(ReceivedConnection { transport, client, relay: None }) => serve(context, transport, client).await,
         Ok(ReceivedConnection { transport, client, relay: Some(relay) }) => {

@@ -17,6 +17,7 @@ use xebec_ingress_routes::gateway::{
     Arrival, ClientValidation, ListenerProtocol, PortProtocol, is_shared_port,
 };
 
+use super::client_slots::ConnectionLoad;
 use super::handshake::{HTTP_PROTOCOLS, read_hello};
 use super::proxy_protocol::{ProxyHeader, read_header};
 use super::transport::Transport;
@@ -53,6 +54,7 @@ impl<'a> Reception<'a> {
         mut self,
         mut stream: TcpStream,
         peer: IpAddr,
+        load: ConnectionLoad,
     ) -> io::Result<ReceivedConnection> {
         let table = &self.handler.table;
         let protocol = table.load().protocol_at(self.arrival.pod_port).ok_or_else(no_route)?;
@@ -73,7 +75,7 @@ impl<'a> Reception<'a> {
                 Transport::Left(stream)
             }
         };
-        let mut client = ClientInfo::new(sender.unwrap_or(peer), Arc::new(self.arrival));
+        let mut client = ClientInfo::new(sender.unwrap_or(peer), Arc::new(self.arrival), load);
         if let Transport::Right(tls) = &transport {
             let (_, session) = tls.get_ref();
             client.certificate = session.peer_certificates().and_then(PresentedChain::new).map(Arc::new);

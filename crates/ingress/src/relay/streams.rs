@@ -19,10 +19,6 @@ use crate::upstream::endpoint_tls::EndpointTls;
 
 /// How long a client may go on sending after the endpoint has ended.
 const HALF_CLOSED_TIME: Duration = Duration::from_secs(60);
-const TOO_MANY: ErrorReason = ErrorReason::new(
-    StatusCode::SERVICE_UNAVAILABLE,
-    "the ingress has reached its limit of relayed connections",
-);
 const INTERRUPTED: ErrorReason = ErrorReason::new(StatusCode::BAD_GATEWAY, "the connection was interrupted");
 
 pub(crate) struct StreamRelay {
@@ -52,7 +48,11 @@ impl StreamRelay {
     ) -> Result<(), ErrorReason> {
         let mut client_slot = None;
         admit_address(handler, &self.backend, client, &mut client_slot)?;
-        let _slot = handler.relay_slots.try_acquire().map_err(|_| TOO_MANY)?;
+        let _admitted = handler.client_slots.admit(
+            &self.backend.namespace,
+            self.tls.is_some(),
+            &client.connection_load,
+        )?;
         let start = rand::random::<u32>() as usize;
         let connect = |endpoint, time_limit| {
             record.set_endpoint(endpoint);

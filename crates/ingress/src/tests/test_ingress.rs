@@ -125,22 +125,37 @@ impl TestIngress {
 
     /// Starts a server with a limit on connections to endpoints.
     pub(super) fn start_with(table: IngressTable, max_endpoint_connections: usize) -> Self {
-        Self::start_at([127, 0, 0, 1], table, max_endpoint_connections)
+        Self::start_at([127, 0, 0, 1], table, 100, max_endpoint_connections)
+    }
+
+    /// Starts a server with the same limit on the connections of both sides, as a pod has.
+    pub(super) fn with_limit(table: IngressTable, limit: usize) -> Self {
+        Self::start_at([127, 0, 0, 1], table, limit, limit)
     }
 
     /// For Gateways, whose ports the table prescribes.
     pub(super) fn start_at_own_address() -> Self {
         static NEXT: AtomicU8 = AtomicU8::new(1);
         let [.., high, low] = std::process::id().to_be_bytes();
-        Self::start_at([127, NEXT.fetch_add(1, Ordering::Relaxed), high, low], IngressTable::default(), 100)
+        Self::start_at(
+            [127, NEXT.fetch_add(1, Ordering::Relaxed), high, low],
+            IngressTable::default(),
+            100,
+            100,
+        )
     }
 
-    fn start_at(address: [u8; 4], table: IngressTable, max_endpoint_connections: usize) -> Self {
+    fn start_at(
+        address: [u8; 4],
+        table: IngressTable,
+        max_connections: usize,
+        max_endpoint_connections: usize,
+    ) -> Self {
         let loopback = SocketAddr::from((address, 0));
-        let settings = ServerSettings { http: loopback, https: loopback, max_connections: 100 };
+        let settings =
+            ServerSettings { http: loopback, https: loopback, max_connections, max_endpoint_connections };
         let log = CapturedLog::default();
-        let mut server =
-            IngressServer::new(log.clone(), max_endpoint_connections).expect("the server starts");
+        let mut server = IngressServer::new(log.clone(), &settings).expect("the server starts");
         server.set_table(table, |_| None);
         let [http, https] = server.listen(&settings).expect("free ports");
         Self { server, http, https, log }

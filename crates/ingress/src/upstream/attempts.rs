@@ -14,6 +14,7 @@ use xebec_ingress_routes::{ErrorReason, IngressBackend, RoutePolicy};
 
 use super::connection_lease::ConnectionLease;
 use super::exchange::{ENDPOINT_TIMEOUT, EndpointExchange};
+use crate::downstream::client_slots::ConnectionLoad;
 use crate::message::request_body::RequestBody;
 use crate::request_handler::RequestHandler;
 
@@ -100,6 +101,10 @@ async fn send_copy(
     mut head: request::Parts,
     body: Bytes,
 ) {
+    // A copy outlives its client's connection.
+    let load = ConnectionLoad::default();
+    let has_tls = backend.policy.protocol.has_tls;
+    let Ok(_admitted) = handler.client_slots.admit(&backend.namespace, has_tls, &load) else { return };
     let mut exchange = EndpointExchange::new(&handler, &backend, pod_port);
     if let Ok((response, lease)) = exchange.send(&mut head, RequestBody::Stored(body)).await {
         lease.discard_body(response.into_body()).await;

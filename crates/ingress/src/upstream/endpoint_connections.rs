@@ -1,7 +1,8 @@
 //! Connections to endpoints: opened, leased for one request, and returned to a pool.
 //!
 //! Their total number is limited, however many requests one client has, as each takes a file
-//! descriptor that clients need too.
+//! descriptor that clients need too. Those in use count for their namespaces as running requests (see
+//! `client_slots`), and idle ones give way to any namespace.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -9,20 +9,18 @@ use hyper::body::Incoming;
 use hyper::client::conn::{TrySendError, http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio_util::either::Either;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::endpoint_connections::MAX_RESPONSE_HEAD_BYTES;
 use super::endpoint_stream::{EndpointTransport, StreamOwner};
 use crate::message::request_body::RequestBody;
 
-/// The sending side of a connection to an endpoint.
+/// The sending side of a connection to an endpoint. Dropping it closes the socket, which hyper would keep for as
+/// long as the endpoint does not read an abandoned upload.
 #[derive(Debug)]
 pub(crate) enum RequestSender {
-    Http1(http1::SendRequest<RequestBody>),
-    /// hyper would keep the socket for as long as the endpoint does not read an abandoned upload.
-    Http2 {
-        sender: http2::SendRequest<RequestBody>,
-        _owner: StreamOwner,
-    },
+    Http1 { sender: http1::SendRequest<RequestBody>, _task: AbortOnDropHandle<()> },
+    Http2 { sender: http2::SendRequest<RequestBody>, _owner: StreamOwner },
 }
 
 impl RequestSender {
@@ -43,27 +41,27 @@ impl RequestSender {
         }
         let (sender, connection) =
             http1::Builder::new().max_buf_size(MAX_RESPONSE_HEAD_BYTES).handshake(stream).await?;
-        tokio::spawn(drive(connection.with_upgrades(), endpoint));
-        Ok(Self::Http1(sender))
+        let task = tokio::spawn(drive(connection.with_upgrades(), endpoint));
+        Ok(Self::Http1 { sender, _task: AbortOnDropHandle::new(task) })
     }
 
     pub(super) fn is_closed(&self) -> bool {
         match self {
-            Self::Http1(sender) => sender.is_closed(),
+            Self::Http1 { sender, .. } => sender.is_closed(),
             Self::Http2 { sender, .. } => sender.is_closed(),
         }
     }
 
     pub(super) fn is_ready(&self) -> bool {
         match self {
-            Self::Http1(sender) => sender.is_ready(),
+            Self::Http1 { sender, .. } => sender.is_ready(),
             Self::Http2 { sender, .. } => sender.is_ready(),
         }
     }
 
     pub(super) async fn ready(&mut self) -> hyper::Result<()> {
         match self {
-            Self::Http1(sender) => sender.ready().await,
+            Self::Http1 { sender, .. } => sender.ready().await,
             Self::Http2 { sender, .. } => sender.ready().await,
         }
     }
@@ -73,7 +71,7 @@ impl RequestSender {
         request: Request<RequestBody>,
     ) -> impl Future<Output = Result<Response<Incoming>, TrySendError<Request<RequestBody>>>> {
         match self {
-            Self::Http1(sender) => Either::Left(sender.try_send_request(request)),
+            Self::Http1 { sender, .. } => Either::Left(sender.try_send_request(request)),
             Self::Http2 { sender, .. } => Either::Right(sender.try_send_request(request)),
         }
     }
