@@ -10,12 +10,12 @@ use http::header::{self, HeaderValue};
 use http::{HeaderMap, Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
-use tokio::sync::Semaphore;
 use xebec_ingress_routes::acme::CHALLENGE_PATH;
 use xebec_ingress_routes::gateway::Arrival;
 use xebec_ingress_routes::{
     ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutePolicy, RoutedRequest,
 };
+use xebec_shares::SharedLimit;
 
 use crate::access::limits::ClientCounters;
 use crate::access::passwords::PasswordVerifier;
@@ -51,7 +51,8 @@ pub(crate) struct RequestHandler {
     pub(crate) suspects: SuspectEndpoints,
     pub(crate) certificates: Certificates,
     pub(crate) tls_configs: TlsConfigs,
-    pub(crate) mirror_slots: Arc<Semaphore>,
+    pub(crate) mirror_slots: SharedLimit,
+    pub(crate) encoder_slots: SharedLimit,
     pub(crate) client_slots: ClientSlots,
     pub(crate) passwords: PasswordVerifier,
     pub(crate) limits: ClientCounters,
@@ -176,7 +177,9 @@ impl RequestHandler {
             }
             Ok(RuleResponse::FromEndpoint(mut response, lease)) => {
                 record.set_status(response.status().as_u16());
-                let encoder = gzip.and_then(|is_accepted| BodyEncoder::start(&mut response, is_accepted));
+                let encoder = gzip.and_then(|is_accepted| {
+                    BodyEncoder::start(&mut response, is_accepted, &self.encoder_slots, &rule.namespace)
+                });
                 response.map(|body| {
                     ResponseBody::forwarded(body, lease, record, rule.policy.timeouts.read, encoder)
                 })

@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use tokio::io::AsyncWrite;
-use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -24,6 +23,7 @@ use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
 use xebec_metrics::MetricsPage;
 use xebec_model::tls_secret::SecretName;
+use xebec_shares::{SharedLimit, TenantShare};
 
 use crate::access::limits::ClientCounters;
 use crate::access::passwords::PasswordVerifier;
@@ -34,6 +34,7 @@ use crate::downstream::connection::ConnectionContext;
 use crate::downstream::gateway_sockets::GatewaySockets;
 use crate::downstream::handshake::TlsConfigs;
 use crate::downstream::listener::{Listener, bind};
+use crate::message::compression::MAX_ENCODERS;
 use crate::metrics::IngressMetrics;
 use crate::request_handler::RequestHandler;
 use crate::upstream::attempts::MAX_MIRRORED;
@@ -121,7 +122,8 @@ impl IngressServer {
             suspects: SuspectEndpoints::default(),
             certificates: Certificates::new()?,
             tls_configs: TlsConfigs::new()?,
-            mirror_slots: Arc::new(Semaphore::new(MAX_MIRRORED)),
+            mirror_slots: SharedLimit::new("mirrored requests", MAX_MIRRORED, TenantShare::ThreeQuarters),
+            encoder_slots: SharedLimit::new("compressed responses", MAX_ENCODERS, TenantShare::ThreeQuarters),
             client_slots: ClientSlots::new(settings.max_connections),
             passwords: PasswordVerifier::new(),
             limits: ClientCounters::new(),

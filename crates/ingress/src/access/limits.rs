@@ -7,12 +7,13 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use http::StatusCode;
-use lru::LruCache;
 use tokio::time::Instant;
 use xebec_ingress_routes::access::{ClientLimits, RequestRate};
 use xebec_ingress_routes::{ErrorReason, IngressBackend};
 
-/// Beyond these, the client that was quiet the longest starts afresh.
+use super::namespace_cache::NamespaceCache;
+
+/// Beyond these, a client that was quiet for long starts afresh.
 const MAX_RATES: usize = 65_536;
 const TOO_MANY: ErrorReason =
     ErrorReason::new(StatusCode::SERVICE_UNAVAILABLE, "too many requests from this address");
@@ -29,7 +30,7 @@ type RunningCounts = Arc<Mutex<HashMap<ClientKey, u32>>>;
 pub(crate) struct ClientCounters {
     hasher: RandomState,
     /// Until when a client has used up its time.
-    used_until: Mutex<LruCache<(ClientKey, RequestRate), Instant>>,
+    used_until: Mutex<NamespaceCache<(ClientKey, RequestRate), Instant>>,
     running: RunningCounts,
 }
 
@@ -43,7 +44,7 @@ impl ClientCounters {
     pub(crate) fn new() -> Self {
         Self {
             hasher: RandomState::new(),
-            used_until: Mutex::new(LruCache::unbounded()),
+            used_until: Mutex::new(NamespaceCache::new(MAX_RATES)),
             running: Arc::default(),
         }
     }
@@ -57,7 +58,7 @@ impl ClientCounters {
     ) -> Result<Option<ConcurrencySlot>, ErrorReason> {
         let key = ClientKey { ingress_hash: self.hasher.hash_one((&rule.namespace, &rule.ingress)), client };
         let slot = limits.concurrency.map(|limit| self.start(key, limit)).transpose()?;
-        limits.rates.iter().try_for_each(|rate| self.spend(key, *rate, now))?;
+        limits.rates.iter().try_for_each(|rate| self.spend(&rule.namespace, key, *rate, now))?;
         Ok(slot)
     }
 
@@ -71,12 +72,18 @@ impl ClientCounters {
         Ok(ConcurrencySlot { running: Arc::clone(&self.running), key })
     }
 
-    fn spend(&self, key: ClientKey, rate: RequestRate, now: Instant) -> Result<(), ErrorReason> {
+    fn spend(
+        &self,
+        namespace: &str,
+        key: ClientKey,
+        rate: RequestRate,
+        now: Instant,
+    ) -> Result<(), ErrorReason> {
         let mut all = self.used_until.lock().unwrap_or_else(PoisonError::into_inner);
-        if all.len() > MAX_RATES {
-            all.pop_lru();
-        }
-        let until = all.get_or_insert_mut((key, rate), || now);
+        let Some(until) = all.get_mut(namespace, &(key, rate)) else {
+            all.insert(namespace, (key, rate), now + rate.interval);
+            return Ok(());
+        };
         if until.saturating_duration_since(now) > rate.credit {
             return Err(TOO_MANY);
         }
@@ -112,7 +119,7 @@ mod tests {
         let rate = RequestRate { interval: Duration::from_millis(500), credit: Duration::from_secs(5) };
         let admitted = |second| {
             (0..100)
-                .map(|_| counters.spend(key, rate, start + Duration::from_secs(second)))
+                .map(|_| counters.spend("a", key, rate, start + Duration::from_secs(second)))
                 .filter(Result::is_ok)
                 .count()
         };

@@ -3,23 +3,24 @@
 //! Hashes are slow on purpose, so they take at most one thread, and a right password is remembered. Guessing then
 //! delays only new logins.
 
-use std::num::NonZeroUsize;
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::{HeaderMap, StatusCode, header};
-use lru::LruCache;
 use ring::hmac;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_ingress_routes::ErrorReason;
+use xebec_shares::{SharedLimit, TenantShare};
 
+use super::namespace_cache::NamespaceCache;
 use super::password_hashes::matches;
 
-const MAX_REMEMBERED: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
-const LANES: usize = 32;
+const MAX_REMEMBERED: usize = 4096;
+const MAX_WAITING: usize = 1024;
 const MAX_FIELD_BYTES: usize = 1024;
 const MAX_WAIT: Duration = Duration::from_secs(10);
 const BUSY: ErrorReason =
@@ -28,10 +29,11 @@ const BUSY: ErrorReason =
 pub(crate) struct PasswordVerifier {
     key: hmac::Key,
     /// The signatures of hashes with their passwords.
-    remembered: Mutex<LruCache<Vec<u8>, ()>>,
+    remembered: Mutex<NamespaceCache<Vec<u8>, ()>>,
+    waiting: SharedLimit,
     turn: Arc<Semaphore>,
-    /// Namespaces queue in these first, so that a guesser's queue is not in front of everybody.
-    lanes: [Semaphore; LANES],
+    /// Each namespace queues in its own lane first, so that a guesser's queue is not in front of everybody.
+    lanes: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
 impl PasswordVerifier {
@@ -39,9 +41,10 @@ impl PasswordVerifier {
         let key = hmac::Key::new(hmac::HMAC_SHA256, &rand::random::<[u8; 32]>());
         Self {
             key,
-            remembered: Mutex::new(LruCache::new(MAX_REMEMBERED)),
+            remembered: Mutex::new(NamespaceCache::new(MAX_REMEMBERED)),
+            waiting: SharedLimit::new("waiting password checks", MAX_WAITING, TenantShare::Half),
             turn: Arc::new(Semaphore::new(1)),
-            lanes: [const { Semaphore::const_new(1) }; LANES],
+            lanes: Mutex::default(),
         }
     }
 
@@ -54,22 +57,33 @@ impl PasswordVerifier {
     ) -> Result<bool, ErrorReason> {
         let Some((hash, password)) = find_user(users, headers) else { return Ok(false) };
         let signature = hmac::sign(&self.key, &[hash.as_bytes(), b":", &password].concat()).as_ref().to_vec();
-        if self.remembered().get(&signature).is_some() {
+        let is_remembered = || self.remembered().get_mut(namespace, &signature).is_some();
+        if is_remembered() {
             return Ok(true);
         }
-        let lane = usize::from(hmac::sign(&self.key, namespace.as_bytes()).as_ref()[0]) % LANES;
-        let _place = timeout(MAX_WAIT, self.lanes[lane].acquire()).await.map_err(|_| BUSY)?;
+        let _waiting = self.waiting.try_take(namespace, 1).map_err(|_| BUSY)?;
+        let _place = timeout(MAX_WAIT, self.lane(namespace).acquire_owned()).await.map_err(|_| BUSY)?;
+        // A browser sends a new password with many requests at once.
+        if is_remembered() {
+            return Ok(true);
+        }
         let turn = timeout(MAX_WAIT, Arc::clone(&self.turn).acquire_owned()).await.map_err(|_| BUSY)?;
         // The thread keeps the turn, also if the client leaves.
         let (is_right, _turn) =
             spawn_blocking(move || (matches(&hash, &password), turn)).await.map_err(|_| BUSY)?;
         if is_right {
-            self.remembered().put(signature, ());
+            self.remembered().insert(namespace, signature, ());
         }
         Ok(is_right)
     }
 
-    fn remembered(&self) -> MutexGuard<'_, LruCache<Vec<u8>, ()>> {
+    fn lane(&self, namespace: &str) -> Arc<Semaphore> {
+        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        lanes.retain(|_, lane| Arc::strong_count(lane) > 1);
+        Arc::clone(lanes.entry(namespace.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(1))))
+    }
+
+    fn remembered(&self) -> MutexGuard<'_, NamespaceCache<Vec<u8>, ()>> {
         self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -85,4 +99,24 @@ fn find_user(users: &str, headers: &HeaderMap) -> Option<(String, Vec<u8>)> {
     let (_, hash) =
         users.lines().filter_map(|line| line.split_once(':')).find(|(name, _)| name.as_bytes() == user)?;
     Some((hash.to_owned(), password.to_vec()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_guesser_delays_no_login_of_another_namespace() {
+        let verifier = PasswordVerifier::new();
+        let users = format!("jane:{}", bcrypt::hash("secret", 4).expect("a hash"));
+        let field = format!("Basic {}", BASE64_STANDARD.encode("jane:secret"));
+        let headers = HeaderMap::from_iter([(header::AUTHORIZATION, field.parse().expect("a value"))]);
+        let _first_guess = verifier.lane("guessed").acquire_owned().await;
+        let _other_guesses = verifier.waiting.adopt("guessed", MAX_WAITING / 2);
+        assert_eq!(
+            timeout(Duration::ZERO, verifier.verify("guessed", &users, &headers)).await,
+            Ok(Err(BUSY))
+        );
+        assert_eq!(verifier.verify("other", &users, &headers).await, Ok(true));
+    }
 }

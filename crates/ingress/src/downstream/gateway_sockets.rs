@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 
-use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_ingress_routes::gateway::is_shared_port;
 use xebec_service_routes::Protocol;
 use xebec_service_routes::load_balancer::TransportPort;
+use xebec_shares::{SharedLimit, TenantShare};
 
 use super::listener::{Listener, bind};
 use crate::relay::datagrams::{DatagramRelay, MAX_FLOWS};
@@ -17,14 +16,15 @@ use crate::relay::datagrams::{DatagramRelay, MAX_FLOWS};
 pub(crate) struct GatewaySockets {
     address: IpAddr,
     listener: Listener,
-    flow_slots: Arc<Semaphore>,
+    flow_slots: SharedLimit,
     /// The task that serves each open port of the pod.
     tasks: BTreeMap<TransportPort, AbortOnDropHandle<()>>,
 }
 
 impl GatewaySockets {
     pub(crate) fn new(address: IpAddr, listener: Listener) -> Self {
-        Self { address, listener, flow_slots: Arc::new(Semaphore::new(MAX_FLOWS)), tasks: BTreeMap::new() }
+        let flow_slots = SharedLimit::new("UDP flows", MAX_FLOWS, TenantShare::ThreeQuarters);
+        Self { address, listener, flow_slots, tasks: BTreeMap::new() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -53,7 +53,7 @@ impl GatewaySockets {
         let task = match port.protocol {
             Protocol::Tcp => tokio::spawn(listener.run(bind(address)?, port.number)),
             Protocol::Udp => {
-                let slots = Arc::clone(&self.flow_slots);
+                let slots = self.flow_slots.clone();
                 tokio::spawn(DatagramRelay::bind(address, listener.context.handler, slots)?.run())
             }
         };

@@ -10,15 +10,15 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use hyper::body::{Body as _, Incoming};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use xebec_shares::{SharePermit, SharedLimit};
 
 const MIN_BYTES: u64 = 256;
 /// An encoder takes some hundred KiB. Further responses stay as they are.
-static SLOTS: Semaphore = Semaphore::const_new(128);
+pub(crate) const MAX_ENCODERS: usize = 128;
 
 pub(crate) struct BodyEncoder {
     gzip: GzEncoder<Vec<u8>>,
-    _slot: SemaphorePermit<'static>,
+    _slot: SharePermit,
 }
 
 pub(crate) fn accepts_gzip(request: &HeaderMap) -> bool {
@@ -30,7 +30,12 @@ pub(crate) fn accepts_gzip(request: &HeaderMap) -> bool {
 
 impl BodyEncoder {
     /// Changes the head of a response that is worth compressing.
-    pub(crate) fn start(response: &mut Response<Incoming>, is_accepted: bool) -> Option<Box<Self>> {
+    pub(crate) fn start(
+        response: &mut Response<Incoming>,
+        is_accepted: bool,
+        slots: &SharedLimit,
+        namespace: &str,
+    ) -> Option<Box<Self>> {
         let is_large = response.status() == StatusCode::OK
             && response.body().size_hint().upper().is_none_or(|bytes| bytes >= MIN_BYTES)
             && !response.body().is_end_stream();
@@ -46,7 +51,7 @@ impl BodyEncoder {
         if !is_accepted {
             return None;
         }
-        let slot = SLOTS.try_acquire().ok()?;
+        let slot = slots.try_take(namespace, 1).ok()?;
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         headers.remove(CONTENT_LENGTH);
         headers.remove(ACCEPT_RANGES);

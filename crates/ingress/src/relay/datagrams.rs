@@ -13,10 +13,10 @@ use std::time::Duration;
 use lru::LruCache;
 use rand::seq::IndexedRandom as _;
 use tokio::net::UdpSocket;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::task::AbortOnDropHandle;
 use xebec_api::ip::IpFamily;
 use xebec_ingress_routes::gateway::WeightedBackends;
+use xebec_shares::{SharePermit, SharedLimit};
 
 use crate::request_handler::RequestHandler;
 
@@ -33,14 +33,14 @@ pub(crate) struct DatagramRelay {
     socket: Arc<UdpSocket>,
     pod_port: u16,
     handler: Arc<RequestHandler>,
-    slots: Arc<Semaphore>,
+    slots: SharedLimit,
     flows: LruCache<SocketAddr, DatagramFlow>,
 }
 
 struct DatagramFlow {
     endpoint: SocketAddr,
     link: Arc<EndpointLink>,
-    slot: Option<OwnedSemaphorePermit>,
+    slot: Option<SharePermit>,
     _replies: AbortOnDropHandle<()>,
 }
 
@@ -53,7 +53,7 @@ impl DatagramRelay {
     pub(crate) fn bind(
         address: SocketAddr,
         handler: Arc<RequestHandler>,
-        slots: Arc<Semaphore>,
+        slots: SharedLimit,
     ) -> io::Result<Self> {
         let socket = Arc::new(register(std::net::UdpSocket::bind(address)?)?);
         Ok(Self { socket, pod_port: address.port(), handler, slots, flows: LruCache::unbounded() })
@@ -97,10 +97,9 @@ impl DatagramRelay {
         backends: &WeightedBackends,
         datagram: &[u8],
     ) -> io::Result<()> {
-        let endpoint =
-            backends.choose(rand::random()).and_then(|backend| backend.endpoints.choose(&mut rand::rng()));
-        let endpoint = *endpoint.ok_or(io::ErrorKind::NotFound)?;
-        let slot = self.take_slot();
+        let backend = backends.choose(rand::random()).ok_or(io::ErrorKind::NotFound)?;
+        let endpoint = *backend.endpoints.choose(&mut rand::rng()).ok_or(io::ErrorKind::NotFound)?;
+        let slot = self.take_slot(&backend.namespace);
         let socket = std::net::UdpSocket::bind((IpFamily::of(endpoint.ip()).unspecified(), 0))?;
         socket.connect(endpoint)?;
         socket.send(datagram)?;
@@ -112,12 +111,12 @@ impl DatagramRelay {
     }
 
     /// Makes room for a new flow. If there is none, the least recently used flow ends and passes on its slot.
-    fn take_slot(&mut self) -> Option<OwnedSemaphorePermit> {
+    fn take_slot(&mut self, namespace: &str) -> Option<SharePermit> {
         if self.flows.len() < RESERVED_FLOWS {
             return None;
         }
         if self.flows.len() < MAX_FLOWS_PER_PORT
-            && let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned()
+            && let Ok(slot) = self.slots.try_take(namespace, 1)
         {
             return Some(slot);
         }

@@ -49,7 +49,7 @@ async fn send_repeatedly(
     let mut outcome = attempt(exchange, head, body, end).await;
     let Some(bytes) = copy.and_then(|copy| copy.finish()) else { return outcome };
     for mirror in mirrors.iter().filter(|mirror| mirror.takes(rand::random())) {
-        let Ok(slot) = Arc::clone(&exchange.handler.mirror_slots).try_acquire_owned() else { break };
+        let Ok(slot) = exchange.handler.mirror_slots.try_take(&mirror.backend.namespace, 1) else { break };
         let sending = send_copy(
             Arc::clone(exchange.handler),
             Arc::clone(&mirror.backend),

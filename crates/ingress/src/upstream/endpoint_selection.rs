@@ -68,9 +68,13 @@ impl SuspectEndpoints {
     pub(crate) fn add(&self, endpoint: SocketAddr, now: Instant) {
         let mut until = self.until.write().unwrap_or_else(PoisonError::into_inner);
         until.retain(|_, until| *until > now);
-        if until.len() < MAX_SUSPECTS {
-            until.insert(endpoint, now + SUSPECT_TIME);
+        // The new entry must fit, or its request would try the same endpoint again.
+        if until.len() >= MAX_SUSPECTS
+            && let Some((&oldest, _)) = until.iter().min_by_key(|(_, until)| **until)
+        {
+            until.remove(&oldest);
         }
+        until.insert(endpoint, now + SUSPECT_TIME);
         self.last_expiry.store(Some(Arc::new(now + SUSPECT_TIME)));
     }
 
@@ -108,6 +112,16 @@ mod tests {
 
     fn endpoints() -> Vec<SocketAddr> {
         [1, 2, 3].map(|last| SocketAddr::from(([10, 42, 0, last], 80))).to_vec()
+    }
+
+    #[test]
+    fn a_full_list_takes_the_newest_suspect() {
+        let suspects = SuspectEndpoints::default();
+        let now = Instant::now();
+        let endpoint = |port| SocketAddr::from(([192, 0, 2, 1], port));
+        (0..=1100).for_each(|port| suspects.add(endpoint(port), now));
+        assert!(suspects.contains(&endpoint(1100), now));
+        assert_eq!(suspects.until.read().expect("not poisoned").len(), MAX_SUSPECTS);
     }
 
     #[tokio::test(start_paused = true)]
