@@ -35,10 +35,11 @@ impl RequestBody {
         if body.is_end_stream() {
             return Self::empty();
         }
+        let upload = UploadProgress::start();
         Self::Streamed(Box::new(StreamedBody {
-            timed_body: TimedBody::new(body, idle_timeout, None),
+            timed_body: TimedBody::new(body, idle_timeout, None, upload.clone()),
             copy: None,
-            upload: UploadProgress::start(),
+            upload,
             bytes_left: max_bytes.unwrap_or(u64::MAX),
         }))
     }

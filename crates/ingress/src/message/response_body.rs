@@ -52,7 +52,7 @@ impl ResponseBody {
         encoder: Option<Box<BodyEncoder>>,
     ) -> Self {
         let mut forwarded = ForwardedBody {
-            timed_body: TimedBody::new(body, timeout, lease.deadline),
+            timed_body: TimedBody::new(body, timeout, lease.deadline, lease.upload.clone()),
             lease: Some(lease),
             encoder,
         };

@@ -20,6 +20,8 @@ pub(crate) enum UploadState {
 pub(crate) struct DatedState {
     pub(crate) state: UploadState,
     pub(crate) since: Option<Instant>,
+    /// When the request or its response last had a frame.
+    pub(super) last_frame: Option<Instant>,
 }
 
 /// Clones share the state.
@@ -31,20 +33,33 @@ impl UploadProgress {
     pub(crate) const SENT: Self = Self(None);
 
     pub(super) fn start() -> Self {
-        Self(Some(Arc::new(Mutex::new(DatedState { state: UploadState::WaitsForEndpoint, since: None }))))
+        Self(Some(Arc::new(Mutex::new(DatedState {
+            state: UploadState::WaitsForEndpoint,
+            since: None,
+            last_frame: None,
+        }))))
     }
 
     pub(super) fn set(&self, state: UploadState) {
         if let Some(shared) = &self.0 {
-            *shared.lock().unwrap_or_else(PoisonError::into_inner) =
-                DatedState { state, since: Some(Instant::now()) };
+            let mut dated = shared.lock().unwrap_or_else(PoisonError::into_inner);
+            dated.state = state;
+            dated.since = Some(Instant::now());
+        }
+    }
+
+    pub(super) fn record_frame(&self) {
+        if let Some(shared) = &self.0 {
+            shared.lock().unwrap_or_else(PoisonError::into_inner).last_frame = Some(Instant::now());
         }
     }
 
     pub(crate) fn get(&self) -> DatedState {
-        self.0.as_ref().map_or(DatedState { state: UploadState::Sent, since: None }, |shared| {
-            *shared.lock().unwrap_or_else(PoisonError::into_inner)
-        })
+        self.0
+            .as_ref()
+            .map_or(DatedState { state: UploadState::Sent, since: None, last_frame: None }, |shared| {
+                *shared.lock().unwrap_or_else(PoisonError::into_inner)
+            })
     }
 
     pub(crate) fn is_sent(&self) -> bool {

@@ -19,7 +19,7 @@ pub(crate) struct ConnectionLease {
     pub(super) connection: Box<PooledConnection>,
     pool: Arc<ConnectionPool>,
     /// The connection is reusable only after the request's body was sent.
-    pub(super) upload: UploadProgress,
+    pub(crate) upload: UploadProgress,
     /// When the whole response must have arrived.
     pub(crate) deadline: Option<Instant>,
     /// From the head of its response on, a request counts for as long as it has the connection.

@@ -171,7 +171,7 @@ fn next_check(
     started: Instant,
     now: Instant,
 ) -> Result<Instant, ErrorReason> {
-    let DatedState { state, since } = upload.get();
+    let DatedState { state, since, .. } = upload.get();
     let since = since.unwrap_or(started);
     // Nothing wakes the task when the state changes, so it looks before any new deadline can pass.
     let next_look = now + timeouts.read.min(timeouts.send);
