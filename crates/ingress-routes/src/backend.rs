@@ -94,6 +94,11 @@ impl IngressBackend {
         }
     }
 
+    /// Whether it may turn a client away, if only by a limit.
+    pub(crate) fn has_access_rules(&self) -> bool {
+        self.is_refused || self.policy.access.is_some() || self.host_access.get().is_some()
+    }
+
     /// Whoever adds a stricter copy of a rule in its own namespace wants that one.
     pub(crate) fn replaces(&self, older: &Self) -> bool {
         self.strictness() > older.strictness() && self.namespace == older.namespace

@@ -1,5 +1,6 @@
 //! The table that the ingress looks requests up in.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -11,7 +12,8 @@ use crate::access::CredentialCopies;
 use crate::acme::AcmeChallenge;
 use crate::backend::{IngressBackend, Strictness};
 use crate::gateway::GatewayPort;
-use crate::path_normalization::{decode_fully, normalize_path};
+use crate::path_normalization::normalize_path;
+use crate::path_readings::{all_readings, has_one_reading};
 use crate::pattern::MatchBudget;
 use crate::problem::IngressProblem;
 use crate::route_policy::ErrorReason;
@@ -28,8 +30,6 @@ pub struct IngressTable {
     pub(crate) wildcards: HashMap<String, HostRules>,
     /// Rules without a host, and default backends for all hosts.
     pub(crate) any: HostRules,
-    /// Whether any backend is refused or protected.
-    pub(crate) has_restrictions: bool,
     pub(crate) has_exclusive_hosts: bool,
     /// Whether the nodes keep the addresses of outside clients, so that none appears with that of a node.
     pub has_true_peers: bool,
@@ -61,7 +61,7 @@ impl IngressTable {
     /// `host` may have a port and any case. `path` has no query.
     ///
     /// # Errors
-    /// If the patterns of the host would take too long.
+    /// If the patterns of the host would take too long, or if the path is too ambiguous for its access rules.
     pub fn find(&self, host: &str, path: &str) -> Result<Option<&Arc<IngressBackend>>, ErrorReason> {
         let host = normalize_host(host);
         let mut budget = MatchBudget::default();
@@ -70,22 +70,15 @@ impl IngressTable {
             self.find_in_scopes(&host, |rules| rules.find(path, &normalized, &mut budget))
         };
         let as_sent = find_as_spelled(path)?;
-        if !self.has_restrictions || !path.contains('%') {
+        if has_one_reading(path) || !self.scopes(&host).any(|rules| rules.has_access_rules) {
             return Ok(as_sent);
         }
-        let is_restricted = |backend: &&Arc<IngressBackend>| backend.strictness() != Strictness::Open;
-        // Patterns see a decoded path, so this is how they see one whose `%2F` separates nothing.
-        let undecoded = find_as_spelled(&path.replace("%2F", "%252F").replace("%2f", "%252F"))?;
-        match (
-            [undecoded, as_sent].into_iter().flatten().find(is_restricted),
-            find_as_spelled(&decode_fully(path))?.filter(is_restricted),
-        ) {
-            (None, decoded) => Ok(decoded.or(as_sent)),
-            (Some(sent), Some(decoded)) if sent.rank != decoded.rank || decoded.is_refused => {
-                [sent, decoded].into_iter().find(|it| it.is_refused).map(Some).ok_or(AMBIGUOUS_PATH)
-            }
-            (sent, _) => Ok(sent),
+        let mut restricted = Vec::from_iter(as_sent);
+        for reading in all_readings(path)? {
+            restricted.extend(find_as_spelled(&reading)?);
         }
+        restricted.retain(|rule| rule.has_access_rules());
+        Ok(choose_strictest(&restricted)?.or(as_sent))
     }
 
     /// Tries `find_path` on the rules of each host name that covers `host`, and then takes a default backend.
@@ -180,6 +173,22 @@ impl IngressTable {
             (_, None) => self.hosts.entry(host.to_owned()).or_default(),
         }
     }
+}
+
+/// The first of the rules that keep the most clients out. A request cannot pass the checks of two Ingresses.
+fn choose_strictest<'a>(
+    rules: &[&'a Arc<IngressBackend>],
+) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
+    let demands = |rule: &IngressBackend| {
+        (rule.strictness(), rule.certificate_check().is_some(), rule.policy.access.is_some())
+    };
+    let Some(&strictest) = rules.iter().min_by_key(|rule| Reverse(demands(rule))) else { return Ok(None) };
+    let has_rival = rules.iter().any(|rule| {
+        rule.rank != strictest.rank
+            && rule.strictness() == strictest.strictness()
+            && rule.policy.access.is_some()
+    });
+    if has_rival && !strictest.is_refused { Err(AMBIGUOUS_PATH) } else { Ok(Some(strictest)) }
 }
 
 /// The host without its first label, which a star stands for.

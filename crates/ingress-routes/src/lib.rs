@@ -25,6 +25,7 @@ mod nginx_annotations;
 mod own_service;
 mod path_guard;
 mod path_normalization;
+mod path_readings;
 mod pattern;
 mod pattern_rules;
 mod prefix_map;

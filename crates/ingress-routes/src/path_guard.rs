@@ -4,11 +4,12 @@
 //! such requests would miss the refused rule and fall to a wider one, often with the same Service behind
 //! it. A guard catches every path that may be meant, and errs towards too many.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use xebec_model::PathType;
 
-use crate::backend::IngressBackend;
+use crate::backend::{IngressBackend, Strictness};
 use crate::path_normalization::normalize_path;
 use crate::pattern_rules::RuleCandidate;
 use crate::prefix_map::{PrefixMap, ends_element};
@@ -16,9 +17,9 @@ use crate::prefix_map::{PrefixMap, ends_element};
 /// The characters that make a path a pattern. A dot alone is far more often meant as itself.
 const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '{', '*', '+', '?', '|', '^', '$', '\\'];
 /// How much of a pattern's start is compared, which bounds the work per request.
-const MAX_START_BYTES: usize = 128;
+pub(crate) const MAX_START_BYTES: usize = 128;
 
-/// Sends to a refusal, or to a protected rule, all paths with a common start.
+/// Sends to a refusal, or to a rule with access rules, all paths with a common start.
 #[derive(Clone, Debug)]
 pub(crate) struct PathGuard {
     pub(crate) backend: Arc<IngressBackend>,
@@ -44,8 +45,14 @@ impl PathGuard {
 
     /// Whether the guard comes before a rule. It never takes a rule from an
     /// older Ingress of another namespace, which cannot lead to the protected Service anyway.
-    fn overrides(&self, candidate: RuleCandidate<'_>) -> bool {
+    fn overrides(&self, candidate: Option<RuleCandidate<'_>>) -> bool {
+        // A rule that has only limits must not take what another one protects, or may protect.
+        let has_only_limits = self.backend.strictness() == Strictness::Open;
+        let Some(candidate) = candidate else { return !has_only_limits };
         let rule = candidate.backend;
+        if has_only_limits && (rule.pattern.is_some() || rule.strictness() != Strictness::Open) {
+            return false;
+        }
         // Between two protected rules, ingress-nginx's order holds.
         let is_peer = rule.pattern.is_some() && rule.strictness() == self.backend.strictness();
         let length = if is_peer { candidate.written_length } else { candidate.literal_length };
@@ -62,27 +69,29 @@ impl PathGuards {
     pub(crate) fn add(&mut self, start: String, guard: PathGuard) {
         let guards = self.0.get_or_default(start);
         match guards.iter_mut().find(|other| {
-            (&other.backend.namespace, other.backend.is_refused, other.kind)
-                == (&guard.backend.namespace, guard.backend.is_refused, guard.kind)
+            (&other.backend.namespace, other.backend.strictness(), other.kind)
+                == (&guard.backend.namespace, guard.backend.strictness(), guard.kind)
         }) {
             Some(other) if other.reach < guard.reach => *other = guard,
             Some(_) => {}
-            None if guard.backend.is_refused => guards.insert(0, guard),
             None => guards.push(guard),
         }
     }
 
-    /// The refusal that comes before the rule that has matched the path, if one has.
+    /// The strictest, and then narrowest, guard that comes before the rule that has matched the path, if one has.
     pub(crate) fn find(&self, path: &str, rule: Option<RuleCandidate<'_>>) -> Option<&Arc<IngressBackend>> {
         if self.0.is_empty() {
             return None;
         }
         let path = &path.to_ascii_lowercase();
-        let mut guards = self
+        let guards = self
             .0
             .matching(path, |_| true)
             .flat_map(|(length, guards)| guards.iter().filter(move |it| it.covers(&path[length..])));
-        guards.find(|guard| rule.is_none_or(|rule| guard.overrides(rule))).map(|guard| &guard.backend)
+        guards
+            .filter(|guard| guard.overrides(rule))
+            .map(|guard| &guard.backend)
+            .min_by_key(|backend| Reverse(backend.strictness()))
     }
 }
 

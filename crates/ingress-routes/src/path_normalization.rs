@@ -14,18 +14,9 @@ pub(crate) fn normalize_path(path: &str) -> Cow<'_, str> {
     if is_normal { path.into() } else { remove_dot_segments(&decode_unreserved(path)).into() }
 }
 
-/// The path as a server reads it that decodes everything first, `%2F` included. `%25` stays, so that
-/// normalizing the result decodes nothing a second time.
-pub(crate) fn decode_fully(path: &str) -> String {
-    let mut parts = path.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        match part.get(..2).and_then(parse_hex).filter(|byte| *byte != b'%') {
-            Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
-            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
-        }
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+/// Decodes every code, `%2F` and `%25` included.
+pub(crate) fn decode_once(path: &str) -> String {
+    percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned()
 }
 
 /// The path as nginx shows it to patterns: decoded once, then without empty elements, `.` and `..`.
@@ -34,7 +25,7 @@ pub(crate) fn decode_for_patterns(path: &str) -> ByteText {
 }
 
 /// Decodes letters, digits and `-._~`, and writes all other codes in upper case.
-fn decode_unreserved(path: &str) -> String {
+pub(crate) fn decode_unreserved(path: &str) -> String {
     let mut rest = path;
     let mut text = String::with_capacity(path.len());
     while let Some((before, code)) = rest.split_once('%') {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use xebec_model::PathType;
 
 use crate::backend::IngressBackend;
-use crate::path_guard::{PathGuard, PathGuards, certain_start, literal_start};
-use crate::path_normalization::{decode_for_patterns, normalize_path};
+use crate::path_guard::{MAX_START_BYTES, PathGuard, PathGuards, certain_start, literal_start};
+use crate::path_normalization::{decode_for_patterns, decode_once, normalize_path};
 use crate::pattern::MatchBudget;
 use crate::pattern_rules::{PatternRules, RuleCandidate};
 use crate::prefix_map::{PrefixMap, ends_element};
@@ -29,6 +29,8 @@ pub(crate) struct HostRules {
     /// narrower rule.
     guards_against_patterns: PathGuards,
     default_backend: RuleSlot,
+    /// Whether any rule is refused, protected or limited.
+    pub(crate) has_access_rules: bool,
     /// The namespace of the oldest Ingress. Empty for the rules without a host.
     pub(crate) owner: String,
     /// The oldest Ingress of each namespace that asks for client certificates.
@@ -110,6 +112,26 @@ impl HostRules {
             .add(decode_for_patterns(path).0.trim_end_matches('/').to_ascii_lowercase(), guard.clone());
         if kind == PathType::ImplementationSpecific {
             self.guards.add(start, guard);
+        }
+    }
+
+    /// Gives a rule its path in any case, decoded, and with or without a trailing slash. Many frameworks route
+    /// all of these alike.
+    pub(crate) fn guard_spellings(&mut self, path: &str, kind: PathType, backend: &Arc<IngressBackend>) {
+        for spelling in [path, &decode_once(path)] {
+            let start = normalize_path(spelling).trim_end_matches('/').to_ascii_lowercase();
+            if start.is_empty() || start.len() > MAX_START_BYTES {
+                continue;
+            }
+            let backend = Arc::clone(backend);
+            if kind == PathType::Exact {
+                let guard = PathGuard { backend, reach: start.len(), kind };
+                self.guards.add(format!("{start}/"), guard.clone());
+                self.guards.add(start, guard);
+            } else {
+                let guard = PathGuard { backend, reach: start.len() - 1, kind: PathType::Prefix };
+                self.guards.add(start, guard);
+            }
         }
     }
 

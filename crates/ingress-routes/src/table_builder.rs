@@ -157,6 +157,11 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
             self.refuse(scope, annotations.patterns.is_some());
         }
         self.read_annotations();
+        if self.template.has_access_rules() {
+            for host in self.hosts() {
+                self.shared.table.rules_mut(&host).has_access_rules = true;
+            }
+        }
         if self.template.strictness() != Strictness::Open {
             self.restrict_hosts();
         }

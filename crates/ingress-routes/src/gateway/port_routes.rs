@@ -12,7 +12,8 @@ use super::references::ObjectName;
 use super::route_match::{RouteMatch, WeightedBackends};
 use crate::ErrorReason;
 use crate::ingress_table::normalize_host;
-use crate::path_normalization::{decode_fully, normalize_path};
+use crate::path_normalization::normalize_path;
+use crate::path_readings::{all_readings, has_one_reading};
 use crate::pattern::MatchBudget;
 use crate::prefix_map::{PrefixMap, ends_element};
 
@@ -110,6 +111,7 @@ pub struct ListenerRoutes {
     /// Whether it serves clients. An invalid listener refuses them, so that no wider listener gets its hosts.
     pub is_open: bool,
     pub(super) hosts: HostMap<PrefixMap<Vec<Arc<RouteMatch>>>>,
+    pub(super) hosts_with_invalid_rules: HostMap<()>,
 }
 
 impl GatewayPort {
@@ -163,13 +165,24 @@ impl GatewayPort {
             }
             Ok::<_, ErrorReason>(None)
         };
-        // An endpoint may read `%2F` as a slash, and so see the path of an invalid rule.
-        if path.contains('%')
-            && let Some(invalid) = find_as_spelled(&decode_fully(path))?.filter(|it| it.is_invalid)
+        let as_sent = find_as_spelled(path)?;
+        // An invalid rule may be one that asks for a login, so it gets all that an endpoint may take for its path.
+        if listener.hosts_with_invalid_rules.matching(&host).next().is_some()
+            && as_sent.is_none_or(|it| !it.is_invalid)
         {
-            return Ok(Some(&invalid.backends));
+            let readings = if has_one_reading(path) { [path.to_owned()].into() } else { all_readings(path)? };
+            for reading in readings {
+                let found = if reading == path { as_sent } else { find_as_spelled(&reading)? };
+                let folded = reading.trim_end_matches('/').to_ascii_lowercase();
+                let respelled = if folded == reading { None } else { find_as_spelled(&folded)? };
+                let narrower =
+                    respelled.filter(|it| found.is_none_or(|found| it.prefix().len() > found.prefix().len()));
+                if let Some(invalid) = found.into_iter().chain(narrower).find(|it| it.is_invalid) {
+                    return Ok(Some(&invalid.backends));
+                }
+            }
         }
-        Ok(find_as_spelled(path)?.map(|found| &found.backends))
+        Ok(as_sent.map(|found| &found.backends))
     }
 }
 
@@ -199,6 +212,9 @@ impl ListenerRoutes {
     }
 
     pub(super) fn add(&mut self, host: &str, matches: &[Arc<RouteMatch>]) {
+        if matches.iter().any(|it| it.is_invalid) {
+            self.hosts_with_invalid_rules.entry(host).or_default();
+        }
         let paths = self.hosts.entry(host).or_default();
         for route_match in matches {
             paths.get_or_default(route_match.prefix().to_owned()).push(Arc::clone(route_match));

@@ -258,6 +258,9 @@ fn what_cannot_be_enforced_stays_closed_and_is_reported() {
             json!({"targetRefs": [{"kind": "Service", "name": "c"}], "validation": validation}),
         ),
     ]);
+    for path in ["login;x/a", "x/..;/login", r"login\a", "login/../x", "LOGIN/a", "/x/login"] {
+        assert_eq!(outcome.get(&format!("h/{path}")), "500", "{path}");
+    }
     for path in ["login", "length", "login%2Fa", "admin/a", "loop", "foreign", "tls"] {
         assert_eq!(outcome.get(&format!("h/{path}")), "500", "{path}");
     }

@@ -8,7 +8,8 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request};
 use super::{EndpointProtocol, HttpsRedirect, SessionCookie, UrlTemplate};
 use crate::acme::CHALLENGE_PATH;
 use crate::ingress_table::normalize_host;
-use crate::path_normalization::{decode_fully, normalize_path};
+use crate::path_normalization::normalize_path;
+use crate::path_readings::may_climb;
 use crate::pattern::BoundedRegex;
 use crate::{IngressBackend, IngressTable};
 
@@ -232,7 +233,5 @@ pub(crate) fn to_location(url: String) -> Result<HeaderValue, ErrorReason> {
 /// `/files(.*)` to `/public/$1` must not turn `/files../secret` into a way out of `/public`.
 pub(crate) fn to_target(target: String) -> Result<PathAndQuery, ErrorReason> {
     let target = PathAndQuery::try_from(target).map_err(|_| INVALID_TARGET)?;
-    let climbs =
-        decode_fully(target.path()).split(['/', '\\']).any(|element| element.split(';').next() == Some(".."));
-    if climbs { Err(INVALID_TARGET) } else { Ok(target) }
+    if may_climb(target.path()) { Err(INVALID_TARGET) } else { Ok(target) }
 }

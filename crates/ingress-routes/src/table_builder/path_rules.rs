@@ -61,6 +61,9 @@ impl<'a> IngressBuilder<'_, 'a> {
             self.protect_path(host, path, kind, &backend);
         }
         let rules = self.shared.table.rules_mut(host);
+        if !is_pattern && backend.has_access_rules() {
+            rules.guard_spellings(path, kind, &backend);
+        }
         let first =
             if is_pattern { rules.patterns.add(path, backend) } else { rules.add(kind, path, backend) };
         if let Some(first) = first {

@@ -20,7 +20,6 @@ use crate::{EndpointProtocol, IngressBackend, RoutePolicy};
 impl IngressBuilder<'_, '_> {
     pub(super) fn restrict_hosts(&mut self) {
         let demander = self.template.certificate_check().map(|_| Arc::new(self.template.clone()));
-        self.shared.table.has_restrictions = true;
         for host in self.hosts() {
             let demanders = &mut self.shared.table.rules_mut(&host).certificate_demanders;
             if demanders.iter().all(|it| it.namespace != self.template.namespace) {

@@ -6,7 +6,7 @@ use xebec_model::built_in_ingress::AUTH_NAMESPACES;
 use xebec_model::ingress_class::is_served;
 use xebec_service_routes::trimming::trim_service;
 
-use super::restrictions::{answers, in_other_namespace, site, with};
+use super::restrictions::{answers, in_other_namespace, protected, site, with};
 use super::{TestCluster, backend, ingress, object, web};
 use crate::IngressTable;
 
@@ -41,6 +41,79 @@ fn no_spelling_of_a_protected_path_reaches_an_open_rule() {
     let table =
         TestCluster::new(vec![guarded("a", "x.com/a", "Prefix"), guarded("b", "x.com/b", "Prefix")]).table();
     assert_eq!(table.find("x.com", "/a/..%2Fb").expect_err("two readings").status, 400);
+}
+
+/// What some server reads as `/admin` or a path below it.
+const ADMIN_READINGS: &str = r"/admin;x/users /x/..;/admin/users /admin\users /admin/../x /admin; /;/admin /.;/admin
+    /admin%3Bx /admin%5cusers /\admin /x\..\admin /x%5C..%5Cadmin /admin/%2e%2e/x /admin/..;/x /admin//../x
+    /x/../admin/%2e%2e/y /x//../../admin//../y /x/%2e%2e;/admin /x;%2Fy/../admin /%2561dmin /admin%252Fusers
+    /admin%00 /admin%3F /admin%23 /admin%20/users /admin%09 /admin./users //x/admin /ADMIN /Admin;x/users";
+
+#[test]
+fn every_kind_of_access_rule_covers_every_reading_of_its_path() {
+    let root = site("open", 1, "x.com/", "Prefix");
+    let rewritten = |name, rule| with(site(name, 2, rule, "Prefix"), "rewrite-target", "/$2");
+    let all_hosts = site("open", 1, "/", "Prefix");
+    let admin = site("admin", 2, "x.com/admin", "Prefix");
+    let password = |ingress| with(with(ingress, "auth-type", "basic"), "auth-secret", "users");
+    for (open, restricted, expected) in [
+        (&root, password(admin.clone()), "admin"),
+        (&root, password(rewritten("admin", "x.com/admin(/|$)(.*)")), "admin"),
+        (&rewritten("open", "x.com/()(.*)"), password(admin.clone()), "admin"),
+        (&root, guarded("admin", "x.com/admin", "Prefix"), "admin"),
+        (&root, with(admin.clone(), "auth-url", "http://b.default.svc/"), "admin"),
+        (&root, with(admin.clone(), "limit-rps", "1"), "admin"),
+        (&all_hosts, with(admin.clone(), "auth-tls-secret", "ca"), "admin"),
+        (&root, protected(admin), "403"),
+    ] {
+        let ingresses = [open.clone(), restricted];
+        for path in ADMIN_READINGS.split_whitespace() {
+            assert_eq!(answers(&ingresses, &[&format!("x.com{path}")]), [expected], "{path}");
+        }
+        let harmless = ["x.com/shop;id=1/admin", "x.com/a/../b", "x.com/a%2Fadmin", "x.com/admins"];
+        assert_eq!(answers(&ingresses, &harmless), ["open"; 4]);
+    }
+}
+
+#[test]
+fn an_open_path_below_a_protected_one_cannot_be_left() {
+    let ingresses = [guarded("all", "x.com/", "Prefix"), site("open", 1, "x.com/Public", "Prefix")];
+    let leaving =
+        ["x.com/Public/..;/a", r"x.com/Public/..\a", "x.com/a/../Public", "x.com/Public/%252e%252e/a"];
+    assert_eq!(answers(&ingresses, &leaving), ["all"; 4]);
+    assert_eq!(answers(&ingresses, &["x.com/Public/a;b", "x.com/Public//a%20b%2Fc"]), ["open"; 2]);
+}
+
+#[test]
+fn a_protected_exact_path_includes_its_trailing_slash() {
+    let ingresses = [site("open", 1, "x.com/", "Prefix"), guarded("exact", "x.com/admin", "Exact")];
+    let requests = ["x.com/admin/", "x.com/admin/.", "x.com/Admin;x", "x.com/admin/x"];
+    assert_eq!(answers(&ingresses, &requests), ["exact", "exact", "exact", "open"]);
+}
+
+#[test]
+fn another_spelling_never_leads_to_a_weaker_rule() {
+    let limited = with(site("limited", 1, "x.com/login", "Prefix"), "limit-rps", "1");
+    let ingresses = [guarded("all", "x.com/", "Prefix"), limited];
+    assert_eq!(
+        answers(&ingresses, &["x.com/login", "x.com/LOGIN", "x.com/login/..;/a"]),
+        ["limited", "all", "all"]
+    );
+    let closed_host = with(site("closed", 1, "x.com/a", "Prefix"), "server-snippet", "deny all;");
+    assert_eq!(answers(&[closed_host, guarded("admin", "x.com/admin", "Prefix")], &["x.com/ADMIN"]), ["403"]);
+}
+
+#[test]
+fn one_password_opens_no_path_of_another() {
+    let table =
+        TestCluster::new(vec![guarded("all", "x.com/", "Prefix"), guarded("admin", "x.com/admin", "Prefix")])
+            .table();
+    for path in ADMIN_READINGS.split_whitespace() {
+        match table.find("x.com", path) {
+            Ok(rule) => assert_eq!(rule.expect("a rule").ingress, "admin", "{path}"),
+            Err(error) => assert_eq!(error.status, 400, "{path}"),
+        }
+    }
 }
 
 #[test]
