@@ -108,22 +108,29 @@ impl IngressTable {
         Ok(scopes.filter_map(HostRules::default_backend).find(is_allowed))
     }
 
-    /// Looks up a TLS server name in a map with keys of [`Self::certificates`]. The exact host takes precedence
-    /// over a wildcard, which does not cover the exclusive host of another namespace.
+    /// The Secret for a TLS server name.
     #[must_use]
-    pub fn find_certificate<'a, T>(&self, by_host: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
+    pub fn find_certificate(&self, name: &str) -> Option<&SecretName> {
+        self.certificates_for(name).next().map(|(_, secret)| secret)
+    }
+
+    /// The entries of [`Self::certificates`] for a TLS server name: that of the exact host, and then a wildcard,
+    /// which does not cover the exclusive host of another namespace.
+    pub fn certificates_for<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl Iterator<Item = (&'a String, &'a SecretName)> + use<'a> {
         let name = name.to_ascii_lowercase();
-        if let Some(exact) = by_host.get(&name) {
-            return Some(exact);
-        }
-        let wildcard = format!("*.{}", parent_domain(&name)?);
-        let (namespace, _) = self.certificates.get(&wildcard)?;
-        if self.has_exclusive_hosts
-            && self.exclusive_owner(self.scopes(&name)).is_some_and(|owner| owner != namespace)
-        {
-            return None;
-        }
-        by_host.get(&wildcard)
+        let exact = self.certificates.get_key_value(&name);
+        exact.into_iter().chain(std::iter::once_with(move || self.wildcard_certificate(&name)).flatten())
+    }
+
+    fn wildcard_certificate(&self, name: &str) -> Option<(&String, &SecretName)> {
+        let (wildcard, secret) = self.certificates.get_key_value(&format!("*.{}", parent_domain(name)?))?;
+        let (namespace, _) = secret;
+        let is_foreign = self.has_exclusive_hosts
+            && self.exclusive_owner(self.scopes(name)).is_some_and(|owner| owner != namespace);
+        (!is_foreign).then_some((wildcard, secret))
     }
 
     fn exclusive_owner<'a>(&self, mut scopes: impl Iterator<Item = &'a HostRules>) -> Option<&'a String> {

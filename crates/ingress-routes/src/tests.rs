@@ -264,11 +264,8 @@ fn problems_are_reported_and_affect_no_other_rule() {
         &table,
         &[("x.com", "/"), ("x.com", "/b/c"), ("y.com", "/gone"), ("y.com", "/udp"), ("y.com", "/")],
     ));
-    assert_eq!(
-        table.find_certificate(&table.certificates, "X.com").map(|secret| secret.1.as_str()),
-        Some("site")
-    );
-    assert_eq!(table.find_certificate(&table.certificates, "y.com"), None);
+    assert_eq!(table.find_certificate("X.com").map(|secret| secret.1.as_str()), Some("site"));
+    assert_eq!(table.find_certificate("y.com"), None);
 }
 
 #[test]
@@ -280,16 +277,10 @@ fn certificates_match_names_and_wildcards() {
     )]);
     let names = ["one.com", "a.two.com", "two.com", "a.b.two.com", "three.com"];
     let table = cluster.table();
-    assert_eq!(
-        names.map(|name| table.find_certificate(&table.certificates, name).is_some()),
-        [true, true, false, false, false]
-    );
+    assert_eq!(names.map(|name| table.find_certificate(name).is_some()), [true, true, false, false, false]);
     cluster.secrets.clear();
     assert!(cluster.table().breaks_handshakes_of(&table) && !table.breaks_handshakes_of(&cluster.table()));
-    assert_eq!(
-        names.map(|name| cluster.table().find_certificate(&cluster.table().certificates, name).is_some()),
-        [false; 5]
-    );
+    assert_eq!(names.map(|name| cluster.table().find_certificate(name).is_some()), [false; 5]);
 }
 
 #[test]

@@ -107,7 +107,8 @@ impl Certificates {
     /// The certificate of an Ingress's host.
     pub(crate) fn find(&self, table: &IngressTable, name: &str) -> Arc<CertifiedKey> {
         let by_host = self.by_host.load();
-        Arc::clone(table.find_certificate(&by_host, name).unwrap_or(&self.default))
+        let usable = table.certificates_for(name).find_map(|(host, _)| by_host.get(host));
+        Arc::clone(usable.unwrap_or(&self.default))
     }
 }
 

@@ -192,9 +192,7 @@ impl IngressBackend {
         let needs_https = match policy.https_redirect {
             _ if request.is_https => false,
             HttpsRedirect::Never => false,
-            HttpsRedirect::IfHostHasCertificate => {
-                table.find_certificate(&table.certificates, &host()).is_some()
-            }
+            HttpsRedirect::IfHostHasCertificate => table.find_certificate(&host()).is_some(),
             HttpsRedirect::Always => true,
         };
 

@@ -221,8 +221,7 @@ fn a_wildcard_certificate_covers_no_exclusive_host_of_another_namespace() {
         site("own", 3, "own.x.com/", "Prefix"),
     ]);
     let covered = |table: IngressTable| {
-        ["foreign.x.com", "own.x.com", "new.x.com"]
-            .map(|host| table.find_certificate(&table.certificates, host).is_some())
+        ["foreign.x.com", "own.x.com", "new.x.com"].map(|host| table.find_certificate(host).is_some())
     };
     assert_eq!(covered(cluster.table()), [true; 3]);
     make_hosts_exclusive(&mut cluster);

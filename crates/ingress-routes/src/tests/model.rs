@@ -159,6 +159,6 @@ proptest! {
         let sources: IngressSources<'_, Object> =
             IngressSources { ingresses: &ingresses, classes: &others, services: &others, slices: &others, secrets: &[], owners: &Default::default() };
         let table = build_ingress_table(&sources);
-        let _ = (table.find(&host, &path), table.find_certificate(&table.certificates, &host));
+        let _ = (table.find(&host, &path), table.find_certificate(&host));
     }
 }
