@@ -37,6 +37,7 @@ mod trimming;
 
 pub use annotations::{annotation_warnings, unenforced_restrictions};
 pub use backend::IngressBackend;
+pub use certificates::CertificateUser;
 pub use ingress_table::IngressTable;
 pub use nginx_annotations::{access_policy, is_passthrough, only_redirects};
 pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY};

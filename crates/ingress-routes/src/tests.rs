@@ -279,7 +279,10 @@ fn certificates_match_names_and_wildcards() {
     let table = cluster.table();
     assert_eq!(names.map(|name| table.find_certificate(name).is_some()), [true, true, false, false, false]);
     cluster.secrets.clear();
-    assert!(cluster.table().breaks_handshakes_of(&table) && !table.breaks_handshakes_of(&cluster.table()));
+    let mut bridged = cluster.table();
+    bridged.keep_certificates_of(&table, |_| true);
+    assert_eq!(bridged.certificates, table.certificates);
+    bridged.keep_certificates_of(&cluster.table(), |user| panic!("{user:?} has lost nothing"));
     assert_eq!(names.map(|name| cluster.table().find_certificate(name).is_some()), [false; 5]);
 }
 

@@ -12,6 +12,7 @@
 mod access;
 mod access_log;
 mod acme_challenges;
+mod certificate_waits;
 mod certificates;
 mod config;
 mod downstream;

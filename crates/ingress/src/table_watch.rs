@@ -14,6 +14,7 @@ use xebec_ingress_routes::{HOST_OWNERS, IngressSources, IngressTable, build_ingr
 use xebec_model::tls_secret::{SecretName, TLS_SECRET_TYPE};
 use xebec_service_routes::trimming::{trim_service, trim_slice};
 
+use crate::certificate_waits::CertificateWaits;
 use crate::certificates::trim_secret;
 use crate::config::IngressConfig;
 use crate::gateway_watch::GatewayWatch;
@@ -27,10 +28,6 @@ const RESERVED_FILES: u64 = 256;
 /// The bounds of the pause after a new table.
 const MIN_PAUSE: Duration = Duration::from_millis(10);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
-
-/// How long a table waits that would break handshakes. A certificate or CA arrives a moment after the object that
-/// begins to name it.
-const CERTIFICATE_WAIT: Duration = Duration::from_millis(500);
 
 /// Why the ingress cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -90,22 +87,19 @@ async fn serve(
     let [http, https] = server.listen(settings)?;
     let _metrics_server = xebec_metrics::server::spawn((http.ip(), METRICS_PORT).into(), server.scraper());
     tracing::info!(%http, %https, "serving Ingresses");
-    let mut held_until: Option<Instant> = None;
+    let mut waits = CertificateWaits::default();
     loop {
+        let wait_end = waits.next_end();
         tokio::select! {
             has_changed = group.changed(cancel) => if !has_changed { break },
             () = gateways.listed(), if gateways.is_behind => {}
-            () = sleep_until(held_until.unwrap_or_else(Instant::now)), if held_until.is_some() => {}
+            () = sleep_until(wait_end.unwrap_or_else(Instant::now)), if wait_end.is_some() => {}
         }
         let started = Instant::now();
         gateways.refresh(group);
-        let table = caches.build_table(&gateways);
-        let deadline = held_until.take().unwrap_or(started + CERTIFICATE_WAIT);
-        if started < deadline && table.breaks_handshakes_of(&server.table()) {
-            held_until = Some(deadline);
-        } else {
-            caches.publish(table, &mut server);
-        }
+        let mut table = caches.build_table(&gateways);
+        waits.apply(&mut table, &server.table(), started);
+        caches.publish(table, &mut server);
         // A single change is served at once. A burst takes about a third of one core.
         sleep((2 * started.elapsed()).clamp(MIN_PAUSE, MAX_PAUSE)).await;
         server.forget_previous_table();

@@ -34,9 +34,12 @@ impl<T> HostMap<T> {
         self.0.contains_key(host)
     }
 
-    /// The values of the names that both maps have.
-    pub(super) fn pairs<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = (&'a T, &'a T)> {
-        self.0.iter().filter_map(|(name, value)| Some((value, other.0.get(name)?)))
+    /// The names that both maps have, with both values.
+    pub(super) fn pairs_mut<'a>(
+        &'a mut self,
+        other: &'a Self,
+    ) -> impl Iterator<Item = (&'a str, &'a mut T, &'a T)> {
+        self.0.iter_mut().filter_map(|(name, value)| Some((name.as_str(), value, other.0.get(name)?)))
     }
 
     pub(super) fn values(&self) -> impl Iterator<Item = &T> {

@@ -126,11 +126,13 @@ impl GatewayPort {
         self.listeners.matching(name).next()
     }
 
-    pub(crate) fn breaks_handshakes_of(&self, older: &Self) -> bool {
-        (older.client_certificate.is_some() && self.client_certificate.is_none())
-            || self.listeners.pairs(&older.listeners).any(|(new, old)| {
-                old.is_open && (!new.is_open || new.certificates.len() < old.certificates.len())
-            })
+    pub(crate) fn keep_listeners_of(&mut self, older: &Self, mut may_keep: impl FnMut(&str) -> bool) {
+        for (name, new, old) in self.listeners.pairs_mut(&older.listeners) {
+            let is_broken = old.is_open && (!new.is_open || new.certificates.len() < old.certificates.len());
+            if is_broken && new.protocol == old.protocol && may_keep(name) {
+                new.clone_from(old);
+            }
+        }
     }
 
     /// Finds the backends for a request. A TLS connection reaches only the listener that its handshake has

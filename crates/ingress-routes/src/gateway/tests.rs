@@ -372,3 +372,23 @@ fn a_status_is_written_once_and_keeps_the_entries_of_others() {
     let withdrawn = GatewayStatus::default().apply(&written, "later").expect("a change");
     assert_eq!(withdrawn.as_map()["status"], json!({"parents": [foreign]}));
 }
+
+#[test]
+fn only_the_listener_that_waits_for_its_certificate_stays_as_it_was() {
+    let listener = |host, secret| {
+        let tls = json!({"certificateRefs": [{"kind": "Secret", "name": secret}]});
+        json!({"port": 443, "protocol": "HTTPS", "hostname": host, "tls": tls})
+    };
+    let [old, mut new] = [("site", "a"), ("coming", "b")].map(|(secret, service)| {
+        compile(&[
+            gateway("g", json!({"listeners": [listener("x.com", secret), listener("y.com", "site")]})),
+            route("HTTPRoute", "r", &[], json!([rule("PathPrefix", "/", service)])),
+        ])
+    });
+    new.table.keep_certificates_of(&old.table, |_| true);
+    let answers = ["x.com", "y.com"].map(|host| {
+        let arrival = Arrival { server_name: Some(host.to_owned()), ..Arrival::default() };
+        new.answer(arrival, &format!("{host}/"), 0)
+    });
+    assert_eq!(answers, ["a", "b"]);
+}
