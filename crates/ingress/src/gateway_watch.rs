@@ -1,7 +1,7 @@
 //! Watches the Gateway API while the leader says that a Gateway is served.
 //!
-//! Routes change only while every installed kind is listed. Otherwise a backend whose BackendTLSPolicy is not
-//! known yet would get plain text.
+//! Routes do not change while a kind waits for its first list. A kind that cannot be listed counts as empty, except
+//! BackendTLSPolicy: a backend whose policy is not known would get plain text.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
+use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState};
 use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::gateway::{
     BUNDLE_KEY, GatewayKind, GatewayObjects, GatewayResource, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY,
@@ -30,7 +30,7 @@ pub(crate) struct GatewayWatch {
     inputs: LeaderInputs,
     namespaces: Option<Arc<Cache>>,
     kinds: BTreeMap<GatewayKind, Arc<Cache<Option<GatewayResource>>>>,
-    /// The objects when all kinds were last listed.
+    /// The objects when no list was last awaited.
     resources: Vec<Arc<Option<GatewayResource>>>,
     /// Whether `resources` waits for a list.
     pub(crate) is_behind: bool,
@@ -56,7 +56,7 @@ impl GatewayWatch {
         };
         watch.refresh(group);
         if timeout(FIRST_LISTS, watch.listed()).await.is_err() {
-            tracing::warn!("cannot list the Gateway API: serving only Ingresses until then");
+            tracing::warn!("cannot list all of the Gateway API: serving what is known until then");
         }
         watch
     }
@@ -78,21 +78,33 @@ impl GatewayWatch {
             let selection = CacheSelection::all(namespace::KIND);
             self.namespaces = Some(group.start_unowned(&self.client, selection, keep_labels));
         }
-        self.is_behind =
-            self.kinds.values().any(|it| !it.is_synced()) || self.namespaces.iter().any(|it| !it.is_synced());
+        self.is_behind = self.kinds.iter().any(|(kind, cache)| is_awaited(*kind, cache))
+            || self.namespaces.iter().any(|it| !it.is_synced());
         if !self.is_behind {
             self.resources = self.kinds.values().flat_map(|cache| cache.list()).collect();
         }
     }
 
-    /// Waits for the first lists. Waiting for the group would miss an empty list, which is no change.
-    pub(crate) async fn listed(&self) {
-        for cache in self.kinds.values() {
-            cache.synced().await;
+    /// Waits until no list is awaited. Waiting for the group would miss an empty or failed list, which is no change.
+    pub(crate) async fn caught_up(&self) {
+        for (kind, cache) in &self.kinds {
+            let mut state = cache.list_state();
+            tokio::select! {
+                _ = cache.synced() => {}
+                _ = state.wait_for(|state| counts_as_empty(*kind, state)) => {}
+            }
         }
         if let Some(cache) = &self.namespaces {
             cache.synced().await;
         }
+    }
+
+    /// Also waits for lists that have failed, so that a short fault does not make a new pod ready without routes.
+    async fn listed(&self) {
+        for cache in self.kinds.values() {
+            cache.synced().await;
+        }
+        self.caught_up().await;
     }
 
     pub(crate) fn add_routes(
@@ -125,8 +137,39 @@ impl ReferenceLookup for GatewayWatch {
     }
 }
 
+fn is_awaited(kind: GatewayKind, cache: &Cache<Option<GatewayResource>>) -> bool {
+    !cache.is_synced() && !counts_as_empty(kind, &cache.list_state().borrow())
+}
+
+fn counts_as_empty(kind: GatewayKind, state: &ListState) -> bool {
+    matches!(state, ListState::Failed(_)) && kind != GatewayKind::BackendTlsPolicy
+}
+
 fn keep_labels(namespace: Object) -> Object {
     let mut trimmed = Object::default();
     metadata::LABELS.copy(&namespace, &mut trimmed);
     trimmed
+}
+
+#[cfg(test)]
+mod tests {
+    use xebec_api::error::{ApiError, Reason};
+    use xebec_client::fake::{FakeMaster, Fault, client_for};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn of_the_unlistable_kinds_only_policies_hold_routes_back() {
+        let master = FakeMaster::start().await;
+        for _ in 0..100 {
+            master.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not this kind")));
+        }
+        let selection = CacheSelection::all((GATEWAY_GROUP, "tcproutes"));
+        let (cache, _) = Cache::start_with(client_for(&[&master]), selection, |_| None);
+        let awaited =
+            || [GatewayKind::TcpRoute, GatewayKind::BackendTlsPolicy].map(|kind| is_awaited(kind, &cache));
+        assert_eq!(awaited(), [true, true]);
+        cache.list_state().wait_for(|state| *state != ListState::Pending).await.expect("it runs");
+        assert_eq!(awaited(), [false, true]);
+    }
 }

@@ -92,7 +92,7 @@ async fn serve(
         let wait_end = waits.next_end();
         tokio::select! {
             has_changed = group.changed(cancel) => if !has_changed { break },
-            () = gateways.listed(), if gateways.is_behind => {}
+            () = gateways.caught_up(), if gateways.is_behind => {}
             () = sleep_until(wait_end.unwrap_or_else(Instant::now)), if wait_end.is_some() => {}
         }
         let started = Instant::now();
