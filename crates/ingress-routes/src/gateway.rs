@@ -37,7 +37,7 @@ pub use port_routes::{
     Arrival, ClientValidation, GatewayPort, ListenerProtocol, ListenerRoutes, PortProtocol,
 };
 pub use references::{GatewayProblem, ObjectName, ReferenceLookup};
-pub use report::{GatewayExposure, abandoned_status, class_status};
+pub use report::{GatewayExposure, abandoned_status, class_status, orphaned_set_status};
 pub use route_match::WeightedBackends;
 pub(crate) use spec::NamedHost;
 pub use spec::{GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec};

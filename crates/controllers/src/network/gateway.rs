@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_ingress_routes::SHARED_GATEWAY;
 use xebec_ingress_routes::gateway::{
-    GatewayKind, GatewayObjects, GatewayResource, GatewayStatus, abandoned_status,
+    GatewayKind, GatewayObjects, GatewayResource, GatewayStatus, abandoned_status, orphaned_set_status,
 };
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_model::well_known::GATEWAY_GROUP;
@@ -84,6 +84,9 @@ impl Controller for Gateway {
         for (kind, object) in stored() {
             // An object that is not served loses the status that this controller gave it earlier.
             let withdrawal = || match held.of_gateway(object.uid()) {
+                [] if kind == GatewayKind::ListenerSet => {
+                    orphaned_set_status(&object, |namespace, name| view.get(GATEWAYS, namespace, name))
+                }
                 [] => kind.has_shared_status().then(GatewayStatus::default),
                 _ => Some(abandoned_status()),
             };

@@ -13,7 +13,7 @@ use super::listeners::{CompiledListener, INSECURE_FALLBACK};
 use super::parents::{CompiledGateway, RouteParent, class_refusal};
 use super::pod_ports::{MAX_PORTS, MAX_PORTS_PER_NAMESPACE};
 use super::references::GatewayProblem;
-use super::spec::{ClassSpec, GATEWAY_CONTROLLER, ObjectReference, read_spec};
+use super::spec::{ClassSpec, GATEWAY_CONTROLLER, ListenerSetSpec, ObjectReference, read_spec};
 use super::status::{GatewayStatus, MAX_ANCESTORS, StatusCondition};
 
 const MAX_ADDRESSES: usize = 16;
@@ -59,11 +59,36 @@ pub fn class_status(class: &Object) -> Option<GatewayStatus> {
 /// The last status of a Gateway that is no longer served.
 #[must_use]
 pub fn abandoned_status() -> GatewayStatus {
-    let problem =
-        GatewayProblem::new("Pending", "no controller has taken this Gateway: check spec.gatewayClassName");
+    unserved_status(&GatewayProblem::new(
+        "Pending",
+        "no controller has taken this Gateway: check spec.gatewayClassName",
+    ))
+}
+
+/// The last status of a ListenerSet that still reports listeners, although its Gateway is gone or abandoned. Any
+/// other status may be that of another controller. `find_gateway` gets a namespace and a name.
+pub fn orphaned_set_status(
+    set: &Object,
+    find_gateway: impl FnOnce(&str, &str) -> Option<Object>,
+) -> Option<GatewayStatus> {
+    let parent = read_spec::<ListenerSetSpec>(set)?.parent_ref;
+    let gateway = find_gateway(parent.namespace.as_deref().unwrap_or(set.namespace()), &parent.name);
+    let is_orphan = gateway.is_none_or(|it| {
+        GatewayStatus::from_object(&it).first_problem() == abandoned_status().first_problem()
+    });
+    if !is_orphan || GatewayStatus::from_object(set).listeners.is_empty() {
+        return None;
+    }
+    Some(unserved_status(&GatewayProblem::new(
+        "ParentNotAccepted",
+        "the Gateway does not exist or has no controller: check spec.parentRef",
+    )))
+}
+
+fn unserved_status(problem: &GatewayProblem) -> GatewayStatus {
     GatewayStatus {
         conditions: ["Accepted", "Programmed"]
-            .map(|kind| StatusCondition::unless(kind, Some(&problem)))
+            .map(|kind| StatusCondition::unless(kind, Some(problem)))
             .into(),
         ..GatewayStatus::default()
     }

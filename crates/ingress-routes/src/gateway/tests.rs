@@ -392,3 +392,16 @@ fn only_the_listener_that_waits_for_its_certificate_stays_as_it_was() {
     });
     assert_eq!(answers, ["a", "b"]);
 }
+
+#[test]
+fn a_listener_set_loses_its_status_with_its_gateway() {
+    let mut set = resource("ListenerSet", "s", json!({"parentRef": {"name": "g"}}));
+    set.set(&["status"], json!({"listeners": [{"name": "l"}]}));
+    assert_eq!(orphaned_set_status(&set, |_, _| Some(plain_gateway())), None, "another controller's");
+    for parent in [None, abandoned_status().apply(&plain_gateway(), "now")] {
+        let status = orphaned_set_status(&set, |_, _| parent).expect("an orphan");
+        assert_eq!(status.first_problem().map(|(reason, _)| reason), Some("ParentNotAccepted"));
+        let withdrawn = status.apply(&set, "now").expect("a change");
+        assert_eq!(orphaned_set_status(&withdrawn, |_, _| None), None, "it is written once");
+    }
+}
