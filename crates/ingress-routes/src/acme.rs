@@ -1,14 +1,17 @@
 //! The certificates that objects ask an ACME CA for, and the challenges that the ingress answers for the leader.
 //!
-//! The ingress can prove every host that leads to it. So a host's certificate stays with the namespace that has one,
-//! and otherwise goes only to that of the oldest object that names the host.
+//! The ingress can prove every host that leads to it. So only one namespace may ask for each host.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+mod host_claims;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::{ingress, ingress_rule, ingress_tls, object};
 
+use self::host_claims::{ClaimError, ClaimsByName, HostClaim, HostClaims};
+use crate::HostOwners;
 use crate::gateway::{GatewaySpec, NamedHost, admitting_namespace};
 
 /// The annotation with which an Ingress, a Gateway or a ListenerSet asks.
@@ -56,15 +59,6 @@ pub struct CertificateWishes {
     pub problems: Vec<(Object, String)>,
 }
 
-/// A namespace's claim to a host. The least one wins.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct HostClaim {
-    /// Whether the namespace neither has the host's certificate yet, nor has the host exclusively.
-    is_new: bool,
-    created_at: String,
-    namespace: String,
-}
-
 /// Whether an object asks for certificates.
 #[must_use]
 pub fn asks_for_certificates(object: &Object) -> bool {
@@ -79,20 +73,29 @@ pub fn belongs_to_cert_manager(object: &Object) -> bool {
 
 impl CertificateWishes {
     /// Reads all Ingresses, Gateways and ListenerSets, of any class. `is_held` tells whether a namespace has got a
-    /// host's certificate, or has the host exclusively.
-    pub fn new(objects: impl Iterator<Item = Object>, is_held: impl Fn(&str, &str) -> bool) -> Self {
-        let mut owners = HashMap::new();
+    /// host's certificate.
+    pub fn new(
+        objects: impl Iterator<Item = Object>,
+        exclusive_owners: &HostOwners,
+        is_held: impl Fn(&str, &str) -> bool,
+    ) -> Self {
+        let mut claims = HostClaims {
+            exclusive_owners,
+            of_ingresses: ClaimsByName::default(),
+            of_listeners: ClaimsByName::default(),
+        };
         let mut asking = Vec::new();
         for object in objects {
             let hosts = named_hosts(&object);
+            let of_kind =
+                if object.kind() == "Ingress" { &mut claims.of_ingresses } else { &mut claims.of_listeners };
             for NamedHost { host, .. } in &hosts {
                 let claim = HostClaim {
                     is_new: !is_held(object.namespace(), host),
                     created_at: created_at(&object).to_owned(),
                     namespace: object.namespace().to_owned(),
                 };
-                let best = owners.entry(host.clone()).or_insert_with(|| claim.clone());
-                *best = claim.min(best.clone());
+                of_kind.add(host, claim);
             }
             if asks_for_certificates(&object) {
                 asking.push((object, hosts));
@@ -107,12 +110,8 @@ impl CertificateWishes {
             let admitter = admitting_namespace(&object);
             for NamedHost { host, secret } in &hosts {
                 let Some(secret) = secret else { continue };
-                // A Gateway lends the names below its wildcards to its ListenerSets.
-                let wildcards =
-                    host.match_indices('.').filter_map(|(dot, _)| owners.get(&format!("*{}", &host[dot..])));
-                let rivals = wildcards.filter(|claim| Some(&claim.namespace) != admitter.as_ref());
-                let owner = rivals.chain(owners.get(host)).min().map_or("", |claim| &claim.namespace);
-                problems.extend(wishes.add(&object, secret, host, owner));
+                let claim = claims.check(host, object.namespace(), admitter.as_deref());
+                problems.extend(wishes.add(&object, secret, host, claim));
             }
             if hosts.iter().all(|it| it.secret.is_none()) {
                 problems.insert(
@@ -127,19 +126,24 @@ impl CertificateWishes {
     }
 
     /// Adds a host to the certificate in `secret`, or returns why it cannot be ordered.
-    fn add(&mut self, object: &Object, secret: &str, host: &str, host_owner: &str) -> Option<String> {
+    fn add(
+        &mut self,
+        object: &Object,
+        secret: &str,
+        host: &str,
+        claim: Result<(), ClaimError>,
+    ) -> Option<String> {
         if belongs_to_cert_manager(object) {
             return Some(format!("it also has annotations for cert-manager: remove those, or {ACME}"));
         } else if host.is_empty() || host.starts_with('*') {
             return Some(format!("secret {secret:?}: only DNS can prove a wildcard: name each host"));
-        } else if host_owner != object.namespace() {
-            return Some(format!(
-                "host {host:?} belongs to namespace {host_owner}: ask for its certificate there"
-            ));
+        } else if let Err(error) = claim {
+            return Some(format!("host {host:?} {error}"));
         }
         let new =
             || WantedCertificate { owner: object.clone(), secret: secret.to_owned(), hosts: BTreeSet::new() };
-        let hosts = &mut self.wanted.entry(format!("{host_owner}/{secret}")).or_insert_with(new).hosts;
+        let hosts =
+            &mut self.wanted.entry(format!("{}/{secret}", object.namespace())).or_insert_with(new).hosts;
         if hosts.len() == MAX_HOSTS && !hosts.contains(host) {
             return Some(format!("secret {secret:?} has more than {MAX_HOSTS} hosts: use several Secrets"));
         }
@@ -177,6 +181,57 @@ mod tests {
     use super::*;
     use crate::tests::ingress;
 
+    /// Who gets `w.test`. `objects` are `NAMESPACE KIND HOSTS`, the oldest first, and all of them ask.
+    fn recipients(objects: &[&str], owners: &[(&str, &str)], holder: &str) -> String {
+        let objects = objects.iter().zip(1..).map(|(text, minute)| {
+            let words = Vec::from_iter(text.split(' '));
+            let hosts = &words[2..];
+            let tls = json!({"certificateRefs": [{"kind": "Secret", "name": "site"}]});
+            let listeners = Vec::from_iter(hosts.iter().map(|host| json!({"hostname": host, "tls": tls})));
+            let spec = match words[1] {
+                "Ingress" => json!({"tls": [{"hosts": hosts, "secretName": "site"}]}),
+                _ => json!({"listeners": listeners}),
+            };
+            let mut object = ingress("site", minute, spec);
+            object.set(&["kind"], words[1]);
+            object.set(&["metadata", "namespace"], words[0]);
+            object.set(&["metadata", "annotations", ACME], "true");
+            object
+        });
+        let owners = owners.iter().map(|&(host, owner)| (host.to_owned(), owner.to_owned())).collect();
+        let wishes = CertificateWishes::new(objects, &owners, |namespace, host| {
+            namespace == holder && host == "w.test"
+        });
+        wishes
+            .wanted
+            .values()
+            .filter(|it| it.hosts.contains("w.test"))
+            .map(|it| it.owner.namespace())
+            .collect()
+    }
+
+    #[test]
+    fn no_edit_of_an_older_ingress_wins_an_exclusive_host() {
+        let edited = "a Ingress *.test w.test";
+        for holder in ["", "a", "b"] {
+            let owners = [("*.test", "a"), ("w.test", "b")];
+            assert_eq!(recipients(&[edited, "b Ingress w.test"], &owners, holder), "b");
+            assert_eq!(recipients(&[edited, "b Ingress *.test"], &[("*.test", "b")], holder), "");
+        }
+        assert_eq!(recipients(&[edited], &[("w.test", "b")], ""), "a", "the owner has left");
+    }
+
+    #[test]
+    fn between_a_listener_and_an_exclusive_owner_only_a_holder_wins() {
+        let owners = [("w.test", "b")];
+        for holder in ["", "a", "b"] {
+            assert_eq!(recipients(&["a Gateway w.test", "b Ingress w.test"], &owners, holder), holder);
+            assert_eq!(recipients(&["b Ingress w.test", "a ListenerSet w.test"], &owners, holder), holder);
+        }
+        assert_eq!(recipients(&["a Gateway *.test", "b Ingress w.test"], &owners, ""), "");
+        assert_eq!(recipients(&["b Ingress w.test", "a Gateway *.test"], &owners, ""), "b");
+    }
+
     #[test]
     fn hosts_are_ordered_for_the_namespace_that_named_them_first() {
         let asking = |name, minute, hosts: &[&str]| {
@@ -200,7 +255,7 @@ mod tests {
             older,
         ];
         let CertificateWishes { wanted, problems } =
-            CertificateWishes::new(objects.into_iter(), |namespace, host| {
+            CertificateWishes::new(objects.into_iter(), &HostOwners::new(), |namespace, host| {
                 (namespace, host) == ("default", "b.com")
             });
         let wanted =

@@ -199,7 +199,7 @@ fn choose_strictest<'a>(
 }
 
 /// The host without its first label, which a star stands for.
-fn parent_domain(host: &str) -> Option<&str> {
+pub(crate) fn parent_domain(host: &str) -> Option<&str> {
     let (label, rest) = host.split_once('.')?;
     (!label.is_empty()).then_some(rest)
 }

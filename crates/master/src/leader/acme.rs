@@ -140,9 +140,8 @@ impl CertificateIssuer<'_> {
         );
         CertificateWishes::new(
             entries().take_while(|_| is_used).filter_map(|entry| self.term.objects.read_in_passing(entry)),
-            |namespace, host| {
-                owners.get(host).map_or_else(|| ledger.is_held(namespace, host), |owner| owner == namespace)
-            },
+            &owners,
+            |namespace, host| ledger.is_held(namespace, host),
         )
     }
 
