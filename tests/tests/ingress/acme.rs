@@ -127,7 +127,11 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
     ["astray", "manual"].into_iter().for_each(|name| ask(demo, name));
     wait_for_fragment("check that astray.test leads to port 80", || why(demo, "ingress/astray"));
     wait_for_fragment("is somebody else's", || why(demo, "ingress/manual"));
+    run(demo, "create quota full --hard secrets=0").expect("created");
+    ask(demo, "unstorable");
+    wait_for_fragment("cannot store it", || why(demo, "ingress/unstorable"));
     assert_eq!(pebble.count("Added order"), 2);
+    run(demo, "delete quota/full ingress/unstorable").expect("deleted");
     run(demo, "delete ingress first astray manual").expect("deleted");
     run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
 }

@@ -44,6 +44,12 @@ pub(crate) async fn execute(
     create_all(api, &context, &mut creates).await
 }
 
+/// Finds out whether the API server would accept a write, without making it.
+pub(crate) async fn dry_run(term: &LeaderTerm, component: &str, action: Action) -> Result<(), ApiError> {
+    let context = RequestContext { dry_run: true, ..RequestContext::system(component, term.number) };
+    Box::pin(perform(term, &context, action)).await
+}
+
 /// Waits for every create, even if one fails. An abandoned create could still succeed after its key
 /// was reconciled again.
 async fn create_all(

@@ -69,6 +69,7 @@ impl OrderRun<'_> {
     }
 
     async fn advance(&mut self, transport: AcmeTransport) -> Result<(), OrderError> {
+        self.check_storable().await?;
         let account = self.account(transport).await?;
         let (mut order, key_pem) = self.resume_or_place(&account).await?;
         if order.state().status == OrderStatus::Pending {
@@ -88,6 +89,18 @@ impl OrderRun<'_> {
         renewal_time(stored.as_ref(), self.certificate, directory)?;
         let name = ["Secret", self.certificate.owner.namespace(), &self.certificate.secret];
         Ok(self.storage.write(stored, name, |secret| fill(secret, &chain, &key_pem, directory)).await?)
+    }
+
+    /// A certificate that cannot be stored would use up the CA's limits, which all namespaces share.
+    async fn check_storable(&self) -> Result<(), OrderError> {
+        let sample = rcgen::generate_simple_self_signed(Vec::from_iter(self.certificate.hosts.clone()))?;
+        let chain = sample.cert.pem();
+        let key_pem = sample.signing_key.serialize_pem();
+        let directory = &self.settings.directory;
+        Ok(self
+            .storage
+            .check_write(self.certificate, |secret| fill(secret, &chain, &key_pem, directory))
+            .await?)
     }
 
     async fn account(&mut self, transport: AcmeTransport) -> Result<Account, OrderError> {

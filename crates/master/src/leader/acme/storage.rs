@@ -14,7 +14,7 @@ use xebec_state::Key;
 use super::ledger::OrderLedger;
 use super::{COMPONENT, secret_text};
 use crate::leader::LeaderTerm;
-use crate::leader::execute::execute;
+use crate::leader::execute::{dry_run, execute};
 
 pub(super) const SECRETS: &str = "secrets";
 /// The Secret with the ledger, and its key.
@@ -63,22 +63,41 @@ impl AcmeStorage<'_> {
     pub(super) async fn write(
         self,
         stored: Option<Object>,
-        [kind, namespace, name]: [&str; 3],
+        name: [&str; 3],
         fill: impl FnOnce(&mut Object),
     ) -> Result<(), ApiError> {
-        let empty =
-            json!({"apiVersion": "v1", "kind": kind, "metadata": {"namespace": namespace, "name": name}});
-        let mut new = stored.clone().unwrap_or_else(|| Object::from_typed(&empty));
-        fill(&mut new);
-        let action = match stored {
-            Some(stored) if stored == new => return Ok(()),
-            Some(_) => Action::Update(new),
-            None => Action::Create(new),
-        };
+        let Some(action) = plan_write(stored, name, fill) else { return Ok(()) };
         Box::pin(execute(self.0, COMPONENT, vec![action])).await
+    }
+
+    /// Fails if a quota, a policy or anything else would refuse the Secret of a certificate.
+    pub(super) async fn check_write(
+        self,
+        certificate: &WantedCertificate,
+        fill: impl FnOnce(&mut Object),
+    ) -> Result<(), ApiError> {
+        let name = ["Secret", certificate.owner.namespace(), &certificate.secret];
+        let Some(action) = plan_write(self.secret_of(certificate), name, fill) else { return Ok(()) };
+        dry_run(self.0, COMPONENT, action).await
     }
 
     fn read(self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
         decode_entry(self.0.context.api.state().get(&Key::new(resource, namespace, name))?)
+    }
+}
+
+/// `None` if nothing changes.
+fn plan_write(
+    stored: Option<Object>,
+    [kind, namespace, name]: [&str; 3],
+    fill: impl FnOnce(&mut Object),
+) -> Option<Action> {
+    let empty = json!({"apiVersion": "v1", "kind": kind, "metadata": {"namespace": namespace, "name": name}});
+    let mut new = stored.clone().unwrap_or_else(|| Object::from_typed(&empty));
+    fill(&mut new);
+    match stored {
+        Some(stored) if stored == new => None,
+        Some(_) => Some(Action::Update(new)),
+        None => Some(Action::Create(new)),
     }
 }
