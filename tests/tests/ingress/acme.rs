@@ -29,6 +29,7 @@ impl Pebble {
         let config = json!({"pebble": {
             "listenAddress": format!("{BRIDGE}:14000"), "managementListenAddress": format!("{BRIDGE}:15000"),
             "certificate": "ca.crt", "privateKey": "key", "httpPort": 80, "tlsPort": 443, "keyAlgorithm": "ecdsa",
+            "domainBlocklist": ["banned.test"],
             "retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": validity_seconds}},
         }});
         for (name, text) in [
@@ -132,7 +133,15 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
     wait_for_fragment("cannot store it", || why(demo, "ingress/unstorable"));
     assert_eq!(pebble.count("Added order"), 2);
     run(demo, "delete quota/full ingress/unstorable").expect("deleted");
-    run(demo, "delete ingress first astray manual").expect("deleted");
+
+    run(demo, "delete ingress astray").expect("deleted");
+    let rules =
+        ["good", "astray", "banned"].map(|name| format!("--rule {name}.test/*=website:http,tls=mixed"));
+    run(demo, &format!("create ingress mixed {} --annotation ingress.xebec.io/acme=true", rules.join(" ")))
+        .expect("created");
+    pebble.wait_for_trusted("good.test:443", "A website");
+    wait_for_fragment("forbidden by policy", || why(demo, "ingress/mixed"));
+    run(demo, "delete ingress first manual mixed").expect("deleted");
     run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
 }
 

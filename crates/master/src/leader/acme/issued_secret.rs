@@ -54,6 +54,29 @@ pub(super) fn renewal_of_chain(chain: &str, key: &str, wanted: &WantedCertificat
         .then(|| end - (end - start) / 3)
 }
 
+/// Whether to order a certificate for `rest`, the hosts of `wanted` that the CA has not refused. A refusal may
+/// pass, so a host that the stored certificate covers is given up only in the last sixth of its life.
+pub(super) fn is_rest_due(
+    stored: Option<&Object>,
+    wanted: &WantedCertificate,
+    rest: &WantedCertificate,
+    directory: &str,
+    now: i64,
+) -> bool {
+    let kept_until = || {
+        let (_, first) = parse_x509_pem(secret_text(stored?, "tls.crt").as_bytes()).ok()?;
+        let certificate = first.parse_x509().ok()?;
+        let names = &certificate.subject_alternative_name().ok()??.value.general_names;
+        let start = certificate.validity.not_before.timestamp();
+        let end = certificate.validity.not_after.timestamp();
+        let mut refused = wanted.hosts.difference(&rest.hosts);
+        refused.any(|host| names.contains(&GeneralName::DNSName(host))).then(|| end - (end - start) / 6)
+    };
+    !rest.hosts.is_empty()
+        && renewal_time(stored, rest, directory).is_ok_and(|time| time <= now)
+        && kept_until().is_none_or(|time| time <= now)
+}
+
 pub(super) fn fill(secret: &mut Object, chain: &str, key: &str, directory: &str) {
     secret::TYPE.set(secret, TLS_SECRET_TYPE);
     secret::DATA.insert(secret, "tls.crt", chain.as_bytes());
@@ -67,6 +90,28 @@ mod tests {
     use rcgen::{CertificateParams, date_time_ymd};
 
     use super::*;
+
+    #[test]
+    fn a_refused_host_blocks_no_renewal_and_is_given_up_late() {
+        let mut params = CertificateParams::new(["a", "b"].map(str::to_owned)).expect("names");
+        params.not_before = date_time_ymd(2027, 1, 1);
+        params.not_after = date_time_ymd(2027, 1, 31);
+        let key = KeyPair::generate().expect("a key");
+        let mut stored = Object::default();
+        fill(&mut stored, &params.self_signed(&key).expect("signed").pem(), &key.serialize_pem(), "ca");
+        let wish = |hosts: &str| WantedCertificate {
+            owner: Object::default(),
+            secret: String::new(),
+            hosts: hosts.chars().map(String::from).collect(),
+        };
+        let first_day = |rest| {
+            (1..=31).find(|day| {
+                let now = date_time_ymd(2027, 1, *day).unix_timestamp();
+                is_rest_due(Some(&stored), &wish("abcd"), &wish(rest), "ca", now)
+            })
+        };
+        assert_eq!(["abc", "ab", "a", ""].map(first_day), [Some(1), Some(21), Some(26), None]);
+    }
 
     #[test]
     fn only_an_own_secret_is_renewed() {

@@ -109,6 +109,11 @@ impl OrderLedger {
 
     pub(super) fn finish(&mut self, key: &str, certificate: &WantedCertificate) {
         self.entries.remove(key);
+        self.hold(certificate);
+    }
+
+    /// Records that a namespace has got a certificate for these hosts.
+    pub(super) fn hold(&mut self, certificate: &WantedCertificate) {
         let room = MAX_HELD_HOSTS.saturating_sub(self.held_hosts.len());
         self.held_hosts.extend(holdings(certificate).take(room));
     }

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use xebec_api::error::ApiError;
 use xebec_ingress_routes::acme::{AcmeChallenge, WantedCertificate};
 
-use super::issued_secret::{ForeignSecret, fill, renewal_of_chain, renewal_time};
+use super::issued_secret::{ForeignSecret, fill, is_rest_due, renewal_of_chain, renewal_time};
 use super::ledger::{OrderLedger, PlacedOrder};
 use super::settings::AcmeSettings;
 use super::storage::AcmeStorage;
@@ -23,6 +23,9 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long the ingress pods get to learn of the challenges.
 const PROPAGATION: Duration = Duration::from_secs(2);
 const POLLING: RetryPolicy = RetryPolicy::new().timeout(ORDER_TIMEOUT);
+/// How often one attempt orders again without the hosts that the CA has refused.
+const MAX_SMALLER_ORDERS: usize = 3;
+const REJECTED_HOST: &str = "urn:ietf:params:acme:error:rejectedIdentifier";
 const UNKNOWN_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 
 #[derive(Debug, thiserror::Error)]
@@ -30,7 +33,7 @@ pub(super) enum OrderError {
     #[error(transparent)]
     Acme(#[from] Error),
     #[error("check that {host} leads to port {port} of the ingress: the CA says: {detail}")]
-    NotValidated { host: String, port: u16, detail: String },
+    NotValidated { host: String, port: u16, detail: String, other_hosts: Vec<String> },
     #[error("the CA's certificate is unreadable, lacks a host or is for another key")]
     WrongCertificate,
     #[error("cannot make a key or a request: {0}")]
@@ -39,6 +42,25 @@ pub(super) enum OrderError {
     Store(#[from] ApiError),
     #[error(transparent)]
     Foreign(#[from] ForeignSecret),
+}
+
+impl OrderError {
+    /// Whether the CA has refused this host in particular.
+    fn blames(&self, name: &str) -> bool {
+        match self {
+            Self::NotValidated { host, other_hosts, .. } => {
+                host == name || other_hosts.iter().any(|it| it == name)
+            }
+            Self::Acme(Error::Api(problem)) => {
+                let identifier = Some(Identifier::Dns(name.to_owned()));
+                // Subproblems are optional, so a CA may name the host only in its sentence.
+                let is_quoted = problem.r#type.as_deref() == Some(REJECTED_HOST)
+                    && problem.detail.as_ref().is_some_and(|text| text.contains(&format!("{name:?}")));
+                is_quoted || problem.subproblems.iter().any(|it| it.identifier == identifier)
+            }
+            _ => false,
+        }
+    }
 }
 
 pub(super) struct OrderRun<'a> {
@@ -71,24 +93,64 @@ impl OrderRun<'_> {
     async fn advance(&mut self, transport: AcmeTransport) -> Result<(), OrderError> {
         self.check_storable().await?;
         let account = self.account(transport).await?;
-        let (mut order, key_pem) = self.resume_or_place(&account).await?;
+        let outcome = match self.resume_or_place(&account).await {
+            Ok((order, key_pem)) => self.obtain(order, &key_pem, self.certificate).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = &outcome {
+            Box::pin(self.order_other_hosts(&account, error)).await;
+        }
+        outcome
+    }
+
+    /// Keeps a refused host from blocking the others of its Secret. The attempt still counts as failed, so the next
+    /// one asks for all hosts again. These orders are not in the ledger, which has only the one for all hosts.
+    async fn order_other_hosts(&mut self, account: &Account, first_error: &OrderError) {
+        let mut rest = self.certificate.clone();
+        let mut last_error = None;
+        for _ in 0..MAX_SMALLER_ORDERS {
+            let count = rest.hosts.len();
+            rest.hosts.retain(|host| !last_error.as_ref().unwrap_or(first_error).blames(host));
+            let stored = self.storage.secret_of(&rest);
+            let now = self.storage.0.context.clock.now().as_second();
+            if rest.hosts.len() == count
+                || !is_rest_due(stored.as_ref(), self.certificate, &rest, &self.settings.directory, now)
+            {
+                return;
+            }
+            let outcome = match place(account, &rest).await {
+                Ok((order, key_pem)) => self.obtain(order, &key_pem, &rest).await,
+                Err(error) => Err(error),
+            };
+            let Err(error) = outcome else { return self.ledger.hold(&rest) };
+            tracing::warn!(secret = self.key, %error, "an order without the refused hosts failed too");
+            last_error = Some(error);
+        }
+    }
+
+    async fn obtain(
+        &mut self,
+        mut order: Order,
+        key_pem: &str,
+        certificate: &WantedCertificate,
+    ) -> Result<(), OrderError> {
         if order.state().status == OrderStatus::Pending {
             self.prove_hosts(&mut order).await?;
         }
         if order.state().status == OrderStatus::Ready {
-            let mut params = CertificateParams::new(Vec::from_iter(self.certificate.hosts.clone()))?;
+            let mut params = CertificateParams::new(Vec::from_iter(certificate.hosts.clone()))?;
             params.distinguished_name = DistinguishedName::new();
-            order.finalize_csr(params.serialize_request(&KeyPair::from_pem(&key_pem)?)?.der()).await?;
+            order.finalize_csr(params.serialize_request(&KeyPair::from_pem(key_pem)?)?.der()).await?;
         }
         let chain = order.poll_certificate(&POLLING).await?;
         // A CA may give two Secrets with the same hosts the same order.
-        renewal_of_chain(&chain, &key_pem, self.certificate).ok_or(OrderError::WrongCertificate)?;
+        renewal_of_chain(&chain, key_pem, certificate).ok_or(OrderError::WrongCertificate)?;
         // Somebody may have taken the Secret meanwhile.
-        let stored = self.storage.secret_of(self.certificate);
+        let stored = self.storage.secret_of(certificate);
         let directory = &self.settings.directory;
-        renewal_time(stored.as_ref(), self.certificate, directory)?;
-        let name = ["Secret", self.certificate.owner.namespace(), &self.certificate.secret];
-        Ok(self.storage.write(stored, name, |secret| fill(secret, &chain, &key_pem, directory)).await?)
+        renewal_time(stored.as_ref(), certificate, directory)?;
+        let name = ["Secret", certificate.owner.namespace(), &certificate.secret];
+        Ok(self.storage.write(stored, name, |secret| fill(secret, &chain, key_pem, directory)).await?)
     }
 
     /// A certificate that cannot be stored would use up the CA's limits, which all namespaces share.
@@ -132,9 +194,7 @@ impl OrderRun<'_> {
                 Err(error) => return Err(error.into()),
             }
         }
-        let hosts = Vec::from_iter(self.certificate.hosts.iter().cloned().map(Identifier::Dns));
-        let order = account.new_order(&NewOrder::new(&hosts)).await?;
-        let key_pem = KeyPair::generate()?.serialize_pem();
+        let (order, key_pem) = place(account, self.certificate).await?;
         self.ledger.entry(self.key).order =
             Some(PlacedOrder { url: order.url().to_owned(), key_pem: key_pem.clone() });
         self.storage.save_ledger(self.ledger).await?;
@@ -166,6 +226,13 @@ impl OrderRun<'_> {
     }
 }
 
+/// Returns a new order, and a new key for it in PEM.
+async fn place(account: &Account, certificate: &WantedCertificate) -> Result<(Order, String), OrderError> {
+    let hosts = Vec::from_iter(certificate.hosts.iter().cloned().map(Identifier::Dns));
+    let order = account.new_order(&NewOrder::new(&hosts)).await?;
+    Ok((order, KeyPair::generate()?.serialize_pem()))
+}
+
 async fn list_challenges(order: &mut Order) -> Result<Vec<AcmeChallenge>, Error> {
     let mut challenges = Vec::new();
     for (kind, is_tls) in [(ChallengeType::Http01, false), (ChallengeType::TlsAlpn01, true)] {
@@ -181,20 +248,24 @@ async fn list_challenges(order: &mut Order) -> Result<Vec<AcmeChallenge>, Error>
     Ok(challenges)
 }
 
-/// Fails with the first host that the CA could not validate. The order itself does not say which.
+/// Fails with the hosts that the CA could not validate. The order itself does not say which.
 async fn check_validations(order: &mut Order) -> Result<(), OrderError> {
+    let mut failure = None;
     let mut authorizations = order.authorizations();
-    while let Some(host) = authorizations.next().await.transpose()? {
-        if let Some((kind, problem)) =
-            host.challenges.iter().find_map(|it| Some((&it.r#type, it.error.as_ref()?)))
-        {
+    while let Some(authorization) = authorizations.next().await.transpose()? {
+        let Some((kind, problem)) =
+            authorization.challenges.iter().find_map(|it| Some((&it.r#type, it.error.as_ref()?)))
+        else {
+            continue;
+        };
+        let host = authorization.identifier().to_string();
+        if let Some(OrderError::NotValidated { other_hosts, .. }) = &mut failure {
+            other_hosts.push(host);
+        } else {
             let port = if *kind == ChallengeType::Http01 { 80 } else { 443 };
-            return Err(OrderError::NotValidated {
-                host: host.identifier().to_string(),
-                port,
-                detail: problem.detail.clone().unwrap_or_default(),
-            });
+            let detail = problem.detail.clone().unwrap_or_default();
+            failure = Some(OrderError::NotValidated { host, port, detail, other_hosts: Vec::new() });
         }
     }
-    Ok(())
+    failure.map_or(Ok(()), Err)
 }
