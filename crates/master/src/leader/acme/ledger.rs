@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xebec_ingress_routes::acme::WantedCertificate;
+use xebec_shares::{SharedLimit, TenantShare};
 
 use super::fingerprint;
 use super::settings::AcmeSettings;
@@ -36,6 +37,9 @@ pub(super) struct OrderLedger {
     used_until: BTreeMap<String, i64>,
     /// The fingerprints of each namespace and host that has got a certificate and still wants one.
     held_hosts: BTreeSet<String>,
+    /// How many of them each namespace has. [`Self::retain`] counts them.
+    #[serde(skip)]
+    held_counts: BTreeMap<String, usize>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -80,7 +84,14 @@ impl OrderLedger {
             Some(certificate) => is_due(key) && hosts_fingerprint(certificate) == entry.hosts_fingerprint,
             None => entry.retry_at.max(entry.demanded_until) > now,
         });
-        self.held_hosts = &self.held_hosts & &wanted.values().flat_map(holdings).collect();
+        let mut earlier = std::mem::take(&mut self.held_hosts);
+        self.held_counts.clear();
+        for certificate in wanted.values() {
+            for holding in holdings(certificate).filter(|holding| earlier.remove(holding)) {
+                self.held_hosts.insert(holding);
+                *self.held_counts.entry(certificate.owner.namespace().to_owned()).or_default() += 1;
+            }
+        }
         self.used_until.retain(|_, until| *until > now);
     }
 
@@ -112,10 +123,20 @@ impl OrderLedger {
         self.hold(certificate);
     }
 
-    /// Records that a namespace has got a certificate for these hosts.
+    /// Records that a namespace has got a certificate for these hosts, within its share of the record.
     pub(super) fn hold(&mut self, certificate: &WantedCertificate) {
-        let room = MAX_HELD_HOSTS.saturating_sub(self.held_hosts.len());
-        self.held_hosts.extend(holdings(certificate).take(room));
+        let namespace = certificate.owner.namespace();
+        let count = self.held_counts.entry(namespace.to_owned()).or_default();
+        let record =
+            SharedLimit::new("recorded hosts with certificates", MAX_HELD_HOSTS, TenantShare::ThreeQuarters);
+        let _others = record.adopt("other namespaces", self.held_hosts.len() - *count);
+        let mut own = record.adopt(namespace, *count);
+        for holding in holdings(certificate) {
+            if !self.held_hosts.contains(&holding) && own.try_resize(*count + 1).is_ok() {
+                self.held_hosts.insert(holding);
+                *count += 1;
+            }
+        }
     }
 
     pub(super) fn is_held(&self, namespace: &str, host: &str) -> bool {
@@ -167,6 +188,26 @@ fn hosts_fingerprint(certificate: &WantedCertificate) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_namespace_cannot_fill_the_record_of_hosts() {
+        let [busy, quiet] = [("busy", MAX_HELD_HOSTS), ("quiet", 1)].map(|(namespace, count)| {
+            let mut owner = xebec_api::object::Object::default();
+            owner.set(&["metadata", "namespace"], namespace);
+            WantedCertificate {
+                owner,
+                secret: String::new(),
+                hosts: (0..count).map(|it| it.to_string()).collect(),
+            }
+        });
+        let mut ledger = OrderLedger::default();
+        ledger.hold(&busy);
+        ledger.retain(0, &[("busy/".to_owned(), busy.clone())].into(), |_| true);
+        ledger.hold(&busy);
+        ledger.hold(&quiet);
+        assert!(ledger.is_held("quiet", "0"));
+        assert_eq!(ledger.held_hosts.len(), MAX_HELD_HOSTS / 4 * 3 + 1);
+    }
 
     #[test]
     fn waits_grow_and_follow_the_ca() {
