@@ -15,6 +15,8 @@ use crate::edge::{wait_for_fragment, wait_for_text};
 use crate::gateways::{install_definitions, run, why};
 
 const BRIDGE: &str = "10.99.0.1";
+/// The key of the external account that the CA demands. Only base64url has `-` and `_`.
+const ACCOUNT_KEY: &str = "the-key_of-an_external-account_in-this_test-0000";
 
 struct Pebble {
     folder: TempDir,
@@ -23,13 +25,14 @@ struct Pebble {
 
 impl Pebble {
     /// Returns when the cluster's setting names it.
-    fn start(demo: &Demo, challenge: &str, validity_seconds: u32) -> Self {
+    fn start(demo: &Demo, challenge: &str, validity_seconds: u32, has_external_account: bool) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let identity = rcgen::generate_simple_self_signed([BRIDGE.to_owned()]).expect("a certificate");
         let config = json!({"pebble": {
             "listenAddress": format!("{BRIDGE}:14000"), "managementListenAddress": format!("{BRIDGE}:15000"),
             "certificate": "ca.crt", "privateKey": "key", "httpPort": 80, "tlsPort": 443, "keyAlgorithm": "ecdsa",
             "domainBlocklist": ["banned.test"],
+            "externalAccountBindingRequired": has_external_account, "externalAccountMACKeys": {"team": ACCOUNT_KEY},
             "retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": validity_seconds}},
         }});
         for (name, text) in [
@@ -72,10 +75,13 @@ impl Pebble {
         });
         fs::write(pebble.path("root"), root).expect("written");
         wait_for_fragment("newOrder", || curl_any_status(&["-k", &format!("https://{BRIDGE}:14000/dir")]));
-        let keys = format!(
+        let mut keys = format!(
             "directory=https://{BRIDGE}:14000/dir --from-literal challenge={challenge} --from-file {}",
             pebble.path("ca.crt")
         );
+        if has_external_account {
+            keys += &format!(" --from-literal eab-key-id=team --from-literal eab-hmac-key={ACCOUNT_KEY}");
+        }
         run(demo, &format!("create secret generic acme -n kube-system --from-literal {keys}"))
             .expect("created");
         pebble
@@ -108,7 +114,7 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
     ask(demo, "first");
     wait_for_fragment("the cluster has no CA", || why(demo, "ingress/first"));
     let leader = demo.leader().expect("a leader");
-    let pebble = Pebble::start(demo, "http-01", 86_400);
+    let pebble = Pebble::start(demo, "http-01", 86_400, false);
     // By now the order is stored, and the leader waits before it starts the validation.
     wait_for_text("true", || Ok((pebble.count("POST /authZ/") > 0).to_string()));
     demo.kill_component(&leader);
@@ -147,7 +153,7 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
 
 pub(crate) fn a_gateways_certificate_is_proven_by_tls_and_renewed(demo: &Demo) {
     install_definitions(demo);
-    let pebble = Pebble::start(demo, "tls-alpn-01", 15);
+    let pebble = Pebble::start(demo, "tls-alpn-01", 15, true);
     let listener = json!({"name": "https", "port": 7443, "protocol": "HTTPS", "hostname": "brief.test", "tls": {"certificateRefs": [{"name": "brief"}]}});
     let gateway = json!({
         "apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",

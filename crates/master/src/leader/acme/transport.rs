@@ -67,3 +67,52 @@ fn describe(error: reqwest::Error) -> Error {
         .into(),
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use instant_acme::{Account, NewAccount};
+    use rustls::ServerConfig;
+    use rustls::pki_types::PrivateKeyDer;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
+    use super::*;
+
+    /// A CA that has a directory and nonces, and answers every POST with 429.
+    async fn serve_busy_ca(listener: TcpListener, tls: TlsAcceptor, url: String) -> std::io::Result<()> {
+        let directory = format!(r#"{{"newNonce": "{url}", "newAccount": "{url}", "newOrder": "{url}"}}"#);
+        let problem = r#"{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "slow down"}"#;
+        loop {
+            let mut stream = tls.accept(listener.accept().await?.0).await?;
+            let (status, wait, body) = match stream.read_u8().await? {
+                b'G' => (200, 1, directory.as_str()),
+                b'H' => (200, 1, ""),
+                _ => (429, 7200, problem),
+            };
+            let fields = format!("Replay-Nonce: n\r\nRetry-After: {wait}\r\nContent-Length: {}", body.len());
+            let response = format!("HTTP/1.1 {status} -\r\nConnection: close\r\n{fields}\r\n\r\n{body}");
+            stream.write_all(response.as_bytes()).await?;
+            // Closing with unread data would reset the connection.
+            let _ = stream.read_to_end(&mut Vec::new()).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn a_rate_limit_gives_its_reason_and_its_wait() {
+        let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+        let chain = vec![identity.cert.der().clone()];
+        let transport = AcmeTransport::new(&chain).expect("a client");
+        let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
+        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).expect("TLS");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let url = format!("https://{}/", listener.local_addr().expect("bound"));
+        tokio::spawn(serve_busy_ca(listener, Arc::new(config).into(), url.clone()));
+
+        let new = NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
+        let outcome = Account::builder_with_http(Box::new(transport.clone())).create(&new, url, None).await;
+        let error = outcome.map(drop).expect_err("it is refused").to_string();
+        assert!(error.contains("slow down"), "{error}");
+        assert_eq!(transport.retry_after.get().map(String::as_str), Some("7200"));
+    }
+}
