@@ -250,10 +250,10 @@ fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
     let load = {
         let mut dnsperf = Command::new("ip");
         dnsperf.args(["netns", "exec", "xeb-n2", "dnsperf", "-s", CLUSTER_DNS, "-d"]).arg(&queries);
-        dnsperf.args(["-l", "4", "-Q", "250", "-t", "1"]);
+        dnsperf.args(["-n", "1000", "-Q", "250", "-t", "1"]);
         thread::spawn(move || dnsperf.output().context("dnsperf (package: dnsperf)"))
     };
-    // The load runs for four seconds. Give it one to start.
+    // The load runs for at least four seconds. Give it one to start.
     thread::park_timeout(Duration::from_secs(1));
     kill(Pid::from_raw(victim), Signal::SIGKILL).expect("the process is killed");
     for _ in 0..20 {
@@ -272,7 +272,7 @@ fn names_resolve_while_a_dns_server_is_killed(demo: &Demo) {
     let sent = count("Queries sent:");
     let lost = count("Queries lost:");
     // Queries may be lost while in flight, and until every proxy has dropped the endpoint.
-    assert!(sent > 500 && lost * 10 < sent, "{report}");
+    assert!(sent == 1000 && lost * 10 < sent, "{report}");
     assert!(report.contains("NOERROR") && !report.contains("SERVFAIL"), "{report}");
     eventually("two name servers again", TIMEOUT, || {
         ensure!(!dns_server_pids().contains(&victim), "the killed server is still running");

@@ -319,7 +319,9 @@ fn rolling_update_loses_no_request(demo: &Demo) {
                 ensure!(count == 2, "{count} pods");
                 Ok(())
             });
-            if rollout >= MIN_ROLLOUTS && answered.load(Ordering::Relaxed) > MIN_REQUESTS {
+            let has_enough = rollout >= MIN_ROLLOUTS && answered.load(Ordering::Relaxed) > MIN_REQUESTS;
+            // A client ends early only with an error, which is reported below.
+            if has_enough || clients.iter().any(|client| client.is_finished()) {
                 break;
             }
         }
