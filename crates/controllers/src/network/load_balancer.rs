@@ -78,7 +78,8 @@ impl Controller for LoadBalancer {
         let mut owners = PortOwners::new(&services, &view.masters());
         let masters = view.masters().into_iter().filter_map(|master| master.parse::<SocketAddr>().ok());
         let hosts = nodes.iter().map(|node| node.address).chain(masters.map(|master| master.ip()));
-        let mut pool = PoolGrants::new(view.settings().load_balancer_pool.clone().without(hosts), &services);
+        let mut pool =
+            PoolGrants::new(view.settings().load_balancer_pool.clone().without(hosts), &services, &balanced);
         for service in balanced {
             match pool.grant(service) {
                 Ok(addresses) if addresses.is_empty() => {}

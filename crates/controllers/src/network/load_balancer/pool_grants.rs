@@ -32,7 +32,8 @@ pub(super) struct PoolGrants<'a> {
 }
 
 impl<'a> PoolGrants<'a> {
-    pub(super) fn new(pool: AddressPool, services: &'a [Object]) -> Self {
+    /// `balanced` are those of the `services` that this controller serves. Only they can reserve an address.
+    pub(super) fn new(pool: AddressPool, services: &'a [Object], balanced: &[&Object]) -> Self {
         let mut holders = BTreeMap::<_, Vec<_>>::new();
         for service in services {
             let external = spec::EXTERNAL_IPS.get(service).filter_map(|text| text.parse().ok());
@@ -40,7 +41,11 @@ impl<'a> PoolGrants<'a> {
                 holders.entry(address).or_default().push(service);
             }
         }
-        Self { pool, holders, requested: services.iter().filter_map(requested_address).collect() }
+        let requested = balanced.iter().filter_map(|service| {
+            requested_address(service)
+                .filter(|address| ip_families(service).contains(&IpFamily::of(*address)))
+        });
+        Self { pool, holders, requested: requested.collect() }
     }
 
     /// Returns no address for a Service that the nodes' own addresses serve. Call this for the oldest Service first.

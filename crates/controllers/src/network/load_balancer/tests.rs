@@ -191,6 +191,26 @@ fn new_services_get_addresses_of_the_pool_and_keep_them() {
 }
 
 #[test]
+fn a_service_that_cannot_get_an_address_does_not_reserve_it() {
+    for mut spec in [
+        json!({"type": "NodePort"}),
+        json!({"type": "ClusterIP", "externalIPs": ["192.0.2.1"]}),
+        json!({"type": "LoadBalancer", "loadBalancerClass": "example.com/vip"}),
+        json!({"type": "LoadBalancer", "ipFamilies": ["IPv6"]}),
+    ] {
+        let mut cluster = cluster();
+        put_service(&mut cluster, "other", &[81]);
+        spec["loadBalancerIP"] = json!("10.0.0.3");
+        spec["ports"] = json!([{"port": 81, "nodePort": 30081}]);
+        change(&mut cluster, SERVICES, "other", &["spec"], spec.clone());
+        cluster.settings.load_balancer_pool =
+            crate::AddressPool::parse(&["10.0.0.3".to_owned()]).expect("a pool");
+        put_service(&mut cluster, "web", &[80]);
+        assert_eq!(summary(&cluster, SERVICES, "web"), "10.0.0.3[]", "{spec}");
+    }
+}
+
+#[test]
 fn the_pool_waits_for_proxies_that_can_announce() {
     let mut cluster = cluster();
     cluster.settings.load_balancer_pool =
