@@ -61,7 +61,10 @@ fn table() -> DnsTable {
     slice("db", json!([{"name": "sql", "port": 5432}]), (1..3).map(endpoint).collect());
     slice("big", json!([]), (1..201).map(endpoint).collect());
     let own = "nas.home.arpa=192.0.2.5, *.home.arpa=web.default.svc.cluster.local";
-    zone.set_own_names(xebec_model::dns_settings::parse_names(own).expect("valid"));
+    zone.set_own_names(
+        xebec_model::dns_settings::parse_names(own).expect("valid"),
+        &["home.arpa", "lab.home.arpa"],
+    );
     zone.publish(7)
 }
 

@@ -128,10 +128,10 @@ impl ZoneWatcher {
         let own = own.unwrap_or_default();
         if self.published.as_ref() != Some(&own) {
             let warn = |error: &DnsEntryError| tracing::warn!(%error, "ignoring an annotation of the Service kube-dns");
-            self.zone.set_own_names(parse_names(&own.names).inspect_err(warn).unwrap_or_default());
-            resolver
-                .forwarder
-                .set_zones(parse_forwarders(&own.forwarders).inspect_err(warn).unwrap_or_default());
+            let names = parse_names(&own.names).inspect_err(warn).unwrap_or_default();
+            let forwarders = parse_forwarders(&own.forwarders).inspect_err(warn).unwrap_or_default();
+            self.zone.set_own_names(names, &Vec::from_iter(forwarders.keys().map(String::as_str)));
+            resolver.forwarder.set_zones(forwarders);
             self.published = Some(own);
         }
         resolver.set_table(self.zone.publish(serial_now()));

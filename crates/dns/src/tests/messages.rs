@@ -208,3 +208,12 @@ fn own_names_come_before_their_wildcard() {
         &["A NAS.home.arpa", "AAAA nas.home.arpa", "A a.b.home.arpa", "A home.arpa"].map(ask).concat(),
     );
 }
+
+#[test]
+fn a_wildcard_ends_at_a_forwarded_zone_below_it() {
+    let is_forwarded = |question| answer_to(&bytes(&query(question)), Transport::Udp).is_none();
+    assert_eq!(
+        ["A lab.home.arpa", "A a.b.lab.home.arpa", "A slab.home.arpa"].map(is_forwarded),
+        [true, true, false]
+    );
+}

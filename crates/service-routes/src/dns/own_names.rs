@@ -1,6 +1,6 @@
 //! The names that the administrator has added outside the cluster's domain.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_model::dns_settings::NameTarget;
 
@@ -13,6 +13,8 @@ use super::records::Addresses;
 pub(super) struct OwnNames {
     exact: BTreeMap<Box<[u8]>, OwnRecords>,
     wildcards: BTreeMap<Box<[u8]>, OwnRecords>,
+    /// The zones that have forwarders of their own.
+    forwarded: BTreeSet<Box<[u8]>>,
 }
 
 #[derive(Debug)]
@@ -22,8 +24,9 @@ enum OwnRecords {
 }
 
 impl OwnNames {
-    pub(super) fn new(entries: BTreeMap<String, NameTarget>) -> Self {
-        let mut names = Self::default();
+    pub(super) fn new(entries: BTreeMap<String, NameTarget>, forwarded_zones: &[&str]) -> Self {
+        let forwarded = forwarded_zones.iter().filter_map(|zone| Some(Name::parse(zone)?.wire().into()));
+        let mut names = Self { forwarded: forwarded.collect(), ..Self::default() };
         for (name, target) in entries {
             let (table, name) = match name.strip_prefix("*.") {
                 Some(zone) => (&mut names.wildcards, zone),
@@ -41,12 +44,26 @@ impl OwnNames {
         labels: &Labels<'_>,
         kind: RecordType,
     ) -> Option<LookupResult<'_>> {
-        let wildcard =
-            || (1..labels.count()).find_map(|index| self.wildcards.get(name.get(labels.start(index)..)?));
-        Some(match self.exact.get(name).or_else(wildcard)? {
+        Some(match self.exact.get(name).or_else(|| self.find_wildcard(name, labels))? {
             OwnRecords::Addresses { zone, addresses } => select_addresses(zone, addresses, kind),
             OwnRecords::Alias(name) => LookupResult::Alias(name),
         })
+    }
+
+    /// A wildcard does not reach into a forwarded zone below it, as it would not cross a delegation.
+    fn find_wildcard(&self, name: &[u8], labels: &Labels<'_>) -> Option<&OwnRecords> {
+        for index in 0..labels.count() {
+            let zone = name.get(labels.start(index)..)?;
+            if index > 0
+                && let Some(records) = self.wildcards.get(zone)
+            {
+                return Some(records);
+            }
+            if self.forwarded.contains(zone) {
+                break;
+            }
+        }
+        None
     }
 }
 

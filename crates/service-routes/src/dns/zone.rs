@@ -88,9 +88,9 @@ impl ClusterZone {
         }
     }
 
-    /// Replaces the administrator's own names.
-    pub fn set_own_names(&mut self, names: BTreeMap<String, NameTarget>) {
-        self.table.own_names = Arc::new(OwnNames::new(names));
+    /// Replaces the administrator's own names, and the zones at which their wildcards end.
+    pub fn set_own_names(&mut self, names: BTreeMap<String, NameTarget>, forwarded_zones: &[&str]) {
+        self.table.own_names = Arc::new(OwnNames::new(names, forwarded_zones));
     }
 
     /// Sets an EndpointSlice, or deletes it with `None`. A slice that belongs to no Service counts
