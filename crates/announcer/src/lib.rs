@@ -3,6 +3,7 @@
 //! No interface has the address, so a process that is killed or frozen announces nothing. The hosts elect the holder by these
 //! packets alone. That needs no master, and never takes an address from another device.
 
+mod conflict_check;
 mod election;
 mod frames;
 mod link;

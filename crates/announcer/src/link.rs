@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use xebec_api::ip::{IpFamily, octets};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::conflict_check::ConflictCheck;
 use crate::election::{Broadcast, ElectionState, TICK};
 use crate::frames::{self, ADVERTISEMENT, MacAddress, NeighborMessage, SOLICITATION};
 use crate::{AddressLeases, AddressSet, CHECK_INTERVAL, SharedLeases};
@@ -48,6 +49,7 @@ struct LinkElections {
 
 struct Candidacy {
     state: ElectionState,
+    conflict_check: ConflictCheck,
     is_logged_as_held: bool,
     /// Makes switches and the interface deliver the questions for an IPv6 address.
     _group_member: Option<Socket>,
@@ -107,11 +109,18 @@ impl LinkElections {
             };
             let inherited = leases.get(&address).map(|&claimed_at| ElectionState::Holding { claimed_at });
             let state = inherited.unwrap_or(ElectionState::new(now));
-            self.candidacies.insert(address, Candidacy { state, is_logged_as_held: false, _group_member });
+            let conflict_check = ConflictCheck::default();
+            self.candidacies.insert(
+                address,
+                Candidacy { state, conflict_check, is_logged_as_held: false, _group_member },
+            );
         }
-        for (address, Candidacy { state, is_logged_as_held, .. }) in &mut self.candidacies {
+        for (address, Candidacy { state, conflict_check, is_logged_as_held, .. }) in &mut self.candidacies {
             if let Some(message) = state.tick(now) {
                 send(&self.socket, &frames::broadcast(message, self.mac, *address))?;
+                if message == Broadcast::Claim && conflict_check.start_if_due(now) {
+                    send(&self.socket, &frames::broadcast(Broadcast::Probe, self.mac, *address))?;
+                }
             }
             match *state {
                 ElectionState::Holding { claimed_at } => leases.insert(*address, claimed_at),
@@ -130,7 +139,12 @@ impl LinkElections {
     fn hear(&mut self, message: &NeighborMessage, now: Duration) -> Option<Vec<u8>> {
         let is_stronger = |address: IpAddr| rank(message.sender, address) > rank(self.mac, address);
         if let Some(candidacy) = self.candidacies.get_mut(&message.claimed) {
-            candidacy.state.hear(Broadcast::Claim, is_stronger(message.claimed), now);
+            let is_conflict = candidacy.state.holds(now) && candidacy.conflict_check.awaits_answer(now);
+            if is_conflict {
+                let device = message.sender.map(|byte| format!("{byte:02x}")).join(":");
+                tracing::warn!(address = %message.claimed, device, "another device has the address; yielding");
+            }
+            candidacy.state.hear(Broadcast::Claim, is_conflict || is_stronger(message.claimed), now);
         }
         let address = message.asked?;
         let state = &mut self.candidacies.get_mut(&address)?.state;
@@ -192,5 +206,39 @@ fn link_address(interface: u32, ether_type: u16) -> SockAddr {
         link.sll_protocol = ether_type.to_be();
         link.sll_ifindex = interface.cast_signed();
         SockAddr::new(storage, size_of::<libc::sockaddr_ll>() as libc::socklen_t)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::fd::OwnedFd;
+    use std::os::unix::net::UnixDatagram;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_holder_yields_to_a_weaker_device_for_as_long_as_that_answers_probes() {
+        let address = IpAddr::from([192, 0, 2, 1]);
+        let mut by_rank = [[2; 6], [4; 6]];
+        by_rank.sort_by_key(|mac| rank(*mac, address));
+        let [device, mac] = by_rank;
+        let (socket, wire) = UnixDatagram::pair().expect("sockets");
+        socket.set_nonblocking(true).and(wire.set_nonblocking(true)).expect("set");
+        let socket = UdpSocket::from_std(OwnedFd::from(socket).into()).expect("registered");
+        let mut link = LinkElections { socket, index: 0, mac, candidacies: BTreeMap::new() };
+        let mut frame = [0; MAX_FRAME_BYTES];
+        let mut now = Duration::ZERO;
+        for has_device in [false, true, true, false] {
+            for _ in 0..60 {
+                now += TICK;
+                link.tick(&[address].into(), &mut AddressLeases::new(), now).expect("sent");
+                while let Ok(length) = wire.recv(&mut frame) {
+                    if has_device && frame[..length] == frames::broadcast(Broadcast::Probe, mac, address) {
+                        link.hear(&NeighborMessage { sender: device, claimed: address, asked: None }, now);
+                    }
+                }
+            }
+            assert_eq!(link.candidacies[&address].state.holds(now), !has_device, "{now:?}");
+        }
     }
 }
