@@ -4,6 +4,7 @@
 //! - Node agents may access what their node needs (`node.rs`).
 //! - All users have the rules of their Roles and ClusterRoles (`rbac.rs`).
 //! - The ingress may only read the certificates that it serves (`ingress_account.rs`).
+//! - The proxy and DNS may read the addresses of pods (`pod_addresses.rs`).
 
 pub(crate) mod coverage;
 mod decoded_objects;
@@ -12,6 +13,7 @@ pub(crate) mod ingress_account;
 pub(crate) mod named_certificates;
 pub(crate) mod namespace_limits;
 mod node;
+mod pod_addresses;
 mod policy_rule;
 mod rbac;
 
@@ -138,7 +140,9 @@ impl Authorizer {
     /// Whether a user may do something, by the roles and bindings of a state.
     #[must_use]
     pub fn allows(&self, state: &State, user: &User, attributes: &AccessRequest<'_>) -> bool {
-        node::allows(state, user, attributes) || self.allows_by_role(state, user, attributes)
+        node::allows(state, user, attributes)
+            || pod_addresses::allows(user, attributes)
+            || self.allows_by_role(state, user, attributes)
     }
 
     /// Like [`Authorizer::allows`], without what a node may do for the pods that it runs now.

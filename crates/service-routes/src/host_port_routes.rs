@@ -1,7 +1,7 @@
 //! The host ports of a node's pods, as an annotation of the Node.
 //!
 //! The leader writes the annotation and the node's proxy serves it. So the proxy, whose token every
-//! node has, needs no permission to read pods.
+//! node has, needs no permission to read the specs of pods.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};

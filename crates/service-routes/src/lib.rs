@@ -9,6 +9,7 @@ pub mod dns;
 pub mod endpoints;
 mod host_port_routes;
 pub mod load_balancer;
+mod pod_addresses;
 mod proxy_node;
 pub mod route_budget;
 mod route_table;
@@ -18,6 +19,7 @@ pub mod trimming;
 
 pub use endpoints::{Endpoint, Protocol};
 pub use host_port_routes::{HOST_PORTS, HostPortRoute};
+pub use pod_addresses::{NamespacesByAddress, PodAddresses};
 pub use proxy_node::{NodeNetwork, ProxyNode};
 pub use route_table::{HealthReport, ServicePort, build_route_table};
 pub use service_pods::ZONE_LABEL;

@@ -92,7 +92,7 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
 }
 
 /// Whether a request learns nothing but these fields. A field selector would reveal others.
-fn reads_only(request: &AccessRequest<'_>, fields: fn() -> Vec<String>) -> bool {
+pub(super) fn reads_only(request: &AccessRequest<'_>, fields: fn() -> Vec<String>) -> bool {
     matches!(request.verb, "list" | "watch")
         && request.field_selector.is_empty()
         && !request.fields.is_empty()
