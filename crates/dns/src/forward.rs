@@ -17,9 +17,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
 use xebec_service_routes::dns::Name;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::query::{Query, bits};
 pub(crate) use resolv_conf::read_upstreams;
@@ -27,12 +28,12 @@ use response_cache::ResponseCache;
 pub(crate) use upstream_response::UpstreamResponse;
 
 /// The maximum number of clients that wait for a response at once.
-const MAX_WAITING_CLIENTS: usize = 1024;
+const MAX_WAITING_CLIENTS: usize = 2048;
 /// The maximum number of clients that wait for the same query, so that one unanswered name cannot
-/// take every slot.
+/// take a tenant's whole share.
 const MAX_CLIENTS_PER_QUERY: usize = 512;
 /// The maximum number of distinct queries in flight. Each takes a socket.
-const MAX_IN_FLIGHT: usize = 512;
+const MAX_IN_FLIGHT: usize = 1024;
 /// How long a client waits. Most clients retry after five seconds.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often to try all resolvers if none responds. Datagrams get lost, and many hosts have a
@@ -70,15 +71,21 @@ struct UpstreamResolver {
     avoided_until: Mutex<Option<Instant>>,
 }
 
-type SharedRequest = Arc<OnceCell<Option<Arc<UpstreamResponse>>>>;
+/// One request to the upstream resolvers, for all clients that have the same query.
+struct SharedRequest {
+    response: OnceCell<Option<Arc<UpstreamResponse>>>,
+    /// Counts for the tenant that asked first.
+    _permit: SharePermit,
+}
 
 /// The upstream resolvers with their cache and the queries in flight.
 pub(crate) struct Forwarder {
     host_upstreams: Arc<[UpstreamResolver]>,
     zones: Mutex<Vec<(Name, Arc<[UpstreamResolver]>)>>,
     cache: Mutex<ResponseCache>,
-    in_flight: Mutex<HashMap<UpstreamQuery, SharedRequest>>,
-    waiting: Semaphore,
+    in_flight: Mutex<HashMap<UpstreamQuery, Arc<SharedRequest>>>,
+    requests: SharedLimit,
+    waiting: SharedLimit,
 }
 
 impl Forwarder {
@@ -89,7 +96,8 @@ impl Forwarder {
             zones: Mutex::default(),
             cache: Mutex::new(ResponseCache::default()),
             in_flight: Mutex::default(),
-            waiting: Semaphore::new(MAX_WAITING_CLIENTS),
+            requests: SharedLimit::new("requests to upstream resolvers", MAX_IN_FLIGHT, TenantShare::Half),
+            waiting: SharedLimit::new("waiting DNS queries", MAX_WAITING_CLIENTS, TenantShare::Half),
         }
     }
 
@@ -107,15 +115,22 @@ impl Forwarder {
         lock(&self.cache).get(question, Instant::now())
     }
 
-    /// Asks the upstream resolvers. Returns `None` if none responds or too many clients are
-    /// waiting.
-    pub(crate) async fn resolve(&self, question: UpstreamQuery) -> Option<Arc<UpstreamResponse>> {
+    pub(crate) fn waiting_clients(&self) -> usize {
+        self.waiting.held()
+    }
+
+    /// Asks the upstream resolvers. Returns `None` if none responds, and at once if the tenant has used up its share.
+    pub(crate) async fn resolve(
+        &self,
+        question: UpstreamQuery,
+        tenant: &str,
+    ) -> Option<Arc<UpstreamResponse>> {
         if let Some(response) = self.cached(&question) {
             return Some(response);
         }
-        let _slot = self.waiting.try_acquire().ok()?;
-        let request = self.join_or_start(&question)?;
-        let pending = request.get_or_init(|| self.ask_upstreams(&question));
+        let _permit = self.waiting.try_take(tenant, 1).ok()?;
+        let request = self.join_or_start(&question, tenant)?;
+        let pending = request.response.get_or_init(|| self.ask_upstreams(&question, tenant));
         let response = timeout(CLIENT_TIMEOUT, pending).await.ok().cloned().flatten();
         let mut in_flight = lock(&self.in_flight);
         if in_flight.get(&question).is_some_and(|current| Arc::ptr_eq(current, &request)) {
@@ -125,19 +140,22 @@ impl Forwarder {
     }
 
     /// Joins the upstream request for a query, or starts one. Returns `None` if too many clients
-    /// wait for it, or there are too many requests.
-    fn join_or_start(&self, question: &UpstreamQuery) -> Option<SharedRequest> {
+    /// wait for it, or the tenant has too many requests.
+    fn join_or_start(&self, question: &UpstreamQuery, tenant: &str) -> Option<Arc<SharedRequest>> {
         let mut in_flight = lock(&self.in_flight);
         if let Some(request) = in_flight.get(question) {
             // The table holds one of the references.
             return (Arc::strong_count(request) <= MAX_CLIENTS_PER_QUERY).then(|| Arc::clone(request));
         }
-        (in_flight.len() < MAX_IN_FLIGHT).then(|| Arc::clone(in_flight.entry(question.clone()).or_default()))
+        let _permit = self.requests.try_take(tenant, 1).ok()?;
+        let request = Arc::new(SharedRequest { response: OnceCell::new(), _permit });
+        in_flight.insert(question.clone(), Arc::clone(&request));
+        Some(request)
     }
 
     /// Tries the resolvers in order, and once more if none responds. Returns a refusal or failure
     /// only if no resolver has a better response.
-    async fn ask_upstreams(&self, question: &UpstreamQuery) -> Option<Arc<UpstreamResponse>> {
+    async fn ask_upstreams(&self, question: &UpstreamQuery, tenant: &str) -> Option<Arc<UpstreamResponse>> {
         let upstreams = self.upstreams_for(&question.name);
         for _ in 0..ROUNDS {
             let mut fallback = None;
@@ -146,7 +164,7 @@ impl Forwarder {
                     Ok(response) if response.is_final() => {
                         upstream.avoid(None);
                         let response = Arc::new(response);
-                        lock(&self.cache).insert(question.clone(), Arc::clone(&response));
+                        lock(&self.cache).insert(question.clone(), Arc::clone(&response), tenant);
                         return Some(response);
                     }
                     // A truncated response is better than a failure.

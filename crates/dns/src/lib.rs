@@ -15,6 +15,7 @@ mod resolver;
 mod response;
 mod server;
 mod tcp;
+mod tenants;
 mod udp;
 mod zone_watch;
 

@@ -1,6 +1,7 @@
 //! Resolves queries: cluster names from the table, all others from the cache or through the
 //! upstream resolvers. All servers share one resolver.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,6 +12,7 @@ use crate::forward::{Forwarder, UpstreamQuery};
 use crate::metrics::QueryMetrics;
 use crate::query::{Query, QueryRejection, Rcode};
 use crate::response::{MAX_UDP_BYTES, ResponseWriter};
+use crate::tenants::TenantDirectory;
 
 /// The maximum number of aliases to follow for one query.
 const MAX_ALIASES: usize = 8;
@@ -48,12 +50,18 @@ pub(crate) enum AnswerOutcome {
 pub(crate) struct Resolver {
     table: ArcSwap<DnsTable>,
     pub(crate) forwarder: Forwarder,
+    pub(crate) tenants: TenantDirectory,
     pub(crate) metrics: QueryMetrics,
 }
 
 impl Resolver {
     pub(crate) fn new(table: DnsTable, forwarder: Forwarder) -> Arc<Self> {
-        Arc::new(Self { table: ArcSwap::from_pointee(table), forwarder, metrics: QueryMetrics::default() })
+        Arc::new(Self {
+            table: ArcSwap::from_pointee(table),
+            forwarder,
+            tenants: TenantDirectory::default(),
+            metrics: QueryMetrics::default(),
+        })
     }
 
     /// Replaces the table.
@@ -96,7 +104,12 @@ impl Resolver {
 
     /// Answers a query, through upstream resolvers if necessary. Returns `None` if it gets no
     /// response.
-    pub(crate) async fn answer(&self, message: &[u8], transport: Transport) -> Option<Vec<u8>> {
+    pub(crate) async fn answer(
+        &self,
+        message: &[u8],
+        transport: Transport,
+        client: IpAddr,
+    ) -> Option<Vec<u8>> {
         let mut out = Vec::new();
         let started = Instant::now();
         let outcome = self.answer_from_memory(&self.table(), message, transport, &mut out);
@@ -104,20 +117,28 @@ impl Resolver {
             AnswerOutcome::Answered => {}
             AnswerOutcome::NoResponse => return None,
             AnswerOutcome::AskUpstream(aliases) => {
-                self.ask_upstream(message, &aliases, transport, &mut out).await
+                self.ask_upstream(message, &aliases, transport, client, &mut out).await
             }
         }
         self.metrics.record(transport, &out, started.elapsed());
         Some(out)
     }
 
-    async fn ask_upstream(&self, message: &[u8], aliases: &[Name], transport: Transport, out: &mut Vec<u8>) {
+    async fn ask_upstream(
+        &self,
+        message: &[u8],
+        aliases: &[Name],
+        transport: Transport,
+        client: IpAddr,
+        out: &mut Vec<u8>,
+    ) {
         // The message was parsed before, so this cannot fail.
         let Ok(query) = Query::read(message) else { return };
         let limit = transport.limit(&query);
         let name = aliases.last().map_or(query.name(), Name::wire);
         self.metrics.cache_misses.inc();
-        let response = self.forwarder.resolve(UpstreamQuery::new(&query, name)).await;
+        let tenant = self.tenants.tenant_of(client, self.forwarder.waiting_clients());
+        let response = self.forwarder.resolve(UpstreamQuery::new(&query, name), &tenant).await;
         match response {
             None => ResponseWriter::start(out, &query, limit).finish(Rcode::ServFail),
             Some(response) if aliases.is_empty() => response.write(out, &query, limit),

@@ -130,6 +130,7 @@ async fn serve_queries(
     health.ready.store(true, Ordering::Relaxed);
     tokio::join!(
         watcher.run(&resolver, stop),
+        stop.run_until_cancelled(resolver.tenants.follow_pods_while_busy(client)),
         tcp::serve(listener, Arc::clone(&resolver), stop.clone()),
         answer_pending(pending_queries, &resolver, stop),
         monitor_threads(&servers, health, stop),
@@ -159,7 +160,7 @@ async fn answer_pending(
         let resolver = Arc::clone(resolver);
         // The forwarder bounds the number of tasks, as it refuses queries above its limit at once.
         tasks.spawn(async move {
-            if let Some(answer) = resolver.answer(&pending.query, Transport::Udp).await {
+            if let Some(answer) = resolver.answer(&pending.query, Transport::Udp, pending.peer.ip()).await {
                 // An error means that the client is gone.
                 let _ = pending.socket.send_to(&answer, pending.peer);
             }

@@ -1,26 +1,26 @@
-//! The TCP server. It answers the queries of a connection in order, each with a length prefix. The
-//! number of connections is bounded, and the idle timeout is shorter when most are in use.
+//! The TCP server. It answers the queries of a connection in order, each with a length prefix. Each
+//! tenant has a share of the connections, and the idle timeout is shorter when many are open.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::resolver::{Resolver, Transport};
 
 /// The maximum number of connections.
-pub(crate) const MAX_CONNECTIONS: usize = 512;
+pub(crate) const MAX_CONNECTIONS: usize = 1024;
 /// How long to wait for the next query, or for the client to accept a response.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The idle timeout while three quarters of the connections are in use.
+/// The idle timeout while more than a third of the connections is in use.
 const BUSY_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The largest query. Real ones have less than 300 bytes.
 const MAX_QUERY_BYTES: u16 = 4096;
@@ -40,18 +40,22 @@ pub(crate) async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 
 /// Serves until `stop`, then closes all connections.
 pub(crate) async fn serve(listener: TcpListener, resolver: Arc<Resolver>, stop: CancellationToken) {
-    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let limit = SharedLimit::new("DNS connections", MAX_CONNECTIONS, TenantShare::Half);
     let connections = TaskTracker::new();
-    let next = async || {
-        let slot = Arc::clone(&slots).acquire_owned().await.map_err(io::Error::other)?;
-        Ok::<_, io::Error>((listener.accept().await?.0, slot))
-    };
-    while let Some(accepted) = stop.run_until_cancelled(next()).await {
+    while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok((stream, slot)) => {
-                let connection = ClientConnection { stream, resolver: Arc::clone(&resolver), slot };
+            Ok((stream, peer)) => {
+                let client = peer.ip();
+                let tenant = resolver.tenants.tenant_of(client, limit.held());
+                let Ok(permit) = limit.try_take(&tenant, 1) else { continue };
+                let connection = ClientConnection {
+                    stream,
+                    client,
+                    resolver: Arc::clone(&resolver),
+                    limit: limit.clone(),
+                };
                 let stop = stop.clone();
-                connections.spawn(async move { stop.run_until_cancelled(connection.serve()).await });
+                connections.spawn(async move { stop.run_until_cancelled(connection.serve(permit)).await });
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection");
@@ -65,15 +69,23 @@ pub(crate) async fn serve(listener: TcpListener, resolver: Arc<Resolver>, stop: 
 
 struct ClientConnection {
     stream: TcpStream,
+    client: IpAddr,
     resolver: Arc<Resolver>,
-    slot: OwnedSemaphorePermit,
+    limit: SharedLimit,
 }
 
 impl ClientConnection {
-    /// Serves until the client closes the connection, is too slow, or sends an invalid message.
-    async fn serve(mut self) {
+    /// Serves until the client closes the connection, is too slow, sends an invalid message, or exceeds its share.
+    async fn serve(mut self, mut permit: SharePermit) {
         while let Ok(Some(query)) = self.read_query().await {
-            let Some(answer) = self.resolver.answer(&query, Transport::Tcp).await else { return };
+            // The permit is taken anew, because the client's namespace may have become known.
+            drop(permit);
+            let tenant = self.resolver.tenants.tenant_of(self.client, self.limit.held());
+            let Ok(renewed) = self.limit.try_take(&tenant, 1) else { return };
+            permit = renewed;
+            let Some(answer) = self.resolver.answer(&query, Transport::Tcp, self.client).await else {
+                return;
+            };
             // A response always fits the length prefix.
             let Ok(length) = u16::try_from(answer.len()) else { return };
             let framed = [&length.to_be_bytes(), &*answer].concat();
@@ -100,15 +112,12 @@ impl ClientConnection {
     }
 
     fn idle_timeout(&self) -> Duration {
-        let free = self.slot.semaphore().available_permits();
-        if free < MAX_CONNECTIONS / 4 { BUSY_IDLE_TIMEOUT } else { IDLE_TIMEOUT }
+        if self.limit.held() > MAX_CONNECTIONS / 3 { BUSY_IDLE_TIMEOUT } else { IDLE_TIMEOUT }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::net::IpAddr;
-
     use super::*;
 
     #[tokio::test]

@@ -1,7 +1,8 @@
 //! Queries for external names, with upstream resolvers that behave well, badly, or not at all.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Waker};
 
 use expect_test::expect;
 use hickory_proto::op::{MessageType, ResponseCode};
@@ -12,6 +13,8 @@ use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::JoinSet;
 
 use super::*;
+
+const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 42, 0, 2));
 
 /// How an upstream resolver behaves.
 #[derive(Clone, Copy)]
@@ -138,7 +141,9 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
 }
 
 async fn ask(resolver: &Resolver, question: &str) -> String {
-    format_response(&resolver.answer(&bytes(&query(question)), Transport::Udp).await.expect("an answer"))
+    format_response(
+        &resolver.answer(&bytes(&query(question)), Transport::Udp, CLIENT).await.expect("an answer"),
+    )
 }
 
 #[tokio::test]
@@ -151,7 +156,7 @@ async fn responses_are_forwarded_and_cached() {
     text += &ask(&resolver, "A out.default.svc.cluster.local.").await;
     assert_eq!(upstream.query_count(), 1, "the alias target is cached");
     let with_options = with_edns(query("A www.example.com."), 1232, 0);
-    let answer = resolver.answer(&bytes(&with_options), Transport::Udp).await;
+    let answer = resolver.answer(&bytes(&with_options), Transport::Udp, CLIENT).await;
     text += &format_response(&answer.expect("an answer"));
     assert_eq!(upstream.query_count(), 2, "the DNSSEC flag is part of the cache key");
     expect![[r#"
@@ -251,7 +256,7 @@ async fn repeated_queries_without_a_response_do_not_block_others() {
         let started = Arc::clone(&started);
         clients.spawn(async move {
             started.fetch_add(1, Ordering::Relaxed);
-            resolver.answer(&query, Transport::Udp).await
+            resolver.answer(&query, Transport::Udp, CLIENT).await
         });
     }
     while started.load(Ordering::Relaxed) < 2000 {
@@ -260,6 +265,26 @@ async fn repeated_queries_without_a_response_do_not_block_others() {
     let text = ask(&resolver, "A www.example.com.").await;
     assert!(text.contains("192.0.2.1"), "{text}");
     assert_eq!(upstream.query_count(), 2, "identical queries share one upstream request");
+}
+
+#[tokio::test]
+async fn unanswered_queries_use_up_only_the_share_of_their_tenant() {
+    let silent = TestUpstream::start(UpstreamBehavior::Silent).await;
+    let good = TestUpstream::start(UpstreamBehavior::Answers).await;
+    let greedy = IpAddr::from([10, 42, 0, 3]);
+    for (names, share) in [(3000, 512), (10, 1024)] {
+        let resolver = resolver(vec![good.address]);
+        resolver.forwarder.set_zones([("test".to_owned(), vec![silent.address])].into());
+        let queries = Vec::from_iter((0..3000).map(|it| bytes(&query(&format!("A {}.test.", it % names)))));
+        let mut waiting =
+            Vec::from_iter(queries.iter().map(|it| Box::pin(resolver.answer(it, Transport::Udp, greedy))));
+        // Each query is polled only once, so none of them times out.
+        waiting
+            .retain_mut(|answer| answer.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        assert_eq!(waiting.len(), share, "the others are refused at once");
+        let text = ask(&resolver, "A www.example.com.").await;
+        assert!(text.contains("192.0.2.1"), "{text}");
+    }
 }
 
 #[tokio::test]
@@ -291,7 +316,7 @@ async fn forwarding_loops_end() {
             let mut query = Message::from_vec(&buffer[..length]).expect("a query");
             query.edns = None;
             let loop_target = Arc::clone(&loop_target);
-            tokio::spawn(async move { loop_target.answer(&bytes(&query), Transport::Udp).await });
+            tokio::spawn(async move { loop_target.answer(&bytes(&query), Transport::Udp, CLIENT).await });
         }
     });
     let text = ask(&resolver, "A www.example.com.").await;
@@ -328,7 +353,10 @@ async fn only_the_resolvers_of_the_nearest_zone_are_asked() {
         (&root, "acorp", [0, 1, 0]),
     ] {
         resolver.forwarder.set_zones(xebec_model::dns_settings::parse_forwarders(zones).expect("valid"));
-        resolver.answer(&bytes(&query(&format!("A {name}"))), Transport::Udp).await.expect("a response");
+        resolver
+            .answer(&bytes(&query(&format!("A {name}"))), Transport::Udp, CLIENT)
+            .await
+            .expect("a response");
         assert_eq!(
             [&host, &corp, &lab].map(|it| it.query_count.swap(0, Ordering::Relaxed)),
             expected,

@@ -168,8 +168,8 @@ async fn bad_tcp_clients_are_closed() {
         assert!(closed(b"\xff\xffGET / HTTP/1.1"), "a query that is too long");
         assert!(closed(b"\0\0"), "an empty query");
         let idle: Vec<_> =
-            (0..crate::tcp::MAX_CONNECTIONS + 50).map(|_| TcpStream::connect(address)).collect();
-        assert!(idle.iter().all(Result::is_ok), "the backlog holds the excess connections");
+            (0..crate::tcp::MAX_CONNECTIONS / 2 + 50).map(|_| TcpStream::connect(address)).collect();
+        assert!(idle.iter().all(Result::is_ok), "the excess connections are accepted, and then closed");
         idle
     });
     let idle = clients.await.expect("no panic");
