@@ -8,6 +8,7 @@ use std::os::fd::OwnedFd;
 use tokio::net::TcpStream;
 use xebec_service_routes::Endpoint;
 
+use crate::forward::reset;
 use crate::relay::{BothDirections, UnsentBytes};
 use crate::routes::{BackendConnection, Routes};
 
@@ -41,6 +42,14 @@ pub(crate) struct DetachedUpstream {
 impl ProxiedConnection {
     pub(crate) fn new(client: TcpStream, peer: SocketAddr) -> Self {
         Self { client, peer, upstream: None, unsent: Default::default() }
+    }
+
+    /// Ends both sides so that neither takes its data for complete.
+    pub(crate) fn reset(self) {
+        reset(&self.client);
+        if let Some(upstream) = &self.upstream {
+            reset(&upstream.stream);
+        }
     }
 
     pub(crate) fn detach(self) -> io::Result<DetachedConnection> {

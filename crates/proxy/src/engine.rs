@@ -25,13 +25,14 @@ use crate::forward::Forwarder;
 use crate::nft::{self, SetElements};
 use crate::raw_packets::RawSender;
 use crate::routes::Routes;
+use crate::tenants::ConnectionShares;
 use crate::time_wait_reuse::{self, TimeWaitReuse};
 use crate::udp::UdpWorker;
 use crate::workers::Workers;
 use crate::{handshake, host_networks};
 
 /// The maximum number of UDP flows at once. Each takes a file descriptor.
-const MAX_FLOWS: usize = 1 << 14;
+const MAX_FLOWS: usize = 22_000;
 
 /// Why the engine cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -78,9 +79,13 @@ pub(crate) struct Engine {
 
 impl Engine {
     /// Opens the sockets, installs the routes and starts the workers. The nftables table of an
-    /// earlier proxy stays in place until the first [`Engine::apply`]. `limit` bounds the open
-    /// connections, and also the UDP flows.
-    pub(crate) async fn start(services: IpNet, pods: IpNet, limit: usize) -> Result<Self, EngineError> {
+    /// earlier proxy stays in place until the first [`Engine::apply`]. There may be as many UDP flows
+    /// as connections.
+    pub(crate) async fn start(
+        services: IpNet,
+        pods: IpNet,
+        shares: ConnectionShares,
+    ) -> Result<Self, EngineError> {
         match host_networks::find_overlap(services) {
             Ok(None) => {}
             Ok(Some((interface, network))) => {
@@ -90,20 +95,20 @@ impl Engine {
         }
         let state = EngineState::open(IpFamily::of(services.addr()))?;
         run_blocking(move || policy_routing::install_routes(services)).await?;
-        Self::resume(services, pods, limit, state, Routes::default()).await
+        Self::resume(services, pods, shares, state, Routes::default()).await
     }
 
     /// Goes on where another engine has paused. Clients may be waiting, so it needs its routes at once.
     pub(crate) async fn resume(
         services: IpNet,
         pods: IpNet,
-        limit: usize,
+        shares: ConnectionShares,
         mut state: EngineState,
         routes: Routes,
     ) -> Result<Self, EngineError> {
         let family = IpFamily::of(services.addr());
         let raw_sender = open_raw_sender(family);
-        let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone()));
+        let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone(), shares));
         forwarder.set_routes(Arc::new(routes));
         for entry in take(&mut state.affinities) {
             forwarder.affinities().assign(entry.key, entry.endpoint, entry.at_ms);
@@ -112,7 +117,7 @@ impl Engine {
         let for_workers = forwarder.clone();
         let connections = take(&mut state.connections);
         let workers =
-            tokio::task::spawn_blocking(move || Workers::start(listeners, for_workers, limit, connections))
+            tokio::task::spawn_blocking(move || Workers::start(listeners, for_workers, connections))
                 .await??;
         state.syn_log =
             if raw_sender.is_some() { state.syn_log.or_else(|| open_syn_log(family)) } else { None };
@@ -129,7 +134,7 @@ impl Engine {
         let udp_worker = UdpWorker::start(
             state.udp_listener.try_clone()?,
             forwarder.clone(),
-            limit.min(MAX_FLOWS),
+            forwarder.shares.total.min(MAX_FLOWS),
             take(&mut state.flows),
         )?;
         let mut time_wait_reuse = TimeWaitReuse::enable();

@@ -27,11 +27,14 @@ use crate::pipe_pool::PipePool;
 use crate::raw_packets::RawSender;
 use crate::relay::{BothDirections, UnsentBytes, dead_peer, relay};
 use crate::routes::{Backend, BackendConnection, BackendState, ClientOrigin, Route, Routes};
+use crate::tenants::{ConnectionShares, Tenant};
 
 /// The maximum number of endpoints to try for one connection or flow.
 pub(crate) const MAX_ATTEMPTS: usize = 4;
 /// How long an endpoint that failed is tried last.
 const SUSPECT_TIME: Duration = Duration::from_secs(5);
+/// Clients that do not read keep their pipes, and must not take the file descriptors of other connections.
+const CONNECTIONS_PER_PIPE: usize = 8;
 
 /// Where a connection or flow to an endpoint comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,7 @@ pub(crate) struct Forwarder {
     /// The connections of workers that have stopped.
     pub(crate) detached: Mutex<Vec<DetachedConnection>>,
     pods: IpNet,
+    pub(crate) shares: ConnectionShares,
     pub(crate) handshakes: HeldHandshakes,
     raw_sender: Option<Arc<RawSender>>,
     pipes: PipePool,
@@ -66,7 +70,7 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    pub(crate) fn new(pods: IpNet, raw_sender: Option<Arc<RawSender>>) -> Self {
+    pub(crate) fn new(pods: IpNet, raw_sender: Option<Arc<RawSender>>, shares: ConnectionShares) -> Self {
         Self {
             routes: RwLock::default(),
             affinities: Mutex::default(),
@@ -74,7 +78,8 @@ impl Forwarder {
             pods,
             handshakes: HeldHandshakes::default(),
             raw_sender,
-            pipes: PipePool::default(),
+            pipes: PipePool::new(shares.total / CONNECTIONS_PER_PIPE),
+            shares,
             congestion_control: CongestionControl::from_host(),
         }
     }
@@ -231,6 +236,16 @@ impl Forwarder {
         ClientOrigin { address: client, inside }
     }
 
+    /// Whose share a client's connection or flow counts for.
+    pub(crate) fn tenant(&self, protocol: Protocol, client: IpAddr, destination: SocketAddr) -> Tenant {
+        let routes = self.routes();
+        if routes.is_local_pod(client) {
+            return self.shares.tenants.tenant_of_pod(client);
+        }
+        let route = routes.find(protocol, destination, self.origin(client, destination));
+        self.shares.tenants.tenant_of_outside_client(client, route.map(Arc::as_ref))
+    }
+
     /// Deprioritizes this endpoint for [`SUSPECT_TIME`].
     pub(crate) fn mark_suspect(&self, backend: &Backend) {
         backend.mark_suspect(now_ms() + upstream::millis(SUSPECT_TIME));
@@ -278,7 +293,7 @@ fn remaining_attempts(endpoints: usize, tried: usize) -> usize {
 }
 
 /// Makes closing this connection send a reset.
-fn reset(stream: &TcpStream) {
+pub(crate) fn reset(stream: &TcpStream) {
     let linger = nix::libc::linger { l_onoff: 1, l_linger: 0 };
     if let Err(error) = setsockopt(stream, sockopt::Linger, &linger) {
         tracing::debug!(%error, "cannot set SO_LINGER");

@@ -16,15 +16,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::net::TcpStream;
+use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::RecvError;
-use tokio::sync::{Semaphore, oneshot};
 use xebec_netlink::PacketLog;
+use xebec_service_routes::Protocol;
+use xebec_shares::{SharedLimit, TenantShare};
 
 use crate::connection::UpstreamConnection;
 use crate::forward::Forwarder;
 use crate::raw_packets::{RawSender, SynPacket};
+use crate::tenants::Tenant;
 
-/// The most handshakes that are held at a time. Further clients are accepted at once.
+/// The most handshakes that are held at a time. Clients beyond their tenant's share are accepted at once.
 const MAX_HELD: usize = 1024;
 /// How long an endpoint's connection waits for the rest of the client's handshake.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -69,7 +72,7 @@ impl HeldHandshakes {
 
 /// Answers the SYNs of the log. It and its tasks end with their runtime.
 pub(crate) async fn run(log: PacketLog, sender: Arc<RawSender>, forwarder: Arc<Forwarder>) {
-    let slots = Arc::new(Semaphore::new(MAX_HELD));
+    let limit = SharedLimit::new("held handshakes", MAX_HELD, TenantShare::ThreeQuarters);
     loop {
         let packets = match log.receive().await {
             Ok(packets) => packets,
@@ -80,12 +83,13 @@ pub(crate) async fn run(log: PacketLog, sender: Arc<RawSender>, forwarder: Arc<F
             }
         };
         for syn in packets.iter().filter_map(|packet| SynPacket::parse(packet)) {
+            let tenant = forwarder.tenant(Protocol::Tcp, syn.client.ip(), syn.destination);
             let syn = UnansweredSyn { packet: Some(syn), sender: sender.clone() };
-            let Ok(slot) = slots.clone().try_acquire_owned() else { continue };
+            let Ok(permit) = limit.try_take(&tenant.name, 1) else { continue };
             let forwarder = forwarder.clone();
             tokio::spawn(async move {
-                hold(syn, &forwarder).await;
-                drop(slot);
+                hold(syn, tenant, &forwarder).await;
+                drop(permit);
             });
         }
     }
@@ -106,7 +110,7 @@ impl Drop for UnansweredSyn {
 }
 
 /// Connects to an endpoint, and then passes the SYN on or refuses it.
-async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
+async fn hold(mut syn: UnansweredSyn, tenant: Tenant, forwarder: &Forwarder) {
     let Some(SynPacket { client, destination, .. }) = syn.packet else { return };
     if forwarder.routes().health_report(destination).is_some() {
         return;
@@ -123,7 +127,11 @@ async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
         }
         Entry::Vacant(entry) => entry.insert(HeldHandshake { upstream, _waiting }),
     };
-    let upstream = forwarder.connect(client.ip(), destination).await;
+    let upstream = match forwarder.shares.admit(tenant) {
+        // The worker that accepts the client takes a permit of its own.
+        Ok(_while_connecting) => forwarder.connect(client.ip(), destination).await,
+        Err(_) => None,
+    };
     let upstream = upstream.and_then(|UpstreamConnection { stream, backend }| {
         Some(UpstreamConnection { stream: stream.into_std().ok()?, backend })
     });

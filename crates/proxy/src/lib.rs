@@ -28,6 +28,7 @@ mod relay;
 mod route_source;
 mod routes;
 mod service_watch;
+mod tenants;
 mod time_wait_reuse;
 mod transparent_socket;
 mod udp;

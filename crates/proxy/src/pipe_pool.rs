@@ -18,13 +18,7 @@ pub(crate) const PIPE_BYTES: usize = 1024 * 1024;
 #[derive(Clone)]
 pub(crate) struct PipePool {
     idle: Arc<Mutex<Vec<PipeEnds>>>,
-    open: fn() -> io::Result<PipeEnds>,
-}
-
-impl Default for PipePool {
-    fn default() -> Self {
-        Self { idle: Arc::default(), open }
-    }
+    max_in_use: usize,
 }
 
 struct PipeEnds {
@@ -41,20 +35,22 @@ pub(crate) struct Pipe {
 }
 
 impl PipePool {
-    /// Takes an idle pipe, or opens one.
+    pub(crate) fn new(max_in_use: usize) -> Self {
+        Self { idle: Arc::default(), max_in_use }
+    }
+
+    /// Takes an idle pipe, or opens one. A connection that gets none copies its bytes.
     pub(crate) fn take(&self) -> io::Result<Pipe> {
+        // The pool has one reference, and each pipe in use has another.
+        if Arc::strong_count(&self.idle) > self.max_in_use {
+            return Err(io::ErrorKind::QuotaExceeded.into());
+        }
         let pooled = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let ends = match pooled {
             Some(ends) => ends,
-            None => (self.open)()?,
+            None => open()?,
         };
         Ok(Pipe { ends: Some(ends), pending: 0, pool: self.clone() })
-    }
-
-    /// A pool in a process that has no file descriptors left.
-    #[cfg(test)]
-    pub(crate) fn without_file_descriptors() -> Self {
-        Self { idle: Arc::default(), open: || Err(io::Error::from_raw_os_error(nix::libc::EMFILE)) }
     }
 }
 
@@ -97,8 +93,9 @@ mod tests {
 
     #[test]
     fn the_pool_keeps_a_quarter_of_the_hosts_limit_at_most() {
-        let pool = PipePool::default();
+        let pool = PipePool::new(MAX_IDLE_PIPES + 4);
         let taken: Vec<Pipe> = (0..MAX_IDLE_PIPES + 4).map(|_| pool.take().expect("a pipe")).collect();
+        assert!(pool.take().is_err(), "all are in use");
         drop(taken);
         let idle = pool.idle.lock().unwrap_or_else(PoisonError::into_inner).len();
         assert_eq!((idle, idle * PIPE_BYTES), (MAX_IDLE_PIPES, 16 << 20));

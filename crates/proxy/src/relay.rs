@@ -225,12 +225,12 @@ mod tests {
     /// stays open until its own end.
     #[tokio::test]
     async fn bytes_arrive_in_both_directions_and_a_half_close_is_passed_on() {
-        check_relay(PipePool::default()).await;
+        check_relay(PipePool::new(8)).await;
     }
 
     #[tokio::test]
     async fn bytes_arrive_when_no_pipe_is_available() {
-        check_relay(PipePool::without_file_descriptors()).await;
+        check_relay(PipePool::new(0)).await;
     }
 
     async fn check_relay(pipes: PipePool) {

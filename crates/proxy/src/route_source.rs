@@ -7,12 +7,16 @@ use xebec_model::well_known::{HEADLESS_SERVICE, SERVICE_PROXY_NAME};
 use xebec_service_routes::trimming::{trim_service, trim_slice};
 use xebec_service_routes::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 
+use crate::tenants::TenantDirectory;
+
 /// The caches of Services, EndpointSlices and Nodes.
 pub(crate) struct RouteSource {
     pub(crate) services: Arc<Cache>,
     pub(crate) slices: Arc<Cache>,
     pub(crate) nodes: Arc<Cache<NodeNetwork>>,
     pub(crate) group: CacheGroup,
+    /// Not in the group, because a change of a pod changes no route.
+    pub(crate) tenants: TenantDirectory,
 }
 
 impl RouteSource {
@@ -29,6 +33,7 @@ impl RouteSource {
             slices: group.start_with(client, slices, trim_slice),
             nodes: group.start_with(client, nodes, |node| NodeNetwork::from_node(&node)),
             group,
+            tenants: TenantDirectory::default(),
         }
     }
 

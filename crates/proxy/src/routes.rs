@@ -22,6 +22,8 @@ use crate::nft::SetElements;
 pub(crate) struct Route {
     /// The name of the port, which is part of the key of client affinity.
     pub(crate) name: Arc<str>,
+    /// The Service's namespace. Empty for a host port.
+    pub(crate) namespace: Arc<str>,
     /// The timeout of client affinity, if the Service has it.
     pub(crate) affinity: Option<Duration>,
     pub(crate) backends: Vec<Arc<Backend>>,
@@ -138,12 +140,19 @@ impl Routes {
 
     fn add(&mut self, port: &ServicePort, name: &Arc<str>) {
         let backends = &self.backends;
+        let namespace: Arc<str> = port.namespace.as_str().into();
         let route = |endpoints: &[Endpoint]| {
             let backends = endpoints.iter().filter_map(|endpoint| backends.get(endpoint).cloned()).collect();
             let has_preference = port.prefers_local && endpoints.iter().any(|endpoint| !endpoint.local);
             let nearby = endpoints.iter().filter(|endpoint| has_preference && endpoint.local);
             let nearby = nearby.map(|endpoint| endpoint.address).collect();
-            let route = Route { name: Arc::clone(name), affinity: port.affinity, backends, nearby };
+            let route = Route {
+                name: Arc::clone(name),
+                namespace: Arc::clone(&namespace),
+                affinity: port.affinity,
+                backends,
+                nearby,
+            };
             (!endpoints.is_empty()).then(|| Arc::new(route))
         };
         if let Some(route) = route(&port.endpoints) {

@@ -22,6 +22,7 @@ use crate::engine::{Engine, EngineError, EngineState};
 use crate::metrics::SyncMetrics;
 use crate::route_source::RouteSource;
 use crate::routes::Routes;
+use crate::tenants::ConnectionShares;
 use crate::{handover, host_networks, master_list};
 
 /// How long to wait after the kernel refused a change.
@@ -67,7 +68,11 @@ pub(crate) async fn watch_and_serve(
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     let mut source = RouteSource::start(&client, group);
-    let result = serve(&mut source, config, cancel).await;
+    let tenants = source.tenants.clone();
+    let result = tokio::select! {
+        result = serve(&mut source, config, cancel) => result,
+        never = tenants.follow_pods(client, &config.node_name) => match never {},
+    };
     source.group.stop().await;
     result
 }
@@ -119,8 +124,9 @@ async fn start_engines(
     for (services, pods) in config.networks() {
         let family = IpFamily::of(services.addr());
         let state = inherited.extract_if(.., |state| family.has(state.address.ip())).next();
+        let shares = ConnectionShares::new(limit, source.tenants.clone());
         engines.push(match state {
-            None => match Engine::start(services, pods, limit).await {
+            None => match Engine::start(services, pods, shares).await {
                 Err(error) if !engines.is_empty() => {
                     let family = family.name();
                     tracing::error!(%error, "serving no {family}: correct that, and delete this pod");
@@ -131,7 +137,7 @@ async fn start_engines(
             Some(state) => {
                 let node = proxy_node(config, family, &own_addresses(), &source.nodes);
                 let routes = Routes::build(&Routes::default(), &source.compile(&node)).on_node(&node);
-                Engine::resume(services, pods, limit, state, routes).await?
+                Engine::resume(services, pods, shares, state, routes).await?
             }
         });
     }
@@ -230,8 +236,9 @@ fn own_addresses() -> BTreeSet<IpAddr> {
 }
 
 /// How many connections fit into the limit on open files. A connection takes two file descriptors,
-/// two more while it splices, and there may be as many UDP flows, which take one each.
+/// and there may be as many UDP flows, which take one each. A fifth of the files remains for pipes, held
+/// handshakes and the sockets of UDP replies.
 fn connection_limit() -> usize {
     let (files, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
-    usize::try_from(files.saturating_sub(RESERVED_FILES) / 5).unwrap_or(1 << 16).max(16)
+    usize::try_from(files.saturating_sub(RESERVED_FILES) / 15 * 4).unwrap_or(1 << 16).max(16)
 }

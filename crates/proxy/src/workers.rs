@@ -16,12 +16,15 @@ use std::time::Duration;
 use socket2::Type;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::{Builder, EnterGuard, Handle, Runtime};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use xebec_api::ip::IpFamily;
+use xebec_service_routes::Protocol;
 
 use crate::connection::{DetachedConnection, ProxiedConnection};
-use crate::forward::{Forwarder, upstream};
+use crate::forward::{Forwarder, reset, upstream};
+use crate::handshake::ConnectionKey;
+use crate::tenants::ConnectionPermit;
 use crate::transparent_socket::open_socket;
 
 /// The accept backlog of each listener.
@@ -42,11 +45,11 @@ pub(crate) struct Workers {
     first_runtime: Option<Handle>,
 }
 
-/// An accepted connection with its slot under the connection limit.
+/// An accepted connection that fits into its tenant's share.
 struct AcceptedConnection<S = TcpStream> {
     client: S,
     peer: SocketAddr,
-    slot: OwnedSemaphorePermit,
+    permit: ConnectionPermit,
 }
 
 /// A connection on its way to another worker. It uses the stream of `std`, as a stream of tokio
@@ -58,7 +61,6 @@ type HandedOverConnection = (AcceptedConnection<std::net::TcpStream>, CountedCon
 struct WorkerContext {
     forwarder: Arc<Forwarder>,
     cancel: CancellationToken,
-    slots: Arc<Semaphore>,
     workers: Vec<WorkerInbox>,
 }
 
@@ -116,7 +118,7 @@ fn listener(address: SocketAddr) -> io::Result<std::net::TcpListener> {
 }
 
 impl Workers {
-    /// Starts a thread for each listener. `limit` bounds the open connections. Must not be called
+    /// Starts a thread for each listener. Must not be called
     /// on a thread that drives a runtime, since it creates runtimes.
     ///
     /// # Errors
@@ -124,15 +126,12 @@ impl Workers {
     pub(crate) fn start(
         listeners: Vec<std::net::TcpListener>,
         forwarder: Arc<Forwarder>,
-        limit: usize,
         mut inherited: Vec<DetachedConnection>,
     ) -> io::Result<Self> {
         let (worker_inboxes, inboxes): (Vec<_>, Vec<_>) = listeners.iter().map(|_| worker_inbox()).unzip();
         let cancel = CancellationToken::new();
-        let slots = Arc::new(Semaphore::new(limit.max(inherited.len())));
         let share = inherited.len().div_ceil(listeners.len().max(1));
-        let shared =
-            Arc::new(WorkerContext { forwarder, cancel: cancel.clone(), slots, workers: worker_inboxes });
+        let shared = Arc::new(WorkerContext { forwarder, cancel: cancel.clone(), workers: worker_inboxes });
         // From here on an early return stops the workers that have started.
         let mut workers = Self { cancel, threads: Vec::new(), first_runtime: None };
         for (number, (socket, inbox)) in listeners.into_iter().zip(inboxes).enumerate() {
@@ -142,14 +141,11 @@ impl Workers {
             let listener = runtime.block_on(async { TcpListener::from_std(socket) })?;
             for connection in inherited.split_off(inherited.len().saturating_sub(share)) {
                 let _on_worker = runtime.enter();
-                // A worker that runs already may have taken the last slot.
-                let slot = shared.slots.clone().try_acquire_owned().ok();
-                spawn_connection(
-                    connection.attach(&shared.forwarder.routes())?,
-                    slot,
-                    shared.workers[number].count(),
-                    &shared,
-                );
+                let connection = connection.attach(&shared.forwarder.routes())?;
+                let destination = connection.client.local_addr()?;
+                let tenant = shared.forwarder.tenant(Protocol::Tcp, connection.peer.ip(), destination);
+                let permit = shared.forwarder.shares.inherit(tenant);
+                spawn_connection(connection, permit, shared.workers[number].count(), &shared);
             }
             let shared = Arc::clone(&shared);
             let thread = thread::Builder::new().name(format!("connections-{number}"));
@@ -207,16 +203,26 @@ fn run_worker(
 
 async fn accept(number: usize, listener: TcpListener, shared: &WorkerContext) {
     let next = async || {
-        let slot = Arc::clone(&shared.slots).acquire_owned().await.map_err(io::Error::other)?;
         let (client, peer) = listener.accept().await?;
-        Ok::<_, io::Error>(AcceptedConnection { client, peer, slot })
+        admit(client, peer, &shared.forwarder).map_or(Ok(()), |accepted| assign(accepted, number, shared))
     };
-    while let Some(accepted) = shared.cancel.run_until_cancelled(next()).await {
-        if let Err(error) = accepted.and_then(|accepted| assign(accepted, number, shared)) {
+    while let Some(outcome) = shared.cancel.run_until_cancelled(next()).await {
+        if let Err(error) = outcome {
             tracing::warn!(%error, "cannot accept a connection");
             tokio::time::sleep(ACCEPT_PAUSE).await;
         }
     }
+}
+
+/// Resets a client beyond its tenant's share. If it waited in the listener's queue, all others would wait behind it.
+fn admit(client: TcpStream, peer: SocketAddr, forwarder: &Forwarder) -> Option<AcceptedConnection> {
+    let destination = client.local_addr().ok()?;
+    let Ok(permit) = forwarder.shares.admit(forwarder.tenant(Protocol::Tcp, peer.ip(), destination)) else {
+        forwarder.handshakes.take(ConnectionKey { client: peer, destination });
+        reset(&client);
+        return None;
+    };
+    Some(AcceptedConnection { client, peer, permit })
 }
 
 /// Serves a connection on this worker, or hands it over to one that has clearly fewer.
@@ -225,14 +231,14 @@ fn assign(accepted: AcceptedConnection, number: usize, shared: &WorkerContext) -
     let own = &shared.workers[number];
     let other = shared.workers.iter().min_by_key(|worker| connections(worker));
     let other = other.filter(|worker| connections(worker) + MAX_IMBALANCE < connections(own));
-    let Some((worker, permit)) = other.and_then(|worker| Some((worker, worker.inbox.try_reserve().ok()?)))
+    let Some((worker, place)) = other.and_then(|worker| Some((worker, worker.inbox.try_reserve().ok()?)))
     else {
         serve(accepted, own.count(), shared);
         return Ok(());
     };
-    let AcceptedConnection { client, peer, slot } = accepted;
+    let AcceptedConnection { client, peer, permit } = accepted;
     let client = client.into_std()?;
-    permit.send((AcceptedConnection { client, peer, slot }, worker.count()));
+    place.send((AcceptedConnection { client, peer, permit }, worker.count()));
     Ok(())
 }
 
@@ -245,36 +251,36 @@ async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shar
                 inbox.recv().await
             }
         };
-        let Some((AcceptedConnection { client, peer, slot }, counted)) = next else { return };
+        let Some((AcceptedConnection { client, peer, permit }, counted)) = next else { return };
         match TcpStream::from_std(client) {
-            Ok(client) => serve(AcceptedConnection { client, peer, slot }, counted, shared),
+            Ok(client) => serve(AcceptedConnection { client, peer, permit }, counted, shared),
             Err(error) => tracing::warn!(%error, "cannot register a connection from another worker"),
         }
     }
 }
 
 fn serve(
-    AcceptedConnection { client, peer, slot }: AcceptedConnection,
+    AcceptedConnection { client, peer, permit }: AcceptedConnection,
     counted: CountedConnection,
     shared: &WorkerContext,
 ) {
-    spawn_connection(ProxiedConnection::new(client, peer), Some(slot), counted, shared);
+    spawn_connection(ProxiedConnection::new(client, peer), permit, counted, shared);
 }
 
 /// Serves a connection on this thread, at the latest until the worker stops.
 fn spawn_connection(
     mut connection: ProxiedConnection,
-    slot: Option<OwnedSemaphorePermit>,
+    permit: ConnectionPermit,
     counted: CountedConnection,
     shared: &WorkerContext,
 ) {
     let forwarder = Arc::clone(&shared.forwarder);
     tokio::spawn(async move {
-        let _slot = slot;
         let counted = counted;
         tokio::select! {
             biased;
             () = forwarder.serve(&mut connection) => return,
+            _ = forwarder.shares.hold(permit) => return connection.reset(),
             () = counted.stop.cancelled() => {}
         }
         match connection.detach() {
@@ -289,6 +295,12 @@ mod tests {
     use tokio::io::AsyncReadExt as _;
 
     use super::*;
+    use crate::tenants::ConnectionShares;
+
+    fn forwarder() -> Arc<Forwarder> {
+        let shares = ConnectionShares::new(9, Default::default());
+        Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None, shares))
+    }
 
     fn connections(shared: &WorkerContext) -> Vec<usize> {
         shared.workers.iter().map(|worker| worker.connections.load(Ordering::Relaxed)).collect()
@@ -300,9 +312,8 @@ mod tests {
     async fn a_busier_worker_hands_over_connections() {
         let (workers, mut inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| worker_inbox()).unzip();
         let cancel = CancellationToken::new();
-        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
-        let shared =
-            WorkerContext { forwarder, cancel: cancel.clone(), slots: Arc::new(Semaphore::new(9)), workers };
+        let forwarder = forwarder();
+        let shared = WorkerContext { forwarder, cancel: cancel.clone(), workers };
         for (worker, connections) in shared.workers.iter().zip([9, 5, 4]) {
             worker.connections.store(connections, Ordering::Relaxed);
         }
@@ -310,8 +321,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let mut stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (client, peer) = listener.accept().await.expect("accepted");
-        let slot = Arc::clone(&shared.slots).acquire_owned().await.expect("free");
-        assign(AcceptedConnection { client, peer, slot }, 0, &shared).expect("placed");
+        let accepted = admit(client, peer, &shared.forwarder).expect("within the share");
+        assign(accepted, 0, &shared).expect("placed");
         assert_eq!(inboxes.iter().map(mpsc::Receiver::len).collect::<Vec<_>>(), [0, 0, 1]);
         assert_eq!(connections(&shared), [9, 5, 5]);
         let receiving = {
@@ -321,7 +332,7 @@ mod tests {
         };
         let error = stream.read(&mut [0]).await.expect_err("there is no route");
         assert_eq!(error.kind(), io::ErrorKind::ConnectionReset);
-        assert_eq!(shared.slots.available_permits(), 9, "its slot is free again");
+        assert_eq!(shared.forwarder.shares.by_tenant.held(), 0, "its slot is free again");
         assert_eq!(connections(&shared), [9, 5, 4]);
         cancel.cancel();
         receiving.await.expect("the task ends when canceled");
@@ -331,39 +342,37 @@ mod tests {
     #[tokio::test]
     async fn a_burst_spreads_over_several_workers() {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| worker_inbox()).unzip();
-        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
+        let forwarder = forwarder();
         let cancel = CancellationToken::new();
-        let slots = Arc::new(Semaphore::new(9));
-        let shared = WorkerContext { forwarder, cancel, slots, workers };
+        let shared = WorkerContext { forwarder, cancel, workers };
         shared.workers[0].connections.store(9, Ordering::Relaxed);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         for _ in 0..3 {
             let _stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
             let (client, peer) = listener.accept().await.expect("accepted");
-            let slot = Arc::clone(&shared.slots).acquire_owned().await.expect("free");
-            assign(AcceptedConnection { client, peer, slot }, 0, &shared).expect("placed");
+            let accepted = admit(client, peer, &shared.forwarder).expect("within the share");
+            assign(accepted, 0, &shared).expect("placed");
         }
         assert_eq!(inboxes.iter().map(mpsc::Receiver::len).collect::<Vec<_>>(), [0, 2, 1]);
         assert_eq!(connections(&shared), [9, 2, 1]);
         drop(inboxes);
         assert_eq!(connections(&shared), [9, 0, 0], "dropped handovers are no longer counted");
-        assert_eq!(shared.slots.available_permits(), 9);
+        assert_eq!(shared.forwarder.shares.by_tenant.held(), 0);
     }
 
     /// A worker that is not clearly ahead keeps its connections.
     #[tokio::test]
     async fn a_worker_without_a_lead_keeps_its_connections() {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..2).map(|_| worker_inbox()).unzip();
-        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
+        let forwarder = forwarder();
         let cancel = CancellationToken::new();
-        let slots = Arc::new(Semaphore::new(9));
-        let shared = Arc::new(WorkerContext { forwarder, cancel, slots, workers });
+        let shared = Arc::new(WorkerContext { forwarder, cancel, workers });
         shared.workers[0].connections.store(MAX_IMBALANCE, Ordering::Relaxed);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let _stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (client, peer) = listener.accept().await.expect("accepted");
-        let slot = Arc::clone(&shared.slots).acquire_owned().await.expect("free");
-        assign(AcceptedConnection { client, peer, slot }, 0, &shared).expect("placed");
+        let accepted = admit(client, peer, &shared.forwarder).expect("within the share");
+        assign(accepted, 0, &shared).expect("placed");
         assert_eq!(shared.workers[0].connections.load(Ordering::Relaxed), MAX_IMBALANCE + 1);
         assert!(inboxes.iter().all(mpsc::Receiver::is_empty));
     }

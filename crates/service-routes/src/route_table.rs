@@ -41,6 +41,8 @@ const DEFAULT_AFFINITY_SECONDS: u64 = 10_800;
 pub struct ServicePort {
     /// `NAMESPACE/SERVICE:PORT`, where the port's name may be empty.
     pub name: String,
+    /// The Service's namespace. Empty for a host port.
+    pub namespace: String,
     /// The protocol.
     pub protocol: Protocol,
     /// The ClusterIPs with the Service's port.
@@ -278,6 +280,7 @@ fn compile_port(
     };
     Some(ServicePort {
         name: format!("{}/{}:{}", service.namespace(), service.name(), service_port::NAME.get(port)),
+        namespace: service.namespace().to_owned(),
         protocol,
         addresses: with_port(&addresses.cluster),
         external_addresses: with_port(&addresses.external),

@@ -10,6 +10,7 @@ mod handshakes;
 mod host_ports;
 mod load_balancing;
 mod removed_endpoints;
+mod tenant_shares;
 mod test_network;
 mod udp;
 
@@ -23,6 +24,11 @@ use test_network::TestNetwork;
 
 fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
+}
+
+/// A single tenant gets 102 connections.
+fn shares() -> ConnectionShares {
+    ConnectionShares::new(136, Default::default())
 }
 
 /// The Service 10.43.0.5:80 at node port 30080, with these endpoints.
@@ -253,7 +259,7 @@ fn a_service_network_that_contains_a_node_network_is_refused() {
     let before = net.node_state();
     let started = net.start_on_node(|| async {
         let network = |text: &str| text.parse().expect("a network");
-        let started = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), 100).await;
+        let started = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), shares()).await;
         let error = started.err().expect("it is refused").to_string();
         assert!(
             error.starts_with(

@@ -1,7 +1,6 @@
 //! The event loop of the UDP thread: reads a batch of datagrams from each ready socket and forwards
 //! it. New routes take effect between two batches.
 
-use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
@@ -11,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use lru::LruCache;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use xebec_datagram::DatagramBatch;
@@ -26,6 +26,8 @@ use crate::routes::{BackendConnection, Route, Routes};
 const MAX_EVENTS: usize = 64;
 /// Enough for any UDP datagram.
 const MAX_DATAGRAM_BYTES: usize = 1 << 16;
+/// Bounds the sockets for replies. Each takes a file descriptor, and one tenant can have thousands of ports.
+const FLOWS_PER_REPLY_SOCKET: usize = 8;
 /// How often to remove idle flows, while there are any.
 const SWEEP_MS: u16 = 1000;
 /// How long to wait after an error of the loop itself.
@@ -42,8 +44,8 @@ pub(super) struct EventLoop {
     forwarder: Arc<Forwarder>,
     routes: Arc<Routes>,
     flows: FlowTable<EndpointSocket>,
-    /// Sockets that reply from a Service's address.
-    reply_sockets: HashMap<SocketAddr, OwnedFd>,
+    /// Sockets that reply from a Service's address. One that was evicted is opened again.
+    reply_sockets: LruCache<SocketAddr, OwnedFd>,
     batch: DatagramBatch,
     swept_ms: u64,
 }
@@ -64,9 +66,10 @@ impl EventLoop {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         epoll.add(&listener, EpollEvent::new(EpollFlags::EPOLLIN, LISTENER_TOKEN))?;
         epoll.add(&signals.wake, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
-        let flows = FlowTable::new(NonZeroUsize::new(limit).unwrap_or(NonZeroUsize::MIN));
+        let flows = FlowTable::new(limit);
         let routes = forwarder.routes();
-        let reply_sockets = HashMap::new();
+        let mut reply_sockets = LruCache::unbounded();
+        reply_sockets.resize(NonZeroUsize::MIN.saturating_add(limit / FLOWS_PER_REPLY_SOCKET));
         let batch = DatagramBatch::new(MAX_DATAGRAM_BYTES);
         Ok(Self { epoll, signals, listener, forwarder, routes, flows, reply_sockets, batch, swept_ms: 0 })
     }
@@ -74,9 +77,8 @@ impl EventLoop {
     pub(super) fn attach(&mut self, DetachedFlow { key, endpoint, is_long_lived, socket }: DetachedFlow) {
         let flow = EndpointSocket { socket, backend: self.routes.backend(endpoint).track_connection() };
         let now_ms = now_ms();
-        if let Some(number) = self.add(key, flow, now_ms)
-            && is_long_lived
-        {
+        let number = self.flows.adopt(key, self.tenant(key), flow, now_ms);
+        if self.register(number).is_some() && is_long_lived {
             self.flows.find_by_endpoint(number, now_ms);
             self.flows.find_by_client(key, now_ms);
         }
@@ -137,7 +139,10 @@ impl EventLoop {
             find_route(routes, forwarder, key).is_some_and(|route| route.has_endpoint(flow.backend.endpoint))
         };
         self.flows.retain(is_in_use);
-        self.reply_sockets.retain(|address, _| routes.serves(Protocol::Udp, *address));
+        let addresses = self.reply_sockets.iter().map(|(address, _)| *address);
+        for unused in Vec::from_iter(addresses.filter(|address| !routes.serves(Protocol::Udp, *address))) {
+            self.reply_sockets.pop(&unused);
+        }
     }
 
     fn receive_from_clients(&mut self, now_ms: u64) -> io::Result<()> {
@@ -188,11 +193,9 @@ impl EventLoop {
             let source = self.forwarder.source_address(&backend, key.client.ip());
             match sockets::upstream(endpoint, source) {
                 Ok(socket) => {
-                    return self.add(
-                        key,
-                        EndpointSocket { socket, backend: backend.track_connection() },
-                        now_ms,
-                    );
+                    let flow = EndpointSocket { socket, backend: backend.track_connection() };
+                    let number = self.flows.add(key, self.tenant(key), flow, now_ms);
+                    return self.register(number);
                 }
                 Err(error) => {
                     tracing::debug!(%error, %endpoint, "cannot reach an endpoint");
@@ -203,8 +206,12 @@ impl EventLoop {
         None
     }
 
-    fn add(&mut self, key: FlowKey, flow: EndpointSocket, now_ms: u64) -> Option<usize> {
-        let number = self.flows.add(key, flow, now_ms);
+    fn tenant(&self, key: FlowKey) -> Arc<str> {
+        self.forwarder.tenant(Protocol::Udp, key.client.ip(), key.destination).name
+    }
+
+    /// Waits for the replies of a new flow, or removes it.
+    fn register(&mut self, number: usize) -> Option<usize> {
         let event = EpollEvent::new(EpollFlags::EPOLLIN, u64::try_from(number).expect("the value fits"));
         let registered = self.epoll.add(&self.flows.get(number)?.socket, event);
         if let Err(error) = registered {
@@ -239,7 +246,8 @@ impl EventLoop {
                 return self.drop_refused_flow(number);
             }
         };
-        let sent = match reply_socket(&mut self.reply_sockets, key.destination) {
+        let open = || sockets::reply_socket(key.destination);
+        let sent = match self.reply_sockets.try_get_or_insert(key.destination, open) {
             Ok(socket) => self.batch.forward(socket, 0..received, Some(key.client)),
             Err(error) => Err(error),
         };
@@ -252,14 +260,6 @@ impl EventLoop {
 /// The route of a flow.
 fn find_route<'r>(routes: &'r Routes, forwarder: &Forwarder, key: FlowKey) -> Option<&'r Arc<Route>> {
     routes.find(Protocol::Udp, key.destination, forwarder.origin(key.client.ip(), key.destination))
-}
-
-/// The socket that replies from an address, opened on first use.
-fn reply_socket(by_address: &mut HashMap<SocketAddr, OwnedFd>, address: SocketAddr) -> io::Result<&OwnedFd> {
-    match by_address.entry(address) {
-        std::collections::hash_map::Entry::Occupied(entry) => Ok(entry.into_mut()),
-        std::collections::hash_map::Entry::Vacant(entry) => Ok(entry.insert(sockets::reply_socket(address)?)),
-    }
 }
 
 fn is_refusal(error: &io::Error) -> bool {

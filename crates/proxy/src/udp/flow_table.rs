@@ -2,15 +2,17 @@
 //! the time as an argument.
 //!
 //! There are two kinds of flows: short exchanges of one request and one reply, such as DNS, and
-//! long-lived ones. When the table is full, each kind keeps at least half of it, so that neither can
-//! evict the other.
+//! long-lived ones. A tenant that has used up its share loses its own flow that was idle longest. Each kind
+//! keeps at least half of that share, so that neither can evict the other.
 
+use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::num::NonZeroUsize;
+use std::sync::Arc;
 
 use lru::LruCache;
 use serde::{Deserialize, Serialize};
 use slab::Slab;
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 /// The idle timeout of a flow with one request and its reply, such as a DNS query.
 pub(super) const SHORT_IDLE_MS: u64 = 30_000;
@@ -27,14 +29,41 @@ pub(crate) struct FlowKey {
 /// Flows by key, and by a number that is valid while the flow exists.
 pub(super) struct FlowTable<T> {
     entries: Slab<FlowEntry<T>>,
-    /// When the table is full, the flow that was idle longest goes first, per kind.
-    short: LruCache<FlowKey, usize>,
-    long_lived: LruCache<FlowKey, usize>,
-    limit: usize,
+    numbers: HashMap<FlowKey, usize>,
+    /// Only tenants that have a flow.
+    tenants: HashMap<Arc<str>, TenantFlows>,
+    limit: SharedLimit,
+}
+
+/// The numbers of a tenant's flows, in the order of their last use.
+struct TenantFlows {
+    short: LruCache<usize, ()>,
+    long_lived: LruCache<usize, ()>,
+}
+
+impl TenantFlows {
+    fn new() -> Self {
+        Self { short: LruCache::unbounded(), long_lived: LruCache::unbounded() }
+    }
+
+    fn count(&self) -> usize {
+        self.short.len() + self.long_lived.len()
+    }
+
+    fn of_kind(&mut self, is_long_lived: bool) -> &mut LruCache<usize, ()> {
+        if is_long_lived { &mut self.long_lived } else { &mut self.short }
+    }
+
+    fn next_to_evict(&self) -> Option<usize> {
+        let larger = if self.short.len() > self.long_lived.len() { &self.short } else { &self.long_lived };
+        larger.peek_lru().map(|(number, ())| *number)
+    }
 }
 
 struct FlowEntry<T> {
     key: FlowKey,
+    tenant: Arc<str>,
+    _permit: SharePermit,
     last_ms: u64,
     answered: bool,
     long_lived: bool,
@@ -50,10 +79,9 @@ impl<T> FlowEntry<T> {
 
 impl<T> FlowTable<T> {
     /// An empty table for at most `limit` flows.
-    pub(super) fn new(limit: NonZeroUsize) -> Self {
-        let short = LruCache::unbounded();
-        let long_lived = LruCache::unbounded();
-        Self { entries: Slab::new(), short, long_lived, limit: limit.get() }
+    pub(super) fn new(limit: usize) -> Self {
+        let limit = SharedLimit::new("proxy's UDP flows", limit, TenantShare::ThreeQuarters);
+        Self { entries: Slab::new(), numbers: HashMap::new(), tenants: HashMap::new(), limit }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -62,15 +90,15 @@ impl<T> FlowTable<T> {
 
     /// Finds the flow of a client's datagram and restarts its idle timeout.
     pub(super) fn find_by_client(&mut self, key: FlowKey, now_ms: u64) -> Option<(usize, &T)> {
-        let known = self.long_lived.get(&key).or_else(|| self.short.get(&key));
-        let number = *known?;
+        let number = *self.numbers.get(&key)?;
         let entry = &mut self.entries[number];
         entry.last_ms = now_ms;
+        let flows = self.tenants.get_mut(&entry.tenant)?;
         if entry.answered && !entry.long_lived {
             entry.long_lived = true;
-            self.short.pop(&key);
-            self.long_lived.put(key, number);
+            flows.short.pop(&number);
         }
+        flows.of_kind(entry.long_lived).put(number, ());
         Some((number, &entry.flow))
     }
 
@@ -79,8 +107,7 @@ impl<T> FlowTable<T> {
         let entry = self.entries.get_mut(number)?;
         entry.last_ms = now_ms;
         entry.answered = true;
-        let same_kind = if entry.long_lived { &mut self.long_lived } else { &mut self.short };
-        same_kind.promote(&entry.key);
+        self.tenants.get_mut(&entry.tenant)?.of_kind(entry.long_lived).promote(&number);
         Some((entry.key, &entry.flow))
     }
 
@@ -88,29 +115,41 @@ impl<T> FlowTable<T> {
         self.entries.get(number).map(|entry| &entry.flow)
     }
 
-    /// Adds a new flow. If the table is full, this removes the flow that was idle longest.
-    pub(super) fn add(&mut self, key: FlowKey, flow: T, now_ms: u64) -> usize {
-        if self.entries.len() >= self.limit {
-            self.evict_one();
+    /// Adds a new flow, and evicts others until it fits. No client is refused, because most flows have ended long
+    /// before they expire.
+    pub(super) fn add(&mut self, key: FlowKey, tenant: Arc<str>, flow: T, now_ms: u64) -> usize {
+        while self.limit.try_take(&tenant, 1).is_err() {
+            // A tenant without a flow finds no room only if the whole table is full.
+            let largest = || self.tenants.values().max_by_key(|flows| flows.count());
+            let Some(number) =
+                self.tenants.get(&tenant).or_else(largest).and_then(TenantFlows::next_to_evict)
+            else {
+                break;
+            };
+            self.remove(number);
         }
-        let entry = FlowEntry { key, last_ms: now_ms, answered: false, long_lived: false, flow };
+        self.adopt(key, tenant, flow, now_ms)
+    }
+
+    /// Adds a flow even beyond its tenant's share.
+    pub(super) fn adopt(&mut self, key: FlowKey, tenant: Arc<str>, flow: T, now_ms: u64) -> usize {
+        let _permit = self.limit.adopt(&tenant, 1);
+        let flows = self.tenants.entry(tenant.clone()).or_insert_with(TenantFlows::new);
+        let entry =
+            FlowEntry { key, tenant, _permit, last_ms: now_ms, answered: false, long_lived: false, flow };
         let number = self.entries.insert(entry);
-        self.short.put(key, number);
+        flows.short.put(number, ());
+        self.numbers.insert(key, number);
         number
     }
 
-    fn evict_one(&mut self) {
-        let short = self.short.len() > self.limit / 2 || self.long_lived.is_empty();
-        let evicted = if short { self.short.pop_lru() } else { self.long_lived.pop_lru() };
-        if let Some((_, number)) = evicted {
-            self.entries.remove(number);
-        }
-    }
-
     pub(super) fn remove(&mut self, number: usize) {
-        if let Some(entry) = self.entries.try_remove(number) {
-            let same_kind = if entry.long_lived { &mut self.long_lived } else { &mut self.short };
-            same_kind.pop(&entry.key);
+        let Some(entry) = self.entries.try_remove(number) else { return };
+        self.numbers.remove(&entry.key);
+        let flows = self.tenants.get_mut(&entry.tenant).expect("a tenant is listed while it has a flow");
+        flows.of_kind(entry.long_lived).pop(&number);
+        if flows.count() == 0 {
+            self.tenants.remove(&entry.tenant);
         }
     }
 
@@ -130,16 +169,10 @@ impl<T> FlowTable<T> {
     }
 
     fn drop_if(&mut self, expired: impl Fn(&FlowEntry<T>) -> bool) {
-        let short = &mut self.short;
-        let long_lived = &mut self.long_lived;
-        self.entries.retain(|_, entry| {
-            let expired = expired(entry);
-            if expired {
-                let same_kind = if entry.long_lived { &mut *long_lived } else { &mut *short };
-                same_kind.pop(&entry.key);
-            }
-            !expired
-        });
+        let numbers = self.entries.iter().filter(|(_, entry)| expired(entry)).map(|(number, _)| number);
+        for number in Vec::from_iter(numbers) {
+            self.remove(number);
+        }
     }
 }
 

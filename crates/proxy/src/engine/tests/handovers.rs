@@ -21,7 +21,7 @@ pub(super) async fn replace(engine: Engine, ports: &[ServicePort], node: &ProxyN
         futures::join!(predecessor, async { tokio::task::spawn_blocking(handover::receive).await });
     let state = received.expect("no panic").expect("received").pop().expect("an engine");
     let routes = Routes::build(&Routes::default(), ports).on_node(node);
-    let mut successor = Engine::resume(services, pods, 100, state, routes).await.expect("resumed");
+    let mut successor = Engine::resume(services, pods, shares(), state, routes).await.expect("resumed");
     successor.apply(ports, node).await.expect("applied");
     successor
 }

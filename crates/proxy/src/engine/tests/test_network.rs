@@ -232,7 +232,7 @@ impl TestNetwork {
         let (done, completions) = mpsc::channel();
         let thread = self.start_on_node(move || async move {
             let network = |text: &str| text.parse().expect("a network");
-            let start = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), 100);
+            let start = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), super::shares());
             let mut engine = start.await.expect("started");
             done.send(()).expect("the test is waiting");
             let mut applied = (Vec::new(), ProxyNode::default());

@@ -9,8 +9,9 @@ fn key(client: u16) -> FlowKey {
     FlowKey { client: address("10.42.0.3", client), destination: address("10.43.0.10", 53) }
 }
 
-fn table(limit: usize) -> FlowTable<u16> {
-    FlowTable::new(NonZeroUsize::new(limit).expect("not zero"))
+/// A table in which a single tenant gets this many flows.
+fn table(share: usize) -> FlowTable<u16> {
+    FlowTable::new((share * 4).div_ceil(3))
 }
 
 fn find(flows: &mut FlowTable<u16>, client: u16, now_ms: u64) -> bool {
@@ -20,8 +21,8 @@ fn find(flows: &mut FlowTable<u16>, client: u16, now_ms: u64) -> bool {
 #[test]
 fn short_flows_expire_before_long_lived_ones() {
     let mut flows = table(8);
-    let short = flows.add(key(1), 1, 0);
-    let long_lived = flows.add(key(2), 2, 0);
+    let short = flows.add(key(1), "a".into(), 1, 0);
+    let long_lived = flows.add(key(2), "a".into(), 2, 0);
     for number in [short, long_lived] {
         flows.find_by_endpoint(number, 10);
     }
@@ -37,10 +38,10 @@ fn short_flows_expire_before_long_lived_ones() {
 #[test]
 fn the_longest_idle_flow_is_evicted() {
     let mut flows = table(2);
-    flows.add(key(1), 1, 0);
-    flows.add(key(2), 2, 1);
+    flows.add(key(1), "a".into(), 1, 0);
+    flows.add(key(2), "a".into(), 2, 1);
     assert!(find(&mut flows, 1, 2));
-    flows.add(key(3), 3, 3);
+    flows.add(key(3), "a".into(), 3, 3);
     assert!(find(&mut flows, 1, 4) && find(&mut flows, 3, 4) && !find(&mut flows, 2, 4));
 }
 
@@ -48,27 +49,38 @@ fn the_longest_idle_flow_is_evicted() {
 fn each_kind_of_flow_keeps_half_of_the_table() {
     let mut flows = table(8);
     let add_long_lived = |flows: &mut FlowTable<u16>, client| {
-        let number = flows.add(key(client), client, 0);
+        let number = flows.add(key(client), "a".into(), client, 0);
         flows.find_by_endpoint(number, 0);
         assert!(find(flows, client, 0));
         number
     };
     let first = add_long_lived(&mut flows, 1);
     for client in 2..100 {
-        flows.add(key(client), client, 1);
+        flows.add(key(client), "a".into(), client, 1);
     }
     assert_eq!(flows.get(first), Some(&1), "short flows do not evict a long-lived one");
     for client in 100..200 {
         add_long_lived(&mut flows, client);
     }
-    assert_eq!((flows.short.len(), flows.long_lived.len()), (4, 4));
+    assert_eq!((flows.tenants["a"].short.len(), flows.tenants["a"].long_lived.len()), (4, 4));
     assert!(find(&mut flows, 99, 2) && find(&mut flows, 199, 2) && !find(&mut flows, 1, 2));
+}
+
+#[test]
+fn floods_evict_no_flow_of_a_modest_tenant() {
+    let mut flows = FlowTable::new(100);
+    flows.add(key(0), "modest".into(), 0, 0);
+    for client in 1..2000 {
+        flows.add(key(client), (client / 200).to_string().into(), client, 1);
+        assert!(find(&mut flows, client, 1) && flows.entries.len() <= 100);
+    }
+    assert!(find(&mut flows, 0, 2));
 }
 
 #[test]
 fn rejected_flows_are_removed() {
     let mut flows = table(8);
-    let numbers: Vec<usize> = (0..4).map(|client| flows.add(key(client), client, 0)).collect();
+    let numbers: Vec<usize> = (0..4).map(|client| flows.add(key(client), "a".into(), client, 0)).collect();
     flows.retain(|_, flow| flow % 2 == 0);
     flows.remove(numbers[0]);
     flows.remove(numbers[0]);
@@ -103,19 +115,19 @@ proptest! {
         for (step, elapsed_ms) in steps {
             now += elapsed_ms;
             match step {
-                FlowOperation::Request(client) if !find(&mut flows, client, now) => drop(flows.add(key(client), client, now)),
+                FlowOperation::Request(client) if !find(&mut flows, client, now) => drop(flows.add(key(client), "a".into(), client, now)),
                 FlowOperation::Request(_) => {}
                 FlowOperation::Reply(number) => drop(flows.find_by_endpoint(number, now)),
                 FlowOperation::Remove(number) => flows.remove(number),
                 FlowOperation::Expire => flows.expire(now),
             }
-            let keys = flows.short.len() + flows.long_lived.len();
+            let keys = flows.tenants.values().map(TenantFlows::count).sum::<usize>();
             prop_assert!(flows.entries.len() <= 5 && flows.entries.len() == keys);
-            for (kind, long_lived) in [(&flows.short, false), (&flows.long_lived, true)] {
-                for (key, number) in kind {
-                    let entry = &flows.entries[*number];
-                    prop_assert_eq!((entry.key, entry.long_lived), (*key, long_lived));
-                }
+            prop_assert_eq!([flows.numbers.len(), flows.limit.held()], [keys; 2]);
+            for (key, number) in &flows.numbers {
+                let entry = &flows.entries[*number];
+                let long_lived = flows.tenants["a"].long_lived.contains(number);
+                prop_assert_eq!((entry.key, entry.long_lived), (*key, long_lived));
             }
         }
     }
