@@ -31,10 +31,11 @@ const RECEIVED: u8 = b'R';
 const COMMITTED: u8 = b'C';
 /// How long clients wait for a successor that is stuck.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Far shorter: a successor that retries while nobody listens takes its predecessor for dead.
 const LISTEN_RETRY_INTERVAL: Duration = Duration::from_millis(50);
-const RETRIES: usize = 3;
+/// How many retries must find nobody. After a failed handover, a predecessor listens again only once it has resumed.
+const UNANSWERED_RETRIES: usize = 3;
 
 /// Waits for a successor, and then frees the name for it.
 pub(crate) async fn wait_for_successor() -> UnixStream {
@@ -70,29 +71,40 @@ pub(crate) fn send(mut successor: UnixStream, engines: &[EngineState]) -> io::Re
     successor.write_all(&[COMMITTED])
 }
 
-/// Takes the engines of the running proxy, if there is one. After an error, two proxies may compete for the node.
-pub(crate) fn receive() -> io::Result<Vec<EngineState>> {
-    for _ in 0..RETRIES {
-        match try_receive() {
-            Err(error) if error.kind() != ErrorKind::PermissionDenied => {
-                tracing::warn!(%error, "the handover failed; retrying");
-                std::thread::sleep(RETRY_INTERVAL);
+/// Takes the engines of the running proxy, if there is one. It retries for as long as that proxy lives, because two
+/// proxies would replace each other's table again and again.
+pub(crate) async fn receive(retry_interval: Duration) -> Vec<EngineState> {
+    let mut retries = 0;
+    loop {
+        match connect_to_predecessor() {
+            Ok(predecessor) => {
+                let received = tokio::task::spawn_blocking(|| receive_from(predecessor)).await;
+                match received.unwrap_or_else(|error| Err(error.into())) {
+                    Ok(engines) => return engines,
+                    Err(error) => tracing::warn!(%error, "the handover failed; retrying"),
+                }
+                retries = UNANSWERED_RETRIES;
             }
-            outcome => return outcome,
+            Err(_) if retries > 1 => retries -= 1,
+            Err(error) => {
+                if error.kind() != ErrorKind::ConnectionRefused {
+                    tracing::warn!(%error, "another program holds the socket for handovers");
+                }
+                return Vec::new();
+            }
         }
+        tokio::time::sleep(retry_interval).await;
     }
-    try_receive()
 }
 
-fn try_receive() -> io::Result<Vec<EngineState>> {
+fn connect_to_predecessor() -> io::Result<UnixStream> {
     // Without blocking: somebody else may hold the name, and never accept.
     let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
-    match socket.connect(&SockAddr::unix(SOCKET_NAME)?) {
-        Err(error) if error.kind() == ErrorKind::ConnectionRefused => return Ok(Vec::new()),
-        outcome => outcome?,
-    }
-    let mut predecessor = UnixStream::from(socket);
-    check_user(&predecessor)?;
+    socket.connect(&SockAddr::unix(SOCKET_NAME)?)?;
+    check_user(&socket).map(|()| socket.into())
+}
+
+fn receive_from(mut predecessor: UnixStream) -> io::Result<Vec<EngineState>> {
     set_timeouts(&predecessor)?;
     predecessor.write_all(&[VERSION])?;
     let engines = records::read(&predecessor)?;

@@ -86,10 +86,10 @@ async fn serve(
     if !source.group.synced(cancel).await {
         return Ok(());
     }
-    let mut inherited = spawn_blocking(handover::receive).await?.unwrap_or_else(|error| {
-        tracing::warn!(%error, "cannot take over the connections of the running proxy");
-        Vec::new()
-    });
+    let Some(mut inherited) = cancel.run_until_cancelled(handover::receive(handover::RETRY_INTERVAL)).await
+    else {
+        return Ok(());
+    };
     let metrics = Arc::new(SyncMetrics::default());
     loop {
         let connections: usize = inherited.iter().map(|state| state.connections.len()).sum();

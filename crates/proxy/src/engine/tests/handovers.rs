@@ -17,9 +17,8 @@ pub(super) async fn replace(engine: Engine, ports: &[ServicePort], node: &ProxyN
     handover::send(abandoned, &states).expect_err("nobody answers");
     let predecessor =
         async move { handover::send(handover::wait_for_successor().await, &states).expect("sent") };
-    let ((), received) =
-        futures::join!(predecessor, async { tokio::task::spawn_blocking(handover::receive).await });
-    let state = received.expect("no panic").expect("received").pop().expect("an engine");
+    let ((), mut received) = futures::join!(predecessor, handover::receive(Duration::ZERO));
+    let state = received.pop().expect("an engine");
     let routes = Routes::build(&Routes::default(), ports).on_node(node);
     let mut successor = Engine::resume(services, pods, shares(), state, routes).await.expect("resumed");
     successor.apply(ports, node).await.expect("applied");
@@ -27,18 +26,22 @@ pub(super) async fn replace(engine: Engine, ports: &[ServicePort], node: &ProxyN
 }
 
 #[test]
-fn a_successor_tries_again_after_a_broken_handover() {
+fn a_successor_tries_again_for_as_long_as_its_predecessor_lives() {
     let Some(net) = TestNetwork::new() else { return };
     let node = net.start_on_node(|| async {
         let predecessor = async {
-            drop(handover::wait_for_successor().await);
-            handover::send(handover::wait_for_successor().await, &[])
+            for _ in 0..10 {
+                drop(handover::wait_for_successor().await);
+            }
+            handover::send(handover::wait_for_successor().await, &[EngineState::open(IpFamily::V4)?])
         };
         let predecessor = tokio::time::timeout(Duration::from_secs(30), predecessor);
-        let (sent, received) =
-            futures::join!(predecessor, async { tokio::task::spawn_blocking(handover::receive).await });
-        sent.expect("a second attempt").expect("sent");
-        received.expect("no panic").expect("received");
+        let (sent, received) = futures::join!(predecessor, handover::receive(Duration::ZERO));
+        sent.expect("another attempt").expect("sent");
+        assert_eq!(received.len(), 1);
+        let dying = async { drop(handover::wait_for_successor().await) };
+        let ((), received) = futures::join!(dying, handover::receive(Duration::ZERO));
+        assert!(received.is_empty());
     });
     node.join().expect("no panic");
 }
