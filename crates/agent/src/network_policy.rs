@@ -13,6 +13,7 @@ mod change_feed;
 mod cluster_policies;
 mod family_tables;
 mod policy_chains;
+mod rule_matches;
 pub(crate) mod start_gate;
 pub(crate) mod table;
 

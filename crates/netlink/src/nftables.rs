@@ -71,6 +71,16 @@ pub struct NftSet<'a> {
     pub key: &'a [PacketField],
 }
 
+impl NftSet<'_> {
+    /// Only the parts of a concatenation are padded.
+    fn key_bytes(self, family: IpFamily) -> u32 {
+        match self.key {
+            [PacketField::DestinationPort] => 2,
+            fields => fields.iter().map(|field| field.key_bytes(family)).sum(),
+        }
+    }
+}
+
 /// A part of a packet that sets hold.
 #[derive(Clone, Copy)]
 pub enum PacketField {

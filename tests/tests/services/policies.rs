@@ -124,6 +124,26 @@ pub(crate) fn a_relayed_client_is_judged_by_its_own_address(demo: &Demo) {
     expect_reached(&["outside", "m1"], &[&near, &far], &["m1"]);
 }
 
+pub(crate) fn long_lists_of_peers_and_ports_match_exactly(demo: &Demo) {
+    let direct = address(demo, "db1", 5432);
+    let friend = address(demo, "friend2", 0).replace(":0", "");
+    let hosts = (0..250).map(|host| format!("10.7.{host}.1")).chain([friend]);
+    let peers: String = hosts.map(|host| format!("{{ipBlock: {{cidr: {host}/32}}}}, ")).collect();
+    for (first, reached) in [(5001, &["stranger1"][..]), (5000, &["stranger1", "friend2"])] {
+        let ports: String = (first..6000)
+            .step_by(2)
+            .map(|port| format!("{{port: {port}}}, {{port: {port}, protocol: UDP}}, "))
+            .collect();
+        // This client is a peer of the first rule too, whose other ports must not keep it from the second.
+        let stranger = format!("{{ipBlock: {{cidr: {}}}}}", address(demo, "stranger1", 32).replace(':', "/"));
+        let long_rule = format!(
+            "{{from: [{peers}{stranger}, {{podSelector: {{matchLabels: {{app: db}}}}}}], ports: [{ports}]}}"
+        );
+        demo.apply(&policy(&format!("ingress: [{long_rule}, {{from: [{stranger}]}}]")));
+        expect_reached(&CLIENTS, &[&direct], reached);
+    }
+}
+
 pub(crate) fn egress_rules_hold_through_the_proxy(demo: &Demo) {
     let strangers = |rules: &str| {
         policy(&format!(

@@ -8,16 +8,25 @@
 //! chain ingress-4/db     { ip saddr @pods-2 jump ingress-4.0 }            the peers of each rule
 //! chain ingress-4.0      { tcp dport 5432 accept }                        the ports of one rule
 //! ```
+//!
+//! A rule with several peers has a chain for them, which the first match leaves by `goto`. So a packet meets the ports
+//! once, however many peers it matches.
 
-use xebec_api::ip::octets;
 use xebec_netlink::nftables::NftSet;
-use xebec_netlink::nftables::PacketField::{self, Destination, DestinationPort, Source};
-use xebec_netlink::nftables::expression::{Expressions, R0};
-use xebec_netlink::nftables::matches::transport;
+use xebec_netlink::nftables::PacketField::{self, Destination, Source};
+use xebec_netlink::nftables::expression::Expressions;
 use xebec_network_policy::{
-    NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PolicyDirection, PolicyTier, PortMatch,
-    RuleAction,
+    NamespaceRules, NetworkPolicy, NodeRules, PodGroup, PolicyDirection, PolicyTier, RuleAction,
 };
+
+use super::rule_matches::{AlternativeMatches, RangeSet};
+
+/// What one policy adds to the table.
+pub(super) struct PolicyChains {
+    /// Each comes after those that it jumps to.
+    pub(super) chains: Vec<RegularChain>,
+    pub(super) sets: Vec<RangeSet>,
+}
 
 /// A chain that other chains jump to, with its rules.
 pub(super) struct RegularChain {
@@ -101,12 +110,12 @@ fn jump_for_subjects(
         .jump(&policy_chain(id, policy, direction))
 }
 
-/// The chains of a policy with their rules, each after those that it jumps to.
-pub(super) fn policy_chains(node: &NodeRules, id: u64, policy: &NetworkPolicy) -> Vec<RegularChain> {
+pub(super) fn policy_chains(node: &NodeRules, id: u64, policy: &NetworkPolicy) -> PolicyChains {
+    let mut sets = Vec::new();
     let mut chains = Vec::new();
     for direction in PolicyDirection::BOTH {
         let Some(rules) = policy.rules(direction) else { continue };
-        let mut peers = Vec::new();
+        let mut jumps = Vec::new();
         for (index, rule) in rules.iter().enumerate() {
             let conclude = |matched: Expressions| match (rule.action, policy.tier) {
                 (RuleAction::Deny, _) => matched.drop(),
@@ -114,46 +123,30 @@ pub(super) fn policy_chains(node: &NodeRules, id: u64, policy: &NetworkPolicy) -
                 (RuleAction::Accept | RuleAction::Pass, _) => matched.accept(),
             };
             let ports_chain = format!("{}-{id}.{index}", direction_name(direction));
-            for peer in rule.peers.iter().filter_map(|peer| match_peer(node, peer, direction)) {
-                peers.push(peer.jump(&ports_chain));
+            let peers = AlternativeMatches::for_peers(node, &ports_chain, &rule.peers, direction);
+            let ports = AlternativeMatches::for_ports(node, &ports_chain, &rule.ports);
+            sets.extend(peers.sets.into_iter().chain(ports.sets));
+            let verdicts = ports.matches.into_iter().map(conclude).collect();
+            chains.push(RegularChain { name: ports_chain.clone(), rules: verdicts });
+            if peers.matches.len() > 1 {
+                let name = format!("{ports_chain}-peers");
+                let rules = peers.matches.into_iter().map(|peer| peer.goto(&ports_chain)).collect();
+                jumps.push(Expressions::default().jump(&name));
+                chains.push(RegularChain { name, rules });
+            } else {
+                jumps.extend(peers.matches.into_iter().map(|peer| peer.jump(&ports_chain)));
             }
-            let ports = rule.ports.iter().map(|port| conclude(match_port(node, port)));
-            chains.push(RegularChain { name: ports_chain, rules: ports.collect() });
         }
-        chains.push(RegularChain { name: policy_chain(id, policy, direction), rules: peers });
+        chains.push(RegularChain { name: policy_chain(id, policy, direction), rules: jumps });
     }
-    chains
+    PolicyChains { chains, sets }
 }
 
-/// Matches the other end of a connection. `None` for a range of the other IP family, which this table never sees.
-fn match_peer(node: &NodeRules, peer: &PeerMatch, direction: PolicyDirection) -> Option<Expressions> {
-    let rule = Expressions::for_family(node.family);
-    let address = [if direction == PolicyDirection::Ingress { Source } else { Destination }];
-    match peer {
-        PeerMatch::Any => Some(Expressions::default()),
-        PeerMatch::Pods(group) => Some(in_group(rule, &address, node, group)),
-        PeerMatch::Addresses(range) => {
-            let (first, last) = range.clone().into_inner();
-            node.family
-                .has(first)
-                .then(|| rule.load_fields(&address).between(R0, &octets(first), &octets(last)))
-        }
-    }
-}
-
-fn match_port(node: &NodeRules, port: &PortMatch) -> Expressions {
-    match port {
-        PortMatch::Any => Expressions::default(),
-        PortMatch::Numbers(protocol, range) => {
-            let port = transport(node.family, *protocol).load_fields(&[DestinationPort]);
-            port.between(R0, &range.start().to_be_bytes(), &range.end().to_be_bytes())
-        }
-        PortMatch::Named(protocol, group) => {
-            in_group(transport(node.family, *protocol), &[Destination, DestinationPort], node, group)
-        }
-    }
-}
-
-fn in_group(rule: Expressions, key: &[PacketField], node: &NodeRules, group: &PodGroup) -> Expressions {
+pub(super) fn in_group(
+    rule: Expressions,
+    key: &[PacketField],
+    node: &NodeRules,
+    group: &PodGroup,
+) -> Expressions {
     rule.lookup(NftSet { name: &group_set(node.groups[group].id), key })
 }

@@ -17,9 +17,10 @@ use xebec_network_policy::{NetworkPolicy, NodeRules, PolicyDirection};
 
 use super::base_chains::{BaseChain, base_chains};
 use super::policy_chains::{
-    RegularChain, admin_chain, group_set, isolated_map, later_chain, namespace_chain, namespace_rules,
-    policy_chains, tier_chains,
+    PolicyChains, RegularChain, admin_chain, group_set, isolated_map, later_chain, namespace_chain,
+    namespace_rules, policy_chains, tier_chains,
 };
+use super::rule_matches::RangeSet;
 
 /// The table of one IP family. All its rules must come from one compiler, whose IDs name the sets and chains.
 #[derive(Default)]
@@ -121,7 +122,11 @@ fn replace(rules: &NodeRules, is_dual_stack: bool) -> Result<(), NetlinkError> {
 fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &NodeRules) {
     write_groups(transaction, old, new);
     for (id, policy) in policies_only_in(new, old) {
-        for RegularChain { name, rules } in policy_chains(new, id, policy) {
+        let PolicyChains { chains, sets } = policy_chains(new, id, policy);
+        for RangeSet { name, field, ranges } in sets {
+            transaction.add_range_set(NftSet { name: &name, key: &[field] }, new.family, ranges);
+        }
+        for RegularChain { name, rules } in chains {
             transaction.add_chain(&name);
             append_rules(transaction, &name, rules);
         }
@@ -146,9 +151,9 @@ fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &No
         }
     }
     for (id, policy) in policies_only_in(old, new) {
-        for chain in policy_chains(old, id, policy).iter().rev() {
-            transaction.delete_chain(&chain.name);
-        }
+        let PolicyChains { chains, sets } = policy_chains(old, id, policy);
+        chains.iter().rev().for_each(|chain| transaction.delete_chain(&chain.name));
+        sets.iter().for_each(|set| transaction.delete_set(&set.name));
     }
     for (_, unused) in old.groups.iter().filter(|(group, _)| !new.groups.contains_key(group)) {
         transaction.delete_set(&group_set(unused.id));

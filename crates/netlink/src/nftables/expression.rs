@@ -10,6 +10,9 @@ use xebec_api::ip::{IpFamily, octets};
 use super::{NftSet, PacketField};
 use crate::message::{Attributes, family_number};
 
+const JUMP: i32 = -3;
+const GOTO: i32 = -4;
+
 /// A register.
 #[derive(Clone, Copy)]
 pub struct Register(u32);
@@ -250,6 +253,11 @@ impl Expressions {
         self.push("immediate", Attributes::default().be32(1, 0).nested(2, &jump_verdict(chain)))
     }
 
+    /// Runs a chain instead of the rest of this one.
+    pub fn goto(self, chain: &str) -> Self {
+        self.push("immediate", Attributes::default().be32(1, 0).nested(2, &chain_verdict(GOTO, chain)))
+    }
+
     fn verdict(self, code: u32) -> Self {
         let verdict = Attributes::default().be32(1, code);
         let data = Attributes::default().nested(2, &verdict);
@@ -273,5 +281,9 @@ impl Expressions {
 }
 
 pub(super) fn jump_verdict(chain: &str) -> Attributes {
-    Attributes::default().nested(2, &Attributes::default().bytes(1, &(-3_i32).to_be_bytes()).text(2, chain))
+    chain_verdict(JUMP, chain)
+}
+
+fn chain_verdict(code: i32, chain: &str) -> Attributes {
+    Attributes::default().nested(2, &Attributes::default().bytes(1, &code.to_be_bytes()).text(2, chain))
 }

@@ -1,5 +1,6 @@
 //! Changes to one table, which the kernel applies all at once or not at all.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
@@ -22,9 +23,11 @@ const NEW_SET: u16 = 9;
 const DELETE_SET: u16 = 11;
 const NEW_ELEMENT: u16 = 12;
 const DELETE_ELEMENT: u16 = 14;
+const SET_HAS_RANGES: u32 = 0x04;
 const SET_IS_MAP: u32 = 0x08;
 const SET_HAS_TIMEOUT: u32 = 0x10;
 const SET_IS_DYNAMIC: u32 = 0x20;
+const ELEMENT_ENDS_RANGE: u32 = 1;
 const VERDICT_TYPE: u32 = 0xffff_ff00;
 
 /// Elements per message. An attribute must be shorter than 64 KiB.
@@ -82,9 +85,32 @@ impl<'a> NftTransaction<'a> {
         self.add_set_with(set, family, flags.bytes(11, &lifetime_ms.to_be_bytes()));
     }
 
+    /// Adds a set with ranges of one field, which may overlap.
+    pub fn add_range_set(&mut self, set: NftSet<'_>, family: IpFamily, ranges: Vec<RangeInclusive<u128>>) {
+        assert_eq!(set.key.len(), 1, "ranges of concatenations have another encoding");
+        self.add_set_with(set, family, self.in_table().be32(3, SET_HAS_RANGES));
+        let unused_bytes = size_of::<u128>() - set.key_bytes(family) as usize;
+        let element = |key: u128| {
+            Attributes::default()
+                .nested(1, &Attributes::default().bytes(1, &key.to_be_bytes()[unused_bytes..]))
+        };
+        for chunk in merge_ranges(ranges).chunks(ELEMENTS_PER_MESSAGE / 2) {
+            let mut list = Attributes::default();
+            for range in chunk {
+                list = list.nested(1, &element(*range.start()));
+                // The end is the first key behind the range. A range up to the largest key has none.
+                if *range.end() < u128::MAX >> (8 * unused_bytes) {
+                    list = list.nested(1, &element(range.end() + 1).be32(3, ELEMENT_ENDS_RANGE));
+                }
+            }
+            let elements = self.in_table().text(2, set.name).nested(3, &list);
+            self.add("add ranges to an nftables set", NEW_ELEMENT, NLM_F_CREATE, &elements);
+        }
+    }
+
     fn add_set_with(&mut self, set: NftSet<'_>, family: IpFamily, options: Attributes) {
         let key_type = set.key.iter().fold(0, |all, field| (all << 6) | field.data_type(family));
-        let key_bytes = set.key.iter().map(|field| field.key_bytes(family)).sum();
+        let key_bytes = set.key_bytes(family);
         // The kernel demands an ID, but finds a set by its name.
         let set = options.text(2, set.name).be32(4, key_type).be32(5, key_bytes).be32(10, 1);
         self.add("create an nftables set", NEW_SET, NLM_F_CREATE, &set);
@@ -198,4 +224,18 @@ impl<'a> NftTransaction<'a> {
         // The acknowledgments of thousands of changes would not fit into the socket.
         self.messages.push(action, message_kind(message), flags, &fixed, attributes);
     }
+}
+
+/// The kernel refuses ranges that overlap.
+fn merge_ranges(mut ranges: Vec<RangeInclusive<u128>>) -> Vec<RangeInclusive<u128>> {
+    ranges.retain(|range| !range.is_empty());
+    ranges.sort_unstable_by_key(|range| *range.start());
+    ranges.dedup_by(|next, kept| {
+        let touches = *next.start() <= kept.end().saturating_add(1);
+        if touches {
+            *kept = *kept.start()..=*kept.end().max(next.end());
+        }
+        touches
+    });
+    ranges
 }

@@ -135,3 +135,39 @@ fn a_thousand_policies_for_five_thousand_pods_fit_into_one_transaction() {
         );
     });
 }
+
+#[test]
+fn a_thousand_peers_and_ports_become_a_few_rules() {
+    in_new_network(|| {
+        let blocks =
+            (0..1000).map(|it| format!("11.{}.{}.0/23", it / 250, it % 250)).chain(["240.0.0.0/4".into()]);
+        let peers = blocks.flat_map(|cidr| [json!({"ipBlock": {"cidr": cidr}}), json!({"podSelector": {}})]);
+        let ports =
+            (1..=1000).map(|it| json!({"port": 2 * it})).chain([json!({"port": 1999, "endPort": 65535})]);
+        let policy = json!({"metadata": {"namespace": "n0", "name": "p"},
+            "spec": {"ingress": [{"from": Vec::from_iter(peers), "ports": Vec::from_iter(ports)}]}});
+        let policy = Arc::new(NetworkPolicy::from_object(&Object::from_typed(&policy)));
+        let mut compiler = PolicyCompiler::default();
+        let mut table = PolicyTable::default();
+        compiler.set_local_pods([pod(0, 1, 1)].into());
+        let handles = [(); 2].map(|()| {
+            compiler.set_policy(policy.clone());
+            table.sync(&Arc::new(compiler.compile()), false).expect("written");
+            handle()
+        });
+        assert_eq!(handles[0], handles[1], "the kernel takes the change");
+        shell("{ echo flush ruleset; nft list ruleset; } | nft -f -");
+        let text = Vec::from_iter(shell("nft list ruleset").split_whitespace()).join(" ");
+        for part in [
+            "chain ingress-2/p { jump ingress-2.0-peers }",
+            "{ ip saddr @pods-1 goto ingress-2.0 ip saddr @ingress-2.0-addresses goto ingress-2.0 }",
+            "tcp dport @ingress-2.0-ports-6 accept }",
+            "11.3.0.0-11.3.249.255, 240.0.0.0/4 }",
+            "{ 2, 4, 6,",
+            "1996, 1998-65535 }",
+        ] {
+            assert!(text.contains(part), "{part} is not in {text}");
+        }
+        assert!(!text.contains("ingress-1.0"), "{text}");
+    });
+}
