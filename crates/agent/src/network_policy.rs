@@ -16,6 +16,7 @@ mod policy_chains;
 mod rule_matches;
 pub(crate) mod start_gate;
 pub(crate) mod table;
+mod unjudged_connections;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -41,6 +42,8 @@ use crate::pod::static_pods::mirrored_uid;
 
 /// The pause after the kernel has refused the rules.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How soon the table is checked after a change of the host's network. Without the table, all pods are open.
+const CHECK_DELAY: Duration = Duration::from_millis(10);
 
 /// Keeps the node's policy table current.
 pub(crate) struct PolicyEnforcer {
@@ -56,6 +59,8 @@ pub(crate) struct PolicyEnforcer {
     sandboxes: BTreeMap<String, LocalSandbox>,
     /// The UIDs of the pods whose current problem is already reported, so that each gets one event.
     warned: BTreeSet<String>,
+    /// Whether the tables are absent because the cluster had no policy.
+    are_tables_removed: bool,
 }
 
 /// What the policies need to know about a sandbox of this node.
@@ -83,6 +88,7 @@ impl PolicyEnforcer {
             waiting: Vec::new(),
             sandboxes: BTreeMap::new(),
             warned: BTreeSet::new(),
+            are_tables_removed: false,
         }
     }
 
@@ -117,15 +123,14 @@ impl PolicyEnforcer {
     async fn wait_for_a_policy(&mut self) {
         let mut changes = self.policies.changes();
         let mut list_state = self.policies.list_state();
-        let mut is_removed = false;
         loop {
             let is_synced = self.policies.is_synced();
             if self.has_policies() {
                 return;
             }
-            if is_synced && !is_removed {
+            if is_synced && !self.are_tables_removed {
                 match run_blocking(|| IpFamily::BOTH.into_iter().try_for_each(table::remove)).await {
-                    Ok(()) => is_removed = true,
+                    Ok(()) => self.are_tables_removed = true,
                     Err(error) => tracing::error!(%error, "cannot remove the policy table"),
                 }
             }
@@ -140,7 +145,7 @@ impl PolicyEnforcer {
                 Ok(()) = list_state.changed() => {}
                 Ok(()) = self.cluster.changed() => {}
                 Some(request) = self.requests.recv(), if may_start_pods => self.waiting.push(request),
-                () = tokio::time::sleep(RETRY_INTERVAL), if self.policies.is_synced() && !is_removed => {}
+                () = tokio::time::sleep(RETRY_INTERVAL), if self.policies.is_synced() && !self.are_tables_removed => {}
             }
         }
     }
@@ -152,7 +157,7 @@ impl PolicyEnforcer {
         let mut pods = ChangeFeed::new(pods);
         let mut namespaces = ChangeFeed::new(namespaces);
         let mut policies = ChangeFeed::new(&self.policies);
-        let mut host = NetworkWatch::start();
+        let mut host = NetworkWatch::start().with_settle_time(CHECK_DELAY);
         let mut last_tables = None;
         let mut must_check = false;
         while self.has_policies() {
@@ -177,14 +182,16 @@ impl PolicyEnforcer {
                 cluster: self.cluster.borrow_and_update().clone(),
                 local_pods,
             };
-            let mut tables = last_tables.take().unwrap_or_else(|| FamilyTables::for_pods(&changes));
+            let are_expected = !std::mem::take(&mut self.are_tables_removed);
+            let mut tables =
+                last_tables.take().unwrap_or_else(|| FamilyTables::for_pods(&changes, are_expected));
             if !tables.cover(&changes) {
                 return;
             }
             let (SyncOutcome { rules, failure }, tables) =
                 run_blocking(move || (tables.sync(&changes, must_check), tables)).await;
             let failure = failure.map(|error| error.to_string());
-            last_tables = Some(tables);
+            let tables = last_tables.insert(tables);
             must_check = false;
             self.report(&rules, failure.as_deref());
             self.waiting = postponed;
@@ -199,7 +206,7 @@ impl PolicyEnforcer {
                 Ok(()) = self.cluster.changed() => {}
                 _ = own_changes.recv() => {}
                 _ = runtime_events.recv() => {}
-                () = host.check_due() => must_check = true,
+                () = tables.wait_for_damage(&mut host) => must_check = true,
                 Some(request) = self.requests.recv() => self.waiting.push(request),
                 // These two start the next pass at once if a namespace has arrived, or the last policy has gone, during this one.
                 () = async {}, if self.waiting.iter().any(|request| is_known(&request.namespace)) => {}

@@ -3,6 +3,7 @@
 //!
 //! Every call acts on the network namespace of the calling thread.
 
+pub mod conntrack;
 mod host_addresses;
 mod message;
 mod network_watch;

@@ -35,6 +35,7 @@ const NETFILTER_GROUPS: [u32; 1] = [libc::NFNLGRP_NFTABLES as u32];
 pub struct NetworkWatch {
     sockets: Option<[AsyncFd<Socket>; 2]>,
     next_check: Instant,
+    settle_time: Duration,
 }
 
 impl NetworkWatch {
@@ -43,7 +44,12 @@ impl NetworkWatch {
         let sockets = subscribe(NETLINK_ROUTE, &ROUTE_GROUPS)
             .and_then(|routes| Ok([routes, subscribe(NETLINK_NETFILTER, &NETFILTER_GROUPS)?]))
             .inspect_err(|error| tracing::warn!(%error, "cannot watch the host's network; polling it"));
-        Self { sockets: sockets.ok(), next_check: Instant::now() + CHECK_INTERVAL }
+        Self { sockets: sockets.ok(), next_check: Instant::now() + CHECK_INTERVAL, settle_time: SETTLE_TIME }
+    }
+
+    /// Sets how long after a notification the check is due, for a check that is cheap and urgent.
+    pub fn with_settle_time(self, settle_time: Duration) -> Self {
+        Self { settle_time, ..self }
     }
 
     /// Waits until a check is due. Canceling the wait neither loses nor delays the check.
@@ -54,7 +60,7 @@ impl NetworkWatch {
                 _ = netfilter.readable() => {}
                 () = sleep_until(self.next_check) => {}
             }
-            self.next_check = self.next_check.min(Instant::now() + SETTLE_TIME);
+            self.next_check = self.next_check.min(Instant::now() + self.settle_time);
         }
         sleep_until(self.next_check).await;
         self.sockets.iter().flatten().for_each(discard_notifications);

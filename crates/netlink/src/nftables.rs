@@ -16,6 +16,8 @@ pub use listing::{
 pub use transaction::NftTransaction;
 
 const SUBSYSTEM: u16 = 10;
+/// The user data of a [restored](ListedTable::is_restored) table: a type that `nft` skips, a length and a value.
+const RESTORED_TAG: [u8; 3] = [b'x', 1, 1];
 
 /// The table that leads the API's virtual IP to a master.
 pub const VIRTUAL_IP_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-api" };

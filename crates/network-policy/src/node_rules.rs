@@ -8,7 +8,7 @@ use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::pod;
 
-use crate::{NetworkPolicy, PodGroup, PolicyDirection};
+use crate::{NetworkPolicy, PeerMatch, PodGroup, PolicyDirection, PolicyTier, PortMatch, RuleAction};
 
 /// What one node enforces. An ID is never used twice by one compiler.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +24,53 @@ pub struct NodeRules {
 }
 
 impl NodeRules {
+    /// Whether the node's table lets a client open this connection. `protocol` is its number.
+    #[must_use]
+    pub fn allows(&self, protocol: u8, client: IpAddr, server: SocketAddr) -> bool {
+        let is_member = |group: &PodGroup, member: SocketAddr| self.groups[group].members.contains(&member);
+        let is_port = |port: &PortMatch| match port {
+            PortMatch::Any => true,
+            PortMatch::Numbers(wanted, range) => *wanted == protocol && range.contains(&server.port()),
+            PortMatch::Named(wanted, group) => *wanted == protocol && is_member(group, server),
+        };
+        let allows = |direction: PolicyDirection, subject: IpAddr, other: IpAddr| {
+            let is_peer = |peer: &PeerMatch| match peer {
+                PeerMatch::Any => true,
+                PeerMatch::Pods(group) => is_member(group, (other, 0).into()),
+                PeerMatch::Addresses(range) => range.contains(&other),
+            };
+            self.passes_tiers(direction, subject, |policy| {
+                if !is_member(&policy.subjects, (subject, 0).into()) {
+                    return None;
+                }
+                let mut rules = policy.rules(direction)?.iter();
+                Some(rules.find(|it| it.peers.iter().any(is_peer) && it.ports.iter().any(is_port))?.action)
+            })
+        };
+        allows(PolicyDirection::Egress, client, server.ip())
+            && allows(PolicyDirection::Ingress, server.ip(), client)
+    }
+
+    /// `action_of` returns the action of a policy's first rule that matches.
+    fn passes_tiers(
+        &self,
+        direction: PolicyDirection,
+        subject: IpAddr,
+        action_of: impl Fn(&NetworkPolicy) -> Option<RuleAction>,
+    ) -> bool {
+        let admin_count = self.cluster_policies.partition_point(|(_, it)| it.tier < PolicyTier::Namespace);
+        let (admin, baseline) = self.cluster_policies.split_at(admin_count);
+        match admin.iter().find_map(|(_, policy)| action_of(policy)) {
+            Some(RuleAction::Accept) => return true,
+            Some(RuleAction::Deny) => return false,
+            Some(RuleAction::Pass) | None => {}
+        }
+        match self.namespaces.values().find(|it| it.isolated.contains(&(direction, subject))) {
+            Some(namespace) => namespace.policies.values().any(|policy| action_of(policy).is_some()),
+            None => baseline.iter().find_map(|(_, policy)| action_of(policy)) != Some(RuleAction::Deny),
+        }
+    }
+
     /// A ClusterNetworkPolicy for this pod that [has unknown parts](NetworkPolicy::has_unknown_parts).
     #[must_use]
     pub fn unclear_policy_for(&self, pod: &Object) -> Option<&NetworkPolicy> {

@@ -283,5 +283,16 @@ fn tiers_decide_in_their_order_and_unknown_peers_fail_closed() {
     ] {
         let verdict = format!("{:?}", connection.judge(&policies, PolicyDirection::Egress));
         assert!(verdict.starts_with(expected), "{verdict}");
+        let mut compiler = PolicyCompiler::default();
+        compiler.set_namespace(namespace("a", "a"));
+        compiler.set_local_pods(
+            [("web", 1), ("db", 2)].map(|(app, host)| (address(host), pod("a", app, app, host))).into(),
+        );
+        let (own, of_cluster): (Vec<_>, Vec<_>) =
+            policies.into_iter().map(Arc::new).partition(|it| it.tier == PolicyTier::Namespace);
+        own.into_iter().for_each(|policy| compiler.set_policy(policy));
+        compiler.set_cluster_policies(&of_cluster, &[]);
+        let is_allowed = compiler.compile().allows(6, address(1), (address(2), 82).into());
+        assert_eq!(is_allowed, matches!(expected, "Allowed" | "Open"), "{verdict}");
     }
 }

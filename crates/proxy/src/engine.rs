@@ -16,7 +16,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use xebec_announcer::AddressAnnouncer;
 use xebec_api::ip::{DualStackCidr, IpFamily};
-use xebec_netlink::nftables::{TableVersion, find_table, proxy_table};
+use xebec_netlink::nftables::{ListedTable, TableVersion, find_table, policy_table, proxy_table};
 use xebec_netlink::{NetlinkError, PacketLog, policy_routing};
 use xebec_service_routes::{ProxyNode, ServicePort};
 
@@ -68,6 +68,8 @@ pub(crate) struct Engine {
     elements: Option<SetElements>,
     /// The table that this engine installed.
     table: Option<TableVersion>,
+    /// The agent's table at the last check.
+    policy_table: Option<ListedTable>,
     settings: nft::TableSettings,
     workers: Workers,
     udp_worker: UdpWorker,
@@ -143,6 +145,7 @@ impl Engine {
             forwarder,
             elements: None,
             table: None,
+            policy_table: find_table(policy_table(family)).unwrap_or_default(),
             settings,
             workers,
             udp_worker,
@@ -238,6 +241,19 @@ impl Engine {
         })
         .await?;
         self.elements = Some(elements);
+        self.judge_again_after_lapse().await
+    }
+
+    /// Ends the forbidden connections and flows that were opened while the agent's policy table was missing.
+    async fn judge_again_after_lapse(&mut self) -> Result<(), EngineError> {
+        let table = policy_table(self.family());
+        let listed = run_blocking(move || find_table(table)).await?;
+        if listed != self.policy_table && listed.is_some_and(|table| table.is_restored) {
+            tracing::info!("the policy table was restored; judging all connections again");
+            self.forwarder.record_policy_lapse();
+            self.udp_worker.wake();
+        }
+        self.policy_table = listed;
         Ok(())
     }
 

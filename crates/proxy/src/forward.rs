@@ -7,6 +7,7 @@ pub(crate) mod upstream;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsFd as _;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -65,6 +66,8 @@ pub(crate) struct Forwarder {
     pub(crate) shares: ConnectionShares,
     pub(crate) handshakes: HeldHandshakes,
     raw_sender: Option<Arc<RawSender>>,
+    /// How often the policy table was missing. After each time, all connections and flows are judged again.
+    policy_lapses: AtomicU64,
     pipes: PipePool,
     pub(crate) congestion_control: CongestionControl,
 }
@@ -78,6 +81,7 @@ impl Forwarder {
             pods,
             handshakes: HeldHandshakes::default(),
             raw_sender,
+            policy_lapses: AtomicU64::new(0),
             pipes: PipePool::new(shares.total / CONNECTIONS_PER_PIPE),
             shares,
             congestion_control: CongestionControl::from_host(),
@@ -91,6 +95,15 @@ impl Forwarder {
 
     pub(crate) fn set_routes(&self, routes: Arc<Routes>) {
         *self.routes.write().unwrap_or_else(PoisonError::into_inner) = routes;
+    }
+
+    pub(crate) fn policy_lapses(&self) -> u64 {
+        self.policy_lapses.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn record_policy_lapse(&self) {
+        self.policy_lapses.fetch_add(1, Ordering::SeqCst);
+        self.routes().interrupt_relays();
     }
 
     /// Serves one connection to its end. Resets a client that has no reachable endpoint. Resets
@@ -116,7 +129,7 @@ impl Forwarder {
             tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
             return reset(client);
         };
-        if let Err(error) = self.relay_while_alive(client, upstream, unsent, backend).await {
+        if let Err(error) = self.relay_while_alive(client, peer.ip(), upstream, unsent, backend).await {
             tracing::debug!(%destination, %peer, %error, "the connection failed");
             reset(client);
             reset(upstream);
@@ -126,12 +139,19 @@ impl Forwarder {
     async fn relay_while_alive(
         &self,
         client: &mut TcpStream,
+        peer: IpAddr,
         upstream: &mut TcpStream,
         unsent: &mut BothDirections<UnsentBytes>,
         backend: &BackendConnection,
     ) -> io::Result<()> {
+        let mut known_lapses = self.policy_lapses();
         loop {
             let (_relay_guard, registration) = backend.register_relay();
+            let lapses = self.policy_lapses();
+            if lapses != known_lapses && !self.is_allowed(Protocol::Tcp, peer, backend.endpoint.address) {
+                return Err(ErrorKind::PermissionDenied.into());
+            }
+            known_lapses = lapses;
             let probed = match backend.state() {
                 BackendState::Listed => None,
                 // A pod that has closed its side left all its bytes here, and a slow client still gets them.
@@ -196,8 +216,8 @@ impl Forwarder {
                 }
                 Err(Aborted) => {
                     tracing::debug!(%destination, endpoint = %backend.endpoint.address, "the endpoint changed while connecting");
-                    // The last pods of a Service serve while they terminate.
-                    if backend.state() == BackendState::Terminating {
+                    // An endpoint that is still listed may serve, as the last pods of a Service do while they terminate.
+                    if backend.state() != BackendState::Unlisted {
                         continue;
                     }
                 }

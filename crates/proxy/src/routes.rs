@@ -194,6 +194,10 @@ impl Routes {
         }
     }
 
+    pub(crate) fn interrupt_relays(&self) {
+        self.backends.values().chain(self.unlisted.values()).for_each(|backend| backend.interrupt_relays());
+    }
+
     /// The answer of a `healthCheckNodePort`.
     pub(crate) fn health_report(&self, destination: SocketAddr) -> Option<HealthReport> {
         if self.serves(Protocol::Tcp, destination) {

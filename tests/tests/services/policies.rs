@@ -1,7 +1,7 @@
 //! NetworkPolicies. The test opens its sockets in the network namespaces of pods.
 
 use std::io::{self, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
@@ -253,6 +253,45 @@ pub(crate) fn rules_hold_without_agent_proxy_and_masters_and_return_after_a_flus
         shell("n1", "nft flush ruleset");
         expect_only_friends();
     }
+}
+
+pub(crate) fn forbidden_connections_end_when_a_flushed_table_is_restored(demo: &Demo) {
+    demo.apply(&policy(&ONLY_FRIENDS.replace("{port: sql}", "{port: sql}, {port: 5002}")));
+    expect_reached(&CLIENTS, &[SERVICE], &["friend1", "friend2"]);
+    let direct = address(demo, "db1", 5002).parse().expect("an address");
+    let service = SERVICE.parse().expect("an address");
+    let listener = inside("db1", || TcpListener::bind(direct)).expect("bound");
+    let connect = |client: &str, to: SocketAddr| {
+        eventually("a connection", TIMEOUT, || {
+            Ok(inside(client, || TcpStream::connect_timeout(&to, SILENCE))?)
+        })
+    };
+    let both_ends = |client| [connect(client, direct), listener.accept().expect("accepted").0];
+    // The server sends first, which must not make it the client of a new connection.
+    let passes = |[client, server]: &[TcpStream; 2], timeout| {
+        [(server, client), (client, server)].map(|(mut from, mut to)| {
+            to.set_read_timeout(Some(timeout)).expect("a timeout");
+            from.write_all(b"x").and_then(|()| to.read_exact(&mut [0])).is_ok()
+        })
+    };
+    let allowed = both_ends("friend1");
+    let agent = Pid::from_raw(demo.pid("n1").expect("it runs"));
+    kill(agent, Signal::SIGSTOP).expect("sent");
+    shell("n1", "nft flush ruleset");
+    let untracked = both_ends("stranger1");
+    // These wait until the proxy has restored its own table, with which the kernel tracks connections again.
+    let [mut allowed_by_proxy, mut by_proxy] =
+        ["friend1", "stranger1"].map(|client| connect(client, service));
+    let tracked = both_ends("stranger2");
+    kill(agent, Signal::SIGCONT).expect("sent");
+    by_proxy.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    assert_eq!(by_proxy.read(&mut [0]).expect_err("it ends").kind(), io::ErrorKind::ConnectionReset);
+    expect_reached(&CLIENTS, &[SERVICE], &["friend1", "friend2"]);
+    assert_eq!([untracked, tracked].map(|ends| passes(&ends, SILENCE)), [[false; 2]; 2]);
+    assert_eq!(passes(&allowed, TIMEOUT), [true; 2]);
+    allowed_by_proxy.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    allowed_by_proxy.write_all(b"GET / HTTP/1.0\r\n\r\n").expect("sent");
+    allowed_by_proxy.read_exact(&mut [0]).expect("it goes on");
 }
 
 pub(crate) fn the_table_goes_with_the_last_policy(demo: &Demo) {

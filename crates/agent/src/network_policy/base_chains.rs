@@ -19,7 +19,7 @@ use ipnet::IpNet;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    RTN_LOCAL, TCP, UDP, pod_tunnel_packet, policy_query, source, tcp_syn, to_port,
+    RTN_LOCAL, TCP, UDP, pod_tunnel_packet, policy_query, source, tcp_pickup, tcp_syn, to_port,
 };
 use xebec_netlink::nftables::{Chain, Hook};
 use xebec_netlink::pod_tunnel;
@@ -28,6 +28,7 @@ use xebec_network_policy::PolicyDirection;
 use xebec_runtime::POD_LINK_PREFIX;
 
 use super::policy_chains::admin_chain;
+use super::unjudged_connections::PICKUP_CHAIN;
 
 /// The priority at which forged packets are dropped, before the proxy can take them. Both priorities are negative,
 /// so that the node does not take these chains for a host's firewall, to which it would add exceptions.
@@ -50,7 +51,8 @@ pub(super) fn base_chains(family: IpFamily, is_dual_stack: bool) -> [BaseChain; 
     };
     let accept_established = || Expressions::default().established_or_related().accept();
     let judge_all = |direction| judge(Expressions::for_family(family), direction);
-    let mut output_egress = vec![query_for_tunnel(family).drop()];
+    let check_pickup = || tcp_pickup(family).jump(PICKUP_CHAIN);
+    let mut output_egress = vec![check_pickup(), query_for_tunnel(family).drop()];
     output_egress.extend(judge_from_proxy(family, Egress));
     [
         BaseChain {
@@ -62,7 +64,11 @@ pub(super) fn base_chains(family: IpFamily, is_dual_stack: bool) -> [BaseChain; 
             },
             rules: drop_forgeries(family, is_dual_stack),
         },
-        filter("forward-egress", Hook::Forward, vec![accept_established(), judge_all(Egress)]),
+        filter(
+            "forward-egress",
+            Hook::Forward,
+            vec![accept_established(), check_pickup(), judge_all(Egress)],
+        ),
         filter("forward-ingress", Hook::Forward, vec![accept_established(), judge_all(Ingress)]),
         filter(
             "input-egress",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use xebec_api::ip::IpFamily;
 use xebec_client::Change;
-use xebec_netlink::NetlinkError;
+use xebec_netlink::{NetlinkError, NetworkWatch};
 use xebec_network_policy::{NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 
 use super::change_feed::apply;
@@ -56,12 +56,12 @@ pub(super) struct FamilyTables {
 }
 
 impl FamilyTables {
-    pub(super) fn for_pods(first: &PolicyChanges) -> Self {
+    pub(super) fn for_pods(first: &PolicyChanges, are_expected: bool) -> Self {
         let used: Vec<IpFamily> = first.families().collect();
         let is_dual_stack = used.len() > 1;
         let start = |family| FamilyTable {
             compiler: PolicyCompiler::new(family),
-            table: PolicyTable::new(is_dual_stack),
+            table: PolicyTable::new(family, is_dual_stack, are_expected),
         };
         Self {
             by_family: used.iter().map(|&family| (family, start(family))).collect(),
@@ -72,6 +72,16 @@ impl FamilyTables {
     /// Whether each IP family in the changes has a table.
     pub(super) fn cover(&self, changes: &PolicyChanges) -> bool {
         changes.families().all(|family| self.by_family.contains_key(&family))
+    }
+
+    /// Waits until another program has removed or changed a table. Cancel safe.
+    pub(super) async fn wait_for_damage(&self, host: &mut NetworkWatch) {
+        loop {
+            host.check_due().await;
+            if self.by_family.values().any(|it| it.table.is_damaged()) {
+                return;
+            }
+        }
     }
 
     /// Compiles the changes, and writes the rules of each family to the kernel.

@@ -21,6 +21,7 @@ use super::policy_chains::{
     namespace_rules, policy_chains, tier_chains,
 };
 use super::rule_matches::RangeSet;
+use super::unjudged_connections::{PICKUP_CHAIN, forget_forbidden, isolated_in_replies, pickup_rules};
 
 /// The table of one IP family. All its rules must come from one compiler, whose IDs name the sets and chains.
 #[derive(Default)]
@@ -29,6 +30,8 @@ pub(super) struct PolicyTable {
     is_dual_stack: bool,
     /// What the kernel has. `None` at the start and after a failure, so that the whole table is replaced.
     installed: Option<InstalledRules>,
+    /// Whether connections may have been opened without the rules.
+    has_lapsed: bool,
 }
 
 struct InstalledRules {
@@ -38,8 +41,20 @@ struct InstalledRules {
 }
 
 impl PolicyTable {
-    pub(super) fn new(is_dual_stack: bool) -> Self {
-        Self { is_dual_stack, installed: None }
+    /// `is_expected` says that the kernel should have a table already, because the policies are not new.
+    pub(super) fn new(family: IpFamily, is_dual_stack: bool, is_expected: bool) -> Self {
+        let has_rules = || {
+            list_rules(policy_table(family), Some(&admin_chain(PolicyDirection::Ingress)))
+                .is_ok_and(|rules| !rules.is_empty())
+        };
+        Self { is_dual_stack, installed: None, has_lapsed: is_expected && !has_rules() }
+    }
+
+    /// Whether another program has removed or changed the table.
+    pub(super) fn is_damaged(&self) -> bool {
+        self.installed
+            .as_ref()
+            .is_some_and(|it| !is_intact(it.handle, it.rules.family, self.is_dual_stack).unwrap_or(false))
     }
 
     /// Puts the rules in force. `must_check` says that another program may have changed the table.
@@ -61,11 +76,49 @@ impl PolicyTable {
                 Ok(false) => tracing::warn!("another program changed the policy table; restoring it"),
                 Err(error) => tracing::warn!(%error, "cannot update the policy table; replacing it"),
             }
+            self.has_lapsed = !is_intact(handle, family, self.is_dual_stack).unwrap_or(false);
         }
-        replace(rules, self.is_dual_stack)?;
+        self.replace(rules)?;
+        if std::mem::take(&mut self.has_lapsed) {
+            match forget_forbidden(rules) {
+                Ok(count) => {
+                    tracing::info!(count, "restored the policy table, and ended forbidden connections")
+                }
+                Err(error) => {
+                    tracing::error!(%error, "forbidden connections may go on: load nf_conntrack_netlink")
+                }
+            }
+        }
         self.installed = find_table(policy_table(family))?
             .map(|table| InstalledRules { handle: table.handle, rules: rules.clone() });
         Ok(())
+    }
+
+    fn replace(&self, rules: &NodeRules) -> Result<(), NetlinkError> {
+        let family = rules.family;
+        let mut transaction = NftTransaction::new(policy_table(family));
+        if self.has_lapsed {
+            transaction.restore_table();
+        } else {
+            transaction.replace_table(&[]);
+        }
+        transaction.add_chain(PICKUP_CHAIN);
+        for direction in PolicyDirection::BOTH {
+            transaction.add_jump_map(isolated_map(direction), family);
+            transaction.add_set(isolated_in_replies(direction), family);
+            transaction.add_chain(&admin_chain(direction));
+            transaction.add_chain(&later_chain(direction));
+        }
+        // `write_changes` fills the chains of the tiers only if there are cluster policies.
+        if rules.cluster_policies.is_empty() {
+            write_tiers(&mut transaction, rules);
+        }
+        write_changes(&mut transaction, &NodeRules::default(), rules);
+        for BaseChain { chain, rules } in base_chains(family, self.is_dual_stack) {
+            transaction.add_base_chain(&chain);
+            append_rules(&mut transaction, chain.name, rules);
+        }
+        transaction.commit()
     }
 }
 
@@ -74,7 +127,7 @@ impl PolicyTable {
 /// # Errors
 /// The kernel refused them.
 pub fn install_policy_table(rules: &NodeRules) -> Result<(), NetlinkError> {
-    replace(rules, false)
+    PolicyTable::default().replace(rules)
 }
 
 pub(super) fn remove(family: IpFamily) -> Result<(), NetlinkError> {
@@ -94,27 +147,6 @@ fn is_intact(handle: u64, family: IpFamily, is_dual_stack: bool) -> Result<bool,
         }
     }
     Ok(find_table(policy_table(family))?.is_some_and(|table| table.handle == handle))
-}
-
-fn replace(rules: &NodeRules, is_dual_stack: bool) -> Result<(), NetlinkError> {
-    let family = rules.family;
-    let mut transaction = NftTransaction::new(policy_table(family));
-    transaction.replace_table(&[]);
-    for direction in PolicyDirection::BOTH {
-        transaction.add_jump_map(isolated_map(direction), family);
-        transaction.add_chain(&admin_chain(direction));
-        transaction.add_chain(&later_chain(direction));
-    }
-    // `write_changes` fills the chains of the tiers only if there are cluster policies.
-    if rules.cluster_policies.is_empty() {
-        write_tiers(&mut transaction, rules);
-    }
-    write_changes(&mut transaction, &NodeRules::default(), rules);
-    for BaseChain { chain, rules } in base_chains(family, is_dual_stack) {
-        transaction.add_base_chain(&chain);
-        append_rules(&mut transaction, chain.name, rules);
-    }
-    transaction.commit()
 }
 
 /// Writes the difference between two versions. Each set and chain is added before its first use and deleted after its
@@ -137,8 +169,10 @@ fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &No
     }
     for IsolatedAddress { direction, address, .. } in isolated_only_in(old, new) {
         transaction.delete_elements(isolated_map(direction).name, &[octets(address)]);
+        transaction.delete_elements(isolated_in_replies(direction).name, &[octets(address)]);
     }
     for IsolatedAddress { namespace, direction, address } in isolated_only_in(new, old) {
+        transaction.add_elements(isolated_in_replies(direction).name, &[octets(address)]);
         transaction.add_jump(
             isolated_map(direction).name,
             &octets(address),
@@ -191,6 +225,8 @@ fn write_groups(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &Nod
 }
 
 fn write_tiers(transaction: &mut NftTransaction<'_>, node: &NodeRules) {
+    transaction.flush_chain(PICKUP_CHAIN);
+    append_rules(transaction, PICKUP_CHAIN, pickup_rules(node));
     for direction in PolicyDirection::BOTH {
         for RegularChain { name, rules } in tier_chains(node, direction) {
             transaction.flush_chain(&name);

@@ -86,8 +86,17 @@ impl Expressions {
 
     /// `ct state established,related`.
     pub fn established_or_related(self) -> Self {
+        self.has_state(0b110)
+    }
+
+    /// `ct state new`.
+    pub fn starts_tracking(self) -> Self {
+        self.has_state(0b1000)
+    }
+
+    fn has_state(self, states: u32) -> Self {
         let state = self.push("ct", Attributes::default().be32(1, R0.0).be32(2, 0));
-        state.bitwise(R0, 0b110_u32.to_ne_bytes(), [0; 4]).differs(R0, &[0; 4])
+        state.bitwise(R0, states.to_ne_bytes(), [0; 4]).differs(R0, &[0; 4])
     }
 
     /// Loads bytes of a header.

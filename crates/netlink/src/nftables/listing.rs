@@ -2,7 +2,7 @@
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
 
-use super::{Family, Hook, NftTable, message_kind, nfgenmsg};
+use super::{Family, Hook, NftTable, RESTORED_TAG, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NetlinkError};
 
 const GET_TABLE: u16 = 1;
@@ -20,6 +20,8 @@ pub struct ListedTable {
     pub handle: u64,
     /// Only the process that owns the table may change it.
     pub is_locked: bool,
+    /// It replaces a table that another program removed or changed, so packets may have missed its rules.
+    pub is_restored: bool,
 }
 
 /// A base chain in the kernel.
@@ -112,7 +114,8 @@ pub fn find_table(table: NftTable<'_>) -> Result<Option<ListedTable>, NetlinkErr
     let tables = dump("list nftables tables", GET_TABLE, table.family, &Attributes::default())?;
     Ok(tables.iter().find(|listed| listed.find_text(1) == Some(table.name)).and_then(|listed| {
         let is_locked = u32::from_be_bytes(listed.find_array(2)?) & TABLE_FLAG_OWNER != 0;
-        Some(ListedTable { handle: u64::from_be_bytes(listed.find_array(4)?), is_locked })
+        let is_restored = listed.find_array(6) == Some(RESTORED_TAG);
+        Some(ListedTable { handle: u64::from_be_bytes(listed.find_array(4)?), is_locked, is_restored })
     }))
 }
 

@@ -13,6 +13,9 @@ pub const TCP: u8 = 6;
 /// The protocol number of UDP.
 pub const UDP: u8 = 17;
 
+const SYN: u8 = 0x02;
+const ACK: u8 = 0x10;
+
 /// Matches the packets of a transport protocol.
 pub fn transport(family: IpFamily, protocol: u8) -> Expressions {
     Expressions::for_family(family).meta(Meta::Protocol, R0).equals(R0, &[protocol])
@@ -25,10 +28,14 @@ pub fn to_port(rule: Expressions, port: u16) -> Expressions {
 
 /// Matches the first packet of a TCP connection.
 pub fn tcp_syn(family: IpFamily) -> Expressions {
-    const SYN: u8 = 0x02;
-    const ACK: u8 = 0x10;
     let flags = transport(family, TCP).payload(Header::Transport, 13, 1, R0);
     flags.bitwise(R0, [SYN | ACK], [0]).equals(R0, &[SYN])
+}
+
+/// Matches a packet with which the kernel begins to track a TCP connection that is already open.
+pub fn tcp_pickup(family: IpFamily) -> Expressions {
+    let flags = transport(family, TCP).starts_tracking().payload(Header::Transport, 13, 1, R0);
+    flags.bitwise(R0, [SYN], [0]).equals(R0, &[0])
 }
 
 /// Matches the packets by which the proxy asks whether policies allow a connection. Their source port is 0,

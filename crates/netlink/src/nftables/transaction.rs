@@ -7,7 +7,7 @@ use netlink_sys::protocols::NETLINK_NETFILTER;
 use xebec_api::ip::IpFamily;
 
 use super::expression::jump_verdict;
-use super::{Chain, NftSet, NftTable, SUBSYSTEM, message_kind, nfgenmsg};
+use super::{Chain, NftSet, NftTable, RESTORED_TAG, SUBSYSTEM, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NLM_F_APPEND, NLM_F_CREATE, NetlinkError};
 
 const BATCH_BEGIN: u16 = 16;
@@ -66,6 +66,17 @@ impl<'a> NftTransaction<'a> {
         self.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &self.in_table());
 
         chains.iter().for_each(|chain| self.add_base_chain(chain));
+    }
+
+    /// Replaces the table by an empty one that is listed as [restored](super::ListedTable::is_restored).
+    pub fn restore_table(&mut self) {
+        self.delete_table();
+        self.add(
+            "create the nftables table",
+            NEW_TABLE,
+            NLM_F_CREATE,
+            &self.in_table().bytes(6, &RESTORED_TAG),
+        );
     }
 
     /// Adds an empty set.

@@ -66,6 +66,11 @@ impl Backend {
         }
     }
 
+    /// Makes each relay check whether it may go on.
+    pub(crate) fn interrupt_relays(&self) {
+        self.active_relays().relays.iter().for_each(|(_, relay)| relay.abort());
+    }
+
     pub(crate) fn state(&self) -> BackendState {
         self.active_relays().state
     }

@@ -48,6 +48,7 @@ pub(super) struct EventLoop {
     reply_sockets: LruCache<SocketAddr, OwnedFd>,
     batch: DatagramBatch,
     swept_ms: u64,
+    known_policy_lapses: u64,
 }
 
 /// The endpoint side of a flow.
@@ -71,7 +72,18 @@ impl EventLoop {
         let mut reply_sockets = LruCache::unbounded();
         reply_sockets.resize(NonZeroUsize::MIN.saturating_add(limit / FLOWS_PER_REPLY_SOCKET));
         let batch = DatagramBatch::new(MAX_DATAGRAM_BYTES);
-        Ok(Self { epoll, signals, listener, forwarder, routes, flows, reply_sockets, batch, swept_ms: 0 })
+        Ok(Self {
+            epoll,
+            signals,
+            listener,
+            forwarder,
+            routes,
+            flows,
+            reply_sockets,
+            batch,
+            swept_ms: 0,
+            known_policy_lapses: 0,
+        })
     }
 
     pub(super) fn attach(&mut self, DetachedFlow { key, endpoint, is_long_lived, socket }: DetachedFlow) {
@@ -139,6 +151,12 @@ impl EventLoop {
             find_route(routes, forwarder, key).is_some_and(|route| route.has_endpoint(flow.backend.endpoint))
         };
         self.flows.retain(is_in_use);
+        let lapses = forwarder.policy_lapses();
+        if std::mem::replace(&mut self.known_policy_lapses, lapses) != lapses {
+            self.flows.retain(|key, flow| {
+                forwarder.is_allowed(Protocol::Udp, key.client.ip(), flow.backend.endpoint.address)
+            });
+        }
         let addresses = self.reply_sockets.iter().map(|(address, _)| *address);
         for unused in Vec::from_iter(addresses.filter(|address| !routes.serves(Protocol::Udp, *address))) {
             self.reply_sockets.pop(&unused);

@@ -112,6 +112,7 @@ fn a_firewall_can_save_and_load_the_table_and_its_damage_is_repaired() {
             shell(damage);
             table.sync(&rules, true).expect("repaired");
             assert_eq!(listing(), before, "{damage}");
+            assert!(find_table(policy_table(IpFamily::V4)).expect("a list").is_some_and(|it| it.is_restored));
         }
         remove(IpFamily::V4).and_then(|()| remove(IpFamily::V4)).expect("removed");
         assert_eq!(shell("nft list ruleset"), "");
