@@ -12,6 +12,7 @@ mod base_chains;
 mod change_feed;
 mod cluster_policies;
 mod family_tables;
+pub(crate) mod host_sockets;
 mod policy_chains;
 mod rule_matches;
 pub(crate) mod start_gate;
@@ -92,11 +93,12 @@ impl PolicyEnforcer {
         }
     }
 
-    /// Enforces the policies whenever the cluster has any. Never returns.
-    pub(crate) async fn run(mut self) {
+    /// Enforces the policies whenever the cluster has any, and tells `has_policies` whether it has. Never returns.
+    pub(crate) async fn run(mut self, has_policies: watch::Sender<Option<bool>>) {
         drop(self.cluster.wait_for(ClusterPolicies::is_known).await);
         loop {
-            self.wait_for_a_policy().await;
+            self.wait_for_a_policy(&has_policies).await;
+            has_policies.send_replace(Some(true));
             let pods = CacheSelection { fields: PodIdentity::fields(), ..CacheSelection::all(pod::KIND) };
             let (pods, _) = Cache::start_with(self.client.clone(), pods, |it| PodIdentity::from_object(&it));
             let namespaces = CacheSelection {
@@ -120,13 +122,16 @@ impl PolicyEnforcer {
     }
 
     /// Returns once the cluster has a policy. Until then, it removes the tables and lets all pods start.
-    async fn wait_for_a_policy(&mut self) {
+    async fn wait_for_a_policy(&mut self, has_policies: &watch::Sender<Option<bool>>) {
         let mut changes = self.policies.changes();
         let mut list_state = self.policies.list_state();
         loop {
             let is_synced = self.policies.is_synced();
             if self.has_policies() {
                 return;
+            }
+            if is_synced {
+                has_policies.send_replace(Some(false));
             }
             if is_synced && !self.are_tables_removed {
                 match run_blocking(|| IpFamily::BOTH.into_iter().try_for_each(table::remove)).await {

@@ -39,6 +39,7 @@ use crate::kubelet_port::{self, KubeletServer};
 use crate::metrics::NodeMetrics;
 use crate::metrics::volume_stats::VolumeMeter;
 use crate::network_policy::PolicyEnforcer;
+use crate::network_policy::host_sockets::HostSocketPublisher;
 use crate::network_policy::start_gate::StartGate;
 use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
@@ -107,10 +108,9 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
     let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, metrics, pods, events } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
-    tasks.spawn(until_stopped(
-        &stop,
-        PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events).run(),
-    ));
+    let (policies_found, has_policies) = watch::channel(None);
+    let enforcer = PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events);
+    tasks.spawn(until_stopped(&stop, enforcer.run(policies_found)));
     tasks.spawn(until_stopped(&stop, reserve.keep_filled()));
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health, &stop);
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
@@ -146,6 +146,14 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         encrypts_all: session.encrypts_all.subscribe(),
         key,
     };
+    let sockets = HostSocketPublisher {
+        node_name: config.name.clone(),
+        client: client.clone(),
+        nodes: nodes.clone(),
+        is_behind_nat: identity.nat.is_some(),
+        has_policies,
+    };
+    tasks.spawn(until_stopped(&stop, sockets.run()));
     tasks.spawn(until_stopped(&stop, identity.run()));
     let network = NetworkSync {
         wireguard_key,

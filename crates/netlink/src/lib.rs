@@ -5,6 +5,7 @@
 
 pub mod conntrack;
 mod host_addresses;
+mod host_sockets;
 mod message;
 mod network_watch;
 
@@ -15,6 +16,7 @@ pub mod policy_routing;
 pub mod wireguard;
 
 pub use host_addresses::{InterfaceAddress, list_host_addresses};
+pub use host_sockets::list_host_sockets;
 pub use message::{Attributes, NetlinkError};
 pub use network_watch::NetworkWatch;
 pub use packet_log::PacketLog;

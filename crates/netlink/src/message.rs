@@ -172,6 +172,18 @@ impl MessageBatch {
         fixed: &[u8],
         filter: &Attributes,
     ) -> Result<Vec<Attributes>, NetlinkError> {
+        let objects = Self::dump_bodies(protocol, action, kind, fixed, filter)?;
+        Ok(objects.into_iter().filter_map(|body| Attributes::behind(&body, fixed.len())).collect())
+    }
+
+    /// Like [`Self::dump`], but returns all that follows the header of each message.
+    pub(crate) fn dump_bodies(
+        protocol: isize,
+        action: &'static str,
+        kind: u16,
+        fixed: &[u8],
+        filter: &Attributes,
+    ) -> Result<Vec<Vec<u8>>, NetlinkError> {
         let mut request = Self::default();
         request.push(action, kind, NLM_F_DUMP, fixed, filter);
         let socket = connect(protocol)?;
@@ -183,7 +195,7 @@ impl MessageBatch {
                 if kind == NLMSG_DONE || kind == NLMSG_ERROR {
                     return request.check_status(message, sequence).map(|()| objects);
                 }
-                objects.extend(parse_messages(message, fixed.len()));
+                objects.push(message[HEADER_BYTES..].to_vec());
             }
         }
     }
@@ -200,8 +212,8 @@ pub(crate) fn connect(protocol: isize) -> std::io::Result<Socket> {
 
 /// The attributes of each message in a datagram, behind a fixed part of this length.
 pub(crate) fn parse_messages(datagram: &[u8], fixed_bytes: usize) -> impl Iterator<Item = Attributes> {
-    let start = HEADER_BYTES + padded(fixed_bytes);
-    split_messages(datagram).filter_map(move |(message, ..)| Some(Attributes(message.get(start..)?.to_vec())))
+    split_messages(datagram)
+        .filter_map(move |(message, ..)| Attributes::behind(message, HEADER_BYTES + fixed_bytes))
 }
 
 /// Each message with its type and sequence number.
@@ -237,6 +249,11 @@ fn padded(length: usize) -> usize {
 pub struct Attributes(Vec<u8>);
 
 impl Attributes {
+    /// The attributes that follow a fixed part of this length.
+    pub(crate) fn behind(bytes: &[u8], fixed_bytes: usize) -> Option<Self> {
+        Some(Self(bytes.get(padded(fixed_bytes)..)?.to_vec()))
+    }
+
     /// Adds raw bytes.
     pub(crate) fn bytes(mut self, kind: u16, value: &[u8]) -> Self {
         let length = u16::try_from(4 + value.len()).expect("an attribute is shorter than 64 KiB");

@@ -27,6 +27,10 @@ const INSIDE_ONLY_NODE_PORTS: NftSet = NftSet { name: "innernodeports", ..NODE_P
 const HEALTH_PORTS: NftSet = NftSet { name: "healthports", ..NODE_PORTS };
 const FURTHER: NftSet = NftSet { name: "further", key: &[Destination] };
 const NODES: NftSet = NftSet { name: "nodes", key: &[Source] };
+const PEERS: NftSet = NftSet { name: "peers", ..FURTHER };
+const PEER_ADDRESSES: NftSet = NftSet { name: "peeraddresses", ..SERVICES };
+const PEER_PORTS: NftSet = NftSet { name: "peerports", ..NODE_PORTS };
+const PEER_SOCKETS: NftSet = NftSet { name: "peersockets", ..SERVICES };
 
 /// The parameters of the constant rules.
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +74,14 @@ pub(crate) struct SetElements {
     /// The nodes of the cluster. Like pods they count as inside; only they may use the tunnel
     /// between nodes.
     pub(crate) nodes: BTreeSet<IpAddr>,
+    /// The other nodes whose addresses this proxy serves to its pods.
+    pub(crate) peers: BTreeSet<IpAddr>,
+    /// The ports that it serves for one peer.
+    pub(crate) peer_addresses: BTreeSet<(Protocol, SocketAddr)>,
+    /// The ports that it serves for all peers.
+    pub(crate) peer_ports: BTreeSet<(Protocol, u16)>,
+    /// The exceptions to `peer_ports`: sockets of those hosts.
+    pub(crate) peer_sockets: BTreeSet<(Protocol, SocketAddr)>,
 }
 
 /// Replaces the table in one transaction, so that Services with endpoints are never refused in
@@ -129,7 +141,7 @@ fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
     [&[protocol, 0, 0, 0][..], &port.to_be_bytes(), &[0, 0]].concat()
 }
 
-fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 9] {
+fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 13] {
     let service = |(protocol, address): &(Protocol, SocketAddr)| service_key(*protocol, *address);
     let port = |(protocol, port): &(Protocol, u16)| port_key(*protocol, *port);
     let node = |address: &IpAddr| octets(*address);
@@ -150,5 +162,9 @@ fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<
         (HEALTH_PORTS, from.health_ports.difference(&to.health_ports).map(port).collect()),
         (FURTHER, from.further.difference(&to.further).map(node).collect()),
         (NODES, from.nodes.difference(&to.nodes).map(node).collect()),
+        (PEERS, from.peers.difference(&to.peers).map(node).collect()),
+        (PEER_ADDRESSES, from.peer_addresses.difference(&to.peer_addresses).map(service).collect()),
+        (PEER_PORTS, from.peer_ports.difference(&to.peer_ports).map(port).collect()),
+        (PEER_SOCKETS, from.peer_sockets.difference(&to.peer_sockets).map(service).collect()),
     ]
 }

@@ -5,13 +5,13 @@
 
 mod backend;
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use xebec_service_routes::{Endpoint, HealthReport, Protocol, ProxyNode, ServicePort};
+use xebec_service_routes::{Endpoint, HealthReport, PeerPorts, Protocol, ProxyNode, ServicePort};
 
 pub(crate) use backend::{Backend, BackendConnection, BackendState};
 
@@ -80,6 +80,10 @@ type Backends = HashMap<Endpoint, Arc<Backend>>;
 pub(crate) struct Routes {
     addresses: HashMap<(Protocol, SocketAddr), AddressRoute>,
     node_ports: HashMap<(Protocol, u16), Arc<ExternalRoute>>,
+    /// The other nodes whose addresses this proxy serves to its pods.
+    peers: BTreeMap<IpAddr, PeerPorts>,
+    peer_addresses: HashMap<(Protocol, SocketAddr), Arc<ExternalRoute>>,
+    peer_ports: HashMap<(Protocol, u16), Arc<ExternalRoute>>,
     health_checks: HashMap<u16, HealthReport>,
     /// The pods that are deleted.
     terminating: HashSet<IpAddr>,
@@ -124,7 +128,11 @@ impl Routes {
 
     /// Sets the addresses of all hosts, and the network of this node's pods.
     pub(crate) fn on_node(self, node: &ProxyNode) -> Self {
-        Self { pod_range: node.pod_range, ..self.with_nodes(&node.host_addresses()) }
+        Self {
+            pod_range: node.pod_range,
+            peers: node.peers.clone(),
+            ..self.with_nodes(&node.host_addresses())
+        }
     }
 
     /// Whether an address belongs to a pod of this node.
@@ -172,6 +180,13 @@ impl Routes {
             let restricted = external(&port.source_ranges);
             let node_port = port.node_port.map(|number| (port.protocol, number));
             self.node_ports.extend(node_port.map(|number| (number, Arc::clone(&unrestricted))));
+            self.peer_ports.extend(port.peer_port.map(|it| ((port.protocol, it), Arc::clone(&restricted))));
+            for (addresses, route) in
+                [(&port.peer_addresses, &unrestricted), (&port.peer_load_balancer_addresses, &restricted)]
+            {
+                self.peer_addresses
+                    .extend(addresses.iter().map(|it| ((port.protocol, *it), Arc::clone(route))));
+            }
             for (addresses, route) in
                 [(&port.external_addresses, unrestricted), (&port.load_balancer_addresses, restricted)]
             {
@@ -216,8 +231,19 @@ impl Routes {
         match self.addresses.get(&(protocol, destination)) {
             Some(AddressRoute::Cluster(route)) => Some(route),
             Some(AddressRoute::External(external)) => external.find(origin, &self.nodes),
-            None => self.node_ports.get(&(protocol, destination.port()))?.find(origin, &self.nodes),
+            None => {
+                let node_port = || self.node_ports.get(&(protocol, destination.port()));
+                self.find_on_peer(protocol, destination).or_else(node_port)?.find(origin, &self.nodes)
+            }
         }
+    }
+
+    fn find_on_peer(&self, protocol: Protocol, destination: SocketAddr) -> Option<&Arc<ExternalRoute>> {
+        if !self.peers.contains_key(&destination.ip()) {
+            return None;
+        }
+        let on_all = || self.peer_ports.get(&(protocol, destination.port()));
+        self.peer_addresses.get(&(protocol, destination)).or_else(on_all)
     }
 
     /// Whether any client has a route for this address.
@@ -234,6 +260,11 @@ impl Routes {
         };
         let inside_only_node_ports = self.node_ports.iter().filter(|(_, external)| external.is_inside_only());
         let health_ports = || self.health_checks.keys().map(|port| (Protocol::Tcp, *port));
+        let peer_sockets = self.peers.iter().flat_map(|(address, peer)| {
+            let contested =
+                peer.host_sockets.iter().filter(|it| self.peer_ports.contains_key(&(it.protocol, it.number)));
+            contested.map(|port| (port.protocol, SocketAddr::new(*address, port.number)))
+        });
         SetElements {
             health_ports: health_ports().collect(),
             services: addresses(|route| matches!(route, AddressRoute::Cluster(_))),
@@ -244,6 +275,10 @@ impl Routes {
             node_ports: self.node_ports.keys().copied().chain(health_ports()).collect(),
             inside_only_node_ports: inside_only_node_ports.map(|(port, _)| *port).collect(),
             nodes: self.nodes.clone(),
+            peers: self.peers.keys().copied().collect(),
+            peer_addresses: self.peer_addresses.keys().copied().collect(),
+            peer_ports: self.peer_ports.keys().copied().collect(),
+            peer_sockets: peer_sockets.collect(),
             ..SetElements::default()
         }
     }

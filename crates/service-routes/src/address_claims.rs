@@ -6,7 +6,7 @@
 //! - An address in the networks of pods and ClusterIPs is never served, nor one that is special on
 //!   every host.
 //! - An address of another host of the cluster is left to that host, as only its proxy knows which
-//!   ports are free there.
+//!   ports are free there. Only pods are served at that of a [peer](crate::peer_ports).
 //! - The port of a master belongs to the master, also while it is down.
 //! - If several Services name an address and port, the oldest one gets it. A node port counts for
 //!   every address, as any may belong to a node.
@@ -21,6 +21,8 @@ use std::net::{IpAddr, SocketAddr};
 use xebec_api::ip::is_special;
 
 use crate::endpoints::Protocol;
+use crate::load_balancer::TransportPort;
+use crate::peer_ports::PeerPorts;
 use crate::proxy_node::ProxyNode;
 use crate::route_table::ServicePort;
 
@@ -31,6 +33,7 @@ pub(crate) struct AddressClaims<'a> {
     other_hosts: BTreeSet<IpAddr>,
     claimed: BTreeSet<(Protocol, SocketAddr)>,
     node_ports: BTreeSet<(Protocol, u16)>,
+    on_all_peers: BTreeSet<TransportPort>,
 }
 
 impl<'a> AddressClaims<'a> {
@@ -38,13 +41,25 @@ impl<'a> AddressClaims<'a> {
     pub(crate) fn new(node: &'a ProxyNode, masters: BTreeSet<SocketAddr>) -> Self {
         let hosts = node.node_addresses.iter().copied().chain(masters.iter().map(SocketAddr::ip));
         let other_hosts = hosts.filter(|host| !node.own_addresses.contains(host)).collect();
-        Self { node, masters, other_hosts, claimed: BTreeSet::new(), node_ports: BTreeSet::new() }
+        Self {
+            node,
+            masters,
+            other_hosts,
+            claimed: BTreeSet::new(),
+            node_ports: BTreeSet::new(),
+            on_all_peers: BTreeSet::new(),
+        }
     }
 
     /// Removes addresses that belong to others from the port, and claims the rest. Call this for
     /// the oldest Service first.
     pub(crate) fn claim(&mut self, port: &mut ServicePort) {
         let protocol = port.protocol;
+        port.peer_addresses.clone_from(&port.external_addresses);
+        port.peer_load_balancer_addresses.clone_from(&port.load_balancer_addresses);
+        for requested in [&mut port.peer_addresses, &mut port.peer_load_balancer_addresses] {
+            requested.retain(|address| self.claim_on_peer(protocol, *address));
+        }
         for requested in [&mut port.external_addresses, &mut port.load_balancer_addresses] {
             requested.retain(|address| !self.belongs_to_other(protocol, *address));
         }
@@ -70,6 +85,22 @@ impl<'a> AddressClaims<'a> {
             !self.is_master(protocol, *address) && self.claimed.insert((protocol, *address))
         });
         addresses
+    }
+
+    /// Claims a port at one address of a peer. Returns whether it was free.
+    pub(crate) fn claim_on_peer(&mut self, protocol: Protocol, address: SocketAddr) -> bool {
+        let port = TransportPort { number: address.port(), protocol };
+        self.node.peers.get(&address.ip()).is_some_and(|peer| !peer.host_sockets.contains(&port))
+            && PeerPorts::can_include(port)
+            && !self.is_master(protocol, address)
+            && !self.node_ports.contains(&(protocol, port.number))
+            && !self.on_all_peers.contains(&port)
+            && self.claimed.insert((protocol, address))
+    }
+
+    /// Claims a port on every peer where it is still free. Returns `false` if another Service has done so.
+    pub(crate) fn claim_on_all_peers(&mut self, port: TransportPort) -> bool {
+        PeerPorts::can_include(port) && self.on_all_peers.insert(port)
     }
 
     fn is_master(&self, protocol: Protocol, address: SocketAddr) -> bool {

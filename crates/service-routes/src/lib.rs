@@ -9,6 +9,7 @@ pub mod dns;
 pub mod endpoints;
 mod host_port_routes;
 pub mod load_balancer;
+mod peer_ports;
 mod pod_addresses;
 mod proxy_node;
 pub mod route_budget;
@@ -19,6 +20,7 @@ pub mod trimming;
 
 pub use endpoints::{Endpoint, Protocol};
 pub use host_port_routes::{HOST_PORTS, HostPortRoute};
+pub use peer_ports::{HOST_SOCKETS, PeerPorts};
 pub use pod_addresses::{NamespacesByAddress, PodAddresses};
 pub use proxy_node::{NodeNetwork, ProxyNode};
 pub use route_table::{HealthReport, ServicePort, build_route_table};

@@ -1,6 +1,6 @@
 //! The node that a route table is compiled for, and the hosts around it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
@@ -10,7 +10,9 @@ use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::{node, node_address, object};
 
+use crate::endpoints::Protocol;
 use crate::host_port_routes::HostPortRoute;
+use crate::peer_ports::PeerPorts;
 use crate::service_pods::ZONE_LABEL;
 
 /// What a proxy knows of its node and cluster.
@@ -32,9 +34,26 @@ pub struct ProxyNode {
     pub pod_range: Option<IpNet>,
     /// The host ports of this node's pods. Of two that overlap, the first one counts.
     pub host_ports: Vec<HostPortRoute>,
+    /// The addresses of other nodes that this proxy serves to its pods.
+    pub peers: BTreeMap<IpAddr, PeerPorts>,
 }
 
 impl ProxyNode {
+    /// Finds the peers among all nodes, including this one.
+    #[must_use]
+    pub fn with_peers<'a>(self, nodes: impl IntoIterator<Item = &'a NodeNetwork>) -> Self {
+        let all = nodes.into_iter().flat_map(|node| node.as_peer.clone()).filter(|(address, _)| {
+            self.family.has(*address) && !self.cluster_networks.iter().any(|it| it.contains(address))
+        });
+        let (own, mut peers): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            all.partition(|(address, _)| self.own_addresses.contains(address));
+        // The proxy cannot reply from a UDP port that a program of its own host has bound.
+        for port in own.values().flat_map(|it| &it.host_sockets).filter(|it| it.protocol == Protocol::Udp) {
+            peers.values_mut().for_each(|peer| peer.host_sockets.extend([*port]));
+        }
+        Self { peers, ..self }
+    }
+
     /// The addresses of all hosts: those in the status of Nodes, and all interfaces of this node.
     #[must_use]
     pub fn host_addresses(&self) -> BTreeSet<IpAddr> {
@@ -53,6 +72,9 @@ pub struct NodeNetwork {
     pub pod_ranges: Vec<IpNet>,
     /// The host ports of its pods.
     pub host_ports: Vec<HostPortRoute>,
+    /// What the proxies of other nodes need to serve its addresses.
+    #[serde(default)]
+    pub as_peer: BTreeMap<IpAddr, PeerPorts>,
 }
 
 impl NodeNetwork {
@@ -77,6 +99,7 @@ impl NodeNetwork {
                 .collect(),
             pod_ranges: ranges.filter_map(|text| text.parse().ok()).collect(),
             host_ports: HostPortRoute::for_node(node),
+            as_peer: PeerPorts::for_node(node),
             zone: object::metadata::LABELS.get(node).text(ZONE_LABEL).to_owned(),
         }
     }
@@ -85,7 +108,6 @@ impl NodeNetwork {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Protocol;
 
     /// A proxy that restarts without masters reads it from its saved copy.
     #[test]
@@ -101,6 +123,7 @@ mod tests {
             zone: String::new(),
             pod_ranges: vec!["10.42.1.0/24".parse().expect("a network")],
             host_ports: vec![route],
+            as_peer: [(IpAddr::from([192, 0, 2, 1]), PeerPorts::default())].into(),
         };
         let saved = serde_json::to_string(&network).expect("it is saved");
         assert_eq!(serde_json::from_str::<NodeNetwork>(&saved).expect("it is read"), network);

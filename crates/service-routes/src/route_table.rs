@@ -53,6 +53,12 @@ pub struct ServicePort {
     pub load_balancer_addresses: Vec<SocketAddr>,
     /// Those of them that the nodes announce.
     pub pool_addresses: Vec<SocketAddr>,
+    /// Like `external_addresses`, but at [peers](ProxyNode::peers), and only for pods.
+    pub peer_addresses: Vec<SocketAddr>,
+    /// The same for `load_balancer_addresses`.
+    pub peer_load_balancer_addresses: Vec<SocketAddr>,
+    /// The load balancer's port at every peer that has no other use for it.
+    pub peer_port: Option<u16>,
     /// The client networks that may use `load_balancer_addresses`. Empty allows all.
     pub source_ranges: Vec<IpNet>,
     /// The node port.
@@ -105,6 +111,11 @@ pub fn build_route_table<O: Borrow<Object>>(
     let granted = services.iter().copied().flat_map(granted_ports).collect();
     let mut ports: Vec<_> =
         node.host_ports.iter().map(|route| compile_host_port(route, &mut claims)).collect();
+    for (address, peer) in &node.peers {
+        ports.extend(
+            peer.host_ports.iter().filter_map(|it| compile_peer_host_port(it, *address, &mut claims)),
+        );
+    }
     for service in services {
         let addresses = ServiceAddresses::from_service(service, &cluster_ips, node.family);
         // The proxy ignores headless Services, whatever other addresses they name.
@@ -136,6 +147,8 @@ pub fn build_route_table<O: Borrow<Object>>(
             if let Some(TransportPort { number, protocol }) = on_node {
                 let everywhere = SocketAddr::new(node.family.unspecified(), number);
                 port.load_balancer_addresses.extend(claims.claim_on_node(protocol, everywhere));
+                port.peer_port =
+                    claims.claim_on_all_peers(TransportPort { number, protocol }).then_some(number);
             }
             ports.push(port);
         }
@@ -178,6 +191,21 @@ fn compile_host_port(route: &HostPortRoute, claims: &mut AddressClaims<'_>) -> S
         inside_endpoints: endpoints,
         ..ServicePort::default()
     }
+}
+
+fn compile_peer_host_port(
+    route: &HostPortRoute,
+    peer: IpAddr,
+    claims: &mut AddressClaims<'_>,
+) -> Option<ServicePort> {
+    let address = SocketAddr::new(peer, route.host.port());
+    claims.claim_on_peer(route.protocol, address).then(|| ServicePort {
+        name: format!("hostPort {address}/{}", route.protocol.name()),
+        protocol: route.protocol,
+        peer_addresses: vec![address],
+        inside_endpoints: vec![Endpoint { address: route.pod, local: false }],
+        ..ServicePort::default()
+    })
 }
 
 /// The addresses of the masters: the endpoints of the Service `default/kubernetes`.

@@ -13,6 +13,7 @@ use xebec_network_policy::{
     Connection, ConnectionEnd, NamespaceIdentity, NodeIdentity, PodIdentity, PolicyDirection, PolicyVerdict,
 };
 pub use xebec_service_routes::Protocol;
+use xebec_service_routes::load_balancer::TransportPort;
 use xebec_service_routes::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 
 /// The objects that the user may list.
@@ -138,23 +139,31 @@ impl NetworkFacts {
         path: &mut NetworkPath,
     ) -> Option<Vec<SocketAddr>> {
         let own = self.node_of(client).map(NodeNetwork::from_node).unwrap_or_default();
+        let networks = Vec::from_iter(self.nodes.iter().map(NodeNetwork::from_node));
         let node = ProxyNode {
             name: pod::spec::NODE_NAME.get(client).to_owned(),
             family: IpFamily::of(to.ip()),
-            node_addresses: self
-                .nodes
-                .iter()
-                .flat_map(|node| NodeNetwork::from_node(node).addresses)
-                .collect(),
+            node_addresses: networks.iter().flat_map(|node| &node.addresses).copied().collect(),
             zone: own.zone,
             own_addresses: own.addresses,
             host_ports: own.host_ports,
             ..ProxyNode::default()
         };
+        let node = node.with_peers(&networks);
+        let called = TransportPort { number: to.port(), protocol };
+        let is_free_on_peer =
+            node.peers.get(&to.ip()).is_some_and(|peer| !peer.host_sockets.contains(&called));
         let serves = |port: &ServicePort| {
-            [&port.addresses, &port.external_addresses, &port.load_balancer_addresses]
-                .iter()
-                .any(|all| all.contains(&to))
+            [
+                &port.addresses,
+                &port.external_addresses,
+                &port.load_balancer_addresses,
+                &port.peer_addresses,
+                &port.peer_load_balancer_addresses,
+            ]
+            .iter()
+            .any(|all| all.contains(&to))
+                || port.peer_port == Some(to.port()) && is_free_on_peer
                 || port.node_port == Some(to.port()) && node.node_addresses.contains(&to.ip())
         };
         if let Some(service) =

@@ -114,6 +114,7 @@ fn main() -> ExitCode {
             rolling_update_loses_no_request,
             policies::ingress_rules_hold_on_every_way_to_a_pod,
             policies::a_relayed_client_is_judged_by_its_own_address,
+            policies::a_pod_is_judged_as_itself_at_the_ports_of_another_node,
             policies::long_lists_of_peers_and_ports_match_exactly,
             policies::egress_rules_hold_through_the_proxy,
             policies::the_documented_policy_admits_the_ingress_and_dns,

@@ -43,6 +43,19 @@ spec:
     - {name: tcp, port: 80, targetPort: 5432, nodePort: 31432}
     - {name: udp, port: 80, targetPort: 5432, nodePort: 31432, protocol: UDP}
 ";
+/// A `hostNetwork` pod of n2 listens on 8099.
+const ON_NODES: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: edge, namespace: fenced}
+spec:
+  type: LoadBalancer
+  selector: {app: db}
+  ports:
+    - {name: tcp, port: 5434, targetPort: 5432}
+    - {name: udp, port: 5434, targetPort: 5432, protocol: UDP}
+    - {name: taken, port: 8099, targetPort: 5432}
+";
 const INGRESS: &str = "
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -122,6 +135,27 @@ pub(crate) fn a_relayed_client_is_judged_by_its_own_address(demo: &Demo) {
     demo.apply(&policy("ingress: [{from: [{ipBlock: {cidr: 0.0.0.0/0, except: [10.99.0.1/32]}}]}]"));
     let [near, far] = NODE_ADDRESSES.map(|node| format!("{node}:31432"));
     expect_reached(&["outside", "m1"], &[&near, &far], &["m1"]);
+}
+
+pub(crate) fn a_pod_is_judged_as_itself_at_the_ports_of_another_node(demo: &Demo) {
+    let no_pods = "{ipBlock: {cidr: 0.0.0.0/0, except: [10.42.0.0/16]}}";
+    demo.apply(ON_NODES);
+    for spec in [
+        format!("podSelector: {{matchLabels: {{app: stranger}}}}, egress: [{{to: [{no_pods}]}}]"),
+        format!("ingress: [{{from: [{no_pods}, {{podSelector: {{matchLabels: {{app: friend}}}}}}]}}]"),
+    ] {
+        demo.apply(&policy(&spec));
+        expect_reached(
+            &CLIENTS,
+            &["10.99.0.21:5433", "10.99.0.21:5434", "10.99.0.22:5434"],
+            &["friend1", "friend2"],
+        );
+    }
+    eventually("the host's own server, although a Service declares its port", TIMEOUT, || {
+        ensure!(reaches_by_tcp("stranger1", "10.99.0.22:8099".parse()?));
+        Ok(())
+    });
+    demo.xctl(&["delete", "-n", "fenced", "service", "edge"]).expect("deleted");
 }
 
 pub(crate) fn long_lists_of_peers_and_ports_match_exactly(demo: &Demo) {

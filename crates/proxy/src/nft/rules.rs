@@ -23,6 +23,7 @@
 //!   meta l4proto . th dport @innernodeports fib daddr type local OUTSIDE drop
 //!   meta l4proto . th dport @nodeports fib daddr type local tproxy to LISTENER TAKE
 //!   meta l4proto . th dport @nodeports, not @healthports, ip saddr PODS ip daddr @nodes tproxy to LISTENER TAKE
+//!   a SYN or a datagram from PODS to a port of a peer: tproxy to LISTENER TAKE, or else drop
 //!   a SYN for @external or @nodeports: drop
 //!   meta l4proto udp socket transparent 1 TAKE
 //!   meta l4proto icmp socket transparent 1 TAKE }
@@ -44,6 +45,7 @@
 //! - **After a crash,** `tproxy` finds no socket. The packets are dropped, so that clients repeat them to the next proxy.
 //! - **Addresses of the pool** are served locally for the node itself, which cannot hear its own announcements.
 //! - **A pod that calls another node's node port** is served here. The masquerade would hide it from policies.
+//!   The same goes for the other ports of a peer. There, only a SYN is redirected: other packets may answer that host.
 //! - **Ports of the host.** A socket that is not transparent belongs to the host, and keeps its
 //!   port whatever a Service declares.
 //! - **The tunnel between nodes** accepts packets from nodes only. Any other host could send to pods
@@ -69,7 +71,7 @@ use xebec_netlink::nftables::{Chain, Hook, NftSet};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{FURTHER, HEALTH_PORTS, POOL, TableSettings};
+use super::{FURTHER, HEALTH_PORTS, PEER_ADDRESSES, PEER_PORTS, PEER_SOCKETS, PEERS, POOL, TableSettings};
 
 const PREROUTING: &str = "prerouting";
 const OUTPUT: &str = "output";
@@ -87,16 +89,18 @@ pub(super) const CHAINS: [Chain; 4] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 28] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 37] {
     let family = settings.family();
     let services = settings.services;
     let pods = settings.pods;
     let in_set = |set: NftSet<'_>| Expressions::for_family(family).lookup(set);
-    let to_other_node = || {
-        source(in_set(NODE_PORTS), pods)
+    let to_other_node = |rule: Expressions| {
+        source(rule.lookup(NODE_PORTS), pods)
             .lookup(NftSet { key: &[Destination], ..NODES })
             .lookup_absent(HEALTH_PORTS)
     };
+    let to_one_peer = |rule| source(rule, pods).lookup(PEER_ADDRESSES);
+    let to_any_peer = |rule| source(rule, pods).lookup(PEERS).lookup(PEER_PORTS).lookup_absent(PEER_SOCKETS);
     let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
     [
         (PREROUTING, policy_query(family, TCP).drop()),
@@ -118,8 +122,17 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 2
         (PREROUTING, from_outside(to_local_address(in_set(INSIDE_ONLY_NODE_PORTS)), pods).drop()),
         (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), TCP, settings)),
         (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), UDP, settings)),
-        (PREROUTING, redirect(to_other_node(), TCP, settings)),
-        (PREROUTING, redirect(to_other_node(), UDP, settings)),
+        (PREROUTING, redirect(to_other_node(Expressions::for_family(family)), TCP, settings)),
+        (PREROUTING, redirect(to_other_node(Expressions::for_family(family)), UDP, settings)),
+        (PREROUTING, redirect(to_one_peer(tcp_syn(family)), TCP, settings)),
+        (PREROUTING, redirect(to_one_peer(transport(family, UDP)), UDP, settings)),
+        (PREROUTING, redirect(to_any_peer(tcp_syn(family)), TCP, settings)),
+        (PREROUTING, redirect(to_any_peer(transport(family, UDP)), UDP, settings)),
+        (PREROUTING, to_one_peer(tcp_syn(family)).drop()),
+        (PREROUTING, to_one_peer(transport(family, UDP)).drop()),
+        (PREROUTING, to_any_peer(tcp_syn(family)).drop()),
+        (PREROUTING, to_any_peer(transport(family, UDP)).drop()),
+        (PREROUTING, to_other_node(tcp_syn(family)).drop()),
         (PREROUTING, tcp_syn(family).lookup(EXTERNAL).drop()),
         (PREROUTING, to_local_address(tcp_syn(family).lookup(NODE_PORTS)).drop()),
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, UDP)))),

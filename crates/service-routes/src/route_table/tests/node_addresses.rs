@@ -3,8 +3,8 @@
 use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 
 use super::*;
-use crate::HOST_PORTS;
 use crate::load_balancer::{IN_USE_SINCE, SERVED_BY_NODES};
+use crate::{HOST_PORTS, HOST_SOCKETS, NodeNetwork};
 
 fn ingress(annotations: &Value) -> Object {
     let ports = json!([{"name": "http", "port": 80}, {"name": "https", "port": 443}]);
@@ -72,4 +72,25 @@ fn with_trusted_proxies_outside_clients_stay_on_their_node() {
     };
     assert_eq!(endpoint_counts(json!({})), (1, 1));
     assert_eq!(endpoint_counts(json!({TRUSTED_PROXIES: "10.99.0.0/24"})), (0, 1));
+}
+
+#[test]
+fn the_ports_of_a_peer_have_the_same_owners_as_on_that_node() {
+    let mut web = web("ClusterIP");
+    web.set(&["spec", "externalIPs"], json!(["10.99.0.22"]));
+    let host_ports = "TCP 0.0.0.0:22 10.42.1.2:1, TCP 0.0.0.0:443 10.42.1.2:1, TCP 127.0.0.1:9 10.42.1.2:1";
+    let peer = object(json!({"metadata": {"annotations": {HOST_PORTS: host_ports, HOST_SOCKETS: "22/TCP"}},
+        "status": {"addresses": [{"type": "InternalIP", "address": "10.99.0.22"}]}}));
+    let node = node().with_peers([&NodeNetwork::from_node(&peer)]);
+    let ports =
+        build_route_table(&[web, ingress(&json!({IN_USE_SINCE: "2025-01-01T00:00:00Z"}))], &[], &node);
+    let lines = ports.iter().map(|it| format!("{} {:?} {:?}\n", it.name, it.peer_addresses, it.peer_port));
+    expect![[r"
+        hostPort 10.99.0.22:443/TCP [10.99.0.22:443] None
+        kube-system/ingress:http [] Some(80)
+        kube-system/ingress:https [] Some(443)
+        default/web:a [] None
+        default/web:b [10.99.0.22:81] None
+    "]]
+    .assert_eq(&lines.collect::<String>());
 }
