@@ -95,7 +95,7 @@ impl PolicyEnforcer {
 
     /// Enforces the policies whenever the cluster has any, and tells `has_policies` whether it has. Never returns.
     pub(crate) async fn run(mut self, has_policies: watch::Sender<Option<bool>>) {
-        drop(self.cluster.wait_for(ClusterPolicies::is_known).await);
+        self.wait_for_cluster_policies().await;
         loop {
             self.wait_for_a_policy(&has_policies).await;
             has_policies.send_replace(Some(true));
@@ -114,6 +114,24 @@ impl PolicyEnforcer {
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }
             }
+        }
+    }
+
+    /// If they cannot be listed, the NetworkPolicies are enforced alone, unless that would remove rules that are in force.
+    async fn wait_for_cluster_policies(&mut self) {
+        drop(self.cluster.wait_for(ClusterPolicies::is_known).await);
+        loop {
+            let Some(failure) = self.cluster.borrow().failure() else { return };
+            if !run_blocking(table::has_cluster_rules).await {
+                return;
+            }
+            for pod in self.own_pods.list() {
+                if self.warned.insert(pod.uid().to_owned()) {
+                    let message = format!("the node keeps its earlier rules: {failure}");
+                    self.events.warning(&pod, "", "NetworkPolicyFailed", message);
+                }
+            }
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 

@@ -122,6 +122,7 @@ fn main() -> ExitCode {
             policies::a_new_pod_is_isolated_from_its_first_packet,
             policies::rules_hold_without_agent_proxy_and_masters_and_return_after_a_flush,
             policies::forbidden_connections_end_when_a_flushed_table_is_restored,
+            policies::pods_say_which_policies_their_node_cannot_enforce,
             policies::the_table_goes_with_the_last_policy,
             host_network::cluster_works_with_a_forward_policy_of_drop,
             host_network::cluster_works_with_an_input_policy_of_drop,

@@ -65,6 +65,24 @@ spec:
     - host: db.test
       http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: db, port: {name: tcp}}}}]}
 ";
+/// Lists ask for `v1beta1` if that is served, and nothing converts the stored version to it.
+const CLUSTER_POLICY_KIND: &str = "
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: clusternetworkpolicies.policy.networking.k8s.io
+  annotations: {api-approved.kubernetes.io: unapproved}
+spec:
+  group: policy.networking.k8s.io
+  scope: Cluster
+  names: {kind: ClusterNetworkPolicy, plural: clusternetworkpolicies}
+  conversion:
+    strategy: Webhook
+    webhook: {conversionReviewVersions: [v1], clientConfig: {service: {namespace: fenced, name: absent}}}
+  versions:
+    - {name: v1alpha2, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}
+    - {name: v1beta1, served: false, storage: false, schema: {openAPIV3Schema: {type: object}}}
+";
 const DB_PORTS: &str =
     "{name: sql, containerPort: 5432, hostPort: 5433}, {containerPort: 5432, hostPort: 5433, protocol: UDP}";
 const ONLY_FRIENDS: &str = "podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: friend}}}], \
@@ -279,10 +297,7 @@ pub(crate) fn rules_hold_without_agent_proxy_and_masters_and_return_after_a_flus
     signal_others(Signal::SIGSTOP);
     expect_only_friends();
     signal_others(Signal::SIGCONT);
-    demo.start_node(
-        "n1",
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n1.toml"),
-    );
+    start_n1(demo);
     for _ in 0..2 {
         shell("n1", "nft flush ruleset");
         expect_only_friends();
@@ -328,6 +343,31 @@ pub(crate) fn forbidden_connections_end_when_a_flushed_table_is_restored(demo: &
     allowed_by_proxy.read_exact(&mut [0]).expect("it goes on");
 }
 
+pub(crate) fn pods_say_which_policies_their_node_cannot_enforce(demo: &Demo) {
+    let expect_event = |reason: &str, part: &str| {
+        eventually(reason, TIMEOUT, || {
+            let events = demo.xctl(&["get", "events", "-n", "fenced"])?;
+            ensure!(events.lines().any(|line| line.contains(reason) && line.contains(part)), "{events}");
+            Ok(())
+        })
+    };
+    demo.apply(CLUSTER_POLICY_KIND);
+    demo.apply(
+        "{apiVersion: policy.networking.k8s.io/v1alpha2, kind: ClusterNetworkPolicy, metadata: {name: a}}",
+    );
+    expect_event("NetworkPolicyFailed", "ClusterNetworkPolicy a has a part that nodes cannot match");
+    demo.apply(&CLUSTER_POLICY_KIND.replace("served: false", "served: true"));
+    demo.kill_component("n1");
+    start_n1(demo);
+    demo.apply(&policy(&ONLY_FRIENDS.replace("friend", "stranger")));
+    expect_reached(&CLIENTS, &[SERVICE], &["stranger1", "stranger2"]);
+    demo.apply(&pod("waiting1", "true"));
+    expect_event("NetworkNotReady", "cannot list the ClusterNetworkPolicies");
+    demo.apply(CLUSTER_POLICY_KIND);
+    demo.xctl(&["delete", "crd", "clusternetworkpolicies.policy.networking.k8s.io"]).expect("deleted");
+    demo.xctl(&["delete", "-n", "fenced", "pod", "waiting1"]).expect("deleted");
+}
+
 pub(crate) fn the_table_goes_with_the_last_policy(demo: &Demo) {
     demo.xctl(&["delete", "-n", "fenced", "networkpolicy", "p"]).expect("deleted");
     eventually("no policy table", TIMEOUT, || {
@@ -336,6 +376,13 @@ pub(crate) fn the_table_goes_with_the_last_policy(demo: &Demo) {
         Ok(())
     });
     expect_reached(&CLIENTS, &[SERVICE], &CLIENTS);
+}
+
+fn start_n1(demo: &Demo) {
+    demo.start_node(
+        "n1",
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n1.toml"),
+    );
 }
 
 fn address(demo: &Demo, pod: &str, port: u16) -> String {

@@ -17,8 +17,10 @@ pub(super) enum ClusterPolicies {
     /// No master has answered yet.
     #[default]
     Unknown,
-    /// The cluster lacks their CustomResourceDefinition.
+    /// The cluster lacks their CustomResourceDefinition, or that serves no version.
     NotInstalled,
+    /// The first list fails, for example in a conversion webhook. The text says why.
+    Unlistable(String),
     Listed {
         policies: Vec<Arc<NetworkPolicy>>,
         nodes: Vec<Arc<NodeIdentity>>,
@@ -28,6 +30,12 @@ pub(super) enum ClusterPolicies {
 impl ClusterPolicies {
     pub(super) fn is_known(&self) -> bool {
         !matches!(self, Self::Unknown)
+    }
+
+    /// Why there may be policies that the node does not know.
+    pub(super) fn failure(&self) -> Option<String> {
+        let Self::Unlistable(error) = self else { return None };
+        Some(format!("cannot list the ClusterNetworkPolicies: {error}; correct or delete their definition"))
     }
 
     pub(super) fn policies(&self) -> &[Arc<NetworkPolicy>] {
@@ -82,7 +90,22 @@ async fn follow_policies(client: &Client, known: &watch::Sender<ClusterPolicies>
     );
     let nodes = CacheSelection::all(node::KIND).with_fields(&NodeNetwork::FIELDS);
     let (nodes, _) = Cache::start_with(client.clone(), nodes, |it| NodeIdentity::from_object(&it));
-    tokio::join!(policies.synced(), nodes.synced());
+    let mut list_state = policies.list_state();
+    loop {
+        let state = list_state.borrow_and_update().clone();
+        match state {
+            ListState::Listed => break,
+            ListState::Pending => {}
+            ListState::Failed(error) if error.reason == Reason::NotFound => {
+                known.send_replace(ClusterPolicies::NotInstalled);
+            }
+            ListState::Failed(error) => {
+                known.send_replace(ClusterPolicies::Unlistable(error.to_string()));
+            }
+        }
+        list_state.changed().await.expect("a cache's task runs until the cache is dropped");
+    }
+    nodes.synced().await;
     loop {
         let mut policy_changes = policies.changes();
         let mut node_changes = nodes.changes();

@@ -87,6 +87,7 @@ impl StartGate {
         is_first_start: bool,
     ) -> Result<(), RulesNotReady> {
         let wait = async {
+            self.check_cluster_policies()?;
             while is_first_start && !self.has_all_policies(pod.namespace()).await? {
                 sleep(RETRY_INTERVAL).await;
             }
@@ -97,11 +98,17 @@ impl StartGate {
             let _ = self.requests.send(request).await;
             answered
                 .await
-                .map_err(|_| RulesNotReady("the node has not written them; see its log".to_owned()))?
+                .map_err(|_| RulesNotReady("the node has not written them; see its log".to_owned()))??;
+            // Their first list may have failed meanwhile.
+            self.check_cluster_policies()
         };
         let late =
             || RulesNotReady("no master has sent the node all policies, pods and namespaces".to_owned());
         timeout(WAIT_TIMEOUT, wait).await.map_err(|_| late())?
+    }
+
+    fn check_cluster_policies(&self) -> Result<(), RulesNotReady> {
+        self.cluster.borrow().failure().map_or(Ok(()), |cause| Err(RulesNotReady(cause)))
     }
 
     /// Whether the node has received the policies of this namespace and those of the cluster.

@@ -130,6 +130,16 @@ pub fn install_policy_table(rules: &NodeRules) -> Result<(), NetlinkError> {
     PolicyTable::default().replace(rules)
 }
 
+/// Whether the kernel's tables may have rules of ClusterNetworkPolicies.
+pub(super) fn has_cluster_rules() -> bool {
+    let bare_tiers = PolicyDirection::BOTH.map(|direction| tier_chains(&NodeRules::default(), direction));
+    !IpFamily::BOTH.into_iter().all(|family| {
+        bare_tiers.iter().flatten().all(|bare| {
+            list_rules(policy_table(family), Some(&bare.name)).is_ok_and(|it| it.len() <= bare.rules.len())
+        })
+    })
+}
+
 pub(super) fn remove(family: IpFamily) -> Result<(), NetlinkError> {
     let table = policy_table(family);
     if find_table(table)?.is_some() {

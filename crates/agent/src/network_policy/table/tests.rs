@@ -103,6 +103,7 @@ fn a_firewall_can_save_and_load_the_table_and_its_damage_is_repaired() {
         let rules = Arc::new(compiler.compile());
         table.sync(&rules, false).expect("written");
         let before = listing();
+        assert!(has_cluster_rules());
         for damage in [
             "nft flush ruleset",
             "nft flush table inet xebec-policy",
@@ -157,6 +158,7 @@ fn a_thousand_peers_and_ports_become_a_few_rules() {
             handle()
         });
         assert_eq!(handles[0], handles[1], "the kernel takes the change");
+        assert!(!has_cluster_rules());
         shell("{ echo flush ruleset; nft list ruleset; } | nft -f -");
         let text = Vec::from_iter(shell("nft list ruleset").split_whitespace()).join(" ");
         for part in [
