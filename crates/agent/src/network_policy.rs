@@ -39,7 +39,7 @@ use self::cluster_policies::ClusterPolicies;
 use self::family_tables::{FamilyTables, PolicyChanges, SyncOutcome};
 use self::start_gate::{GateRequests, StartRequest};
 use crate::events::EventRecorder;
-use crate::pod::static_pods::mirrored_uid;
+use crate::pod::static_pods::{is_static_uid, mirrored_uid};
 
 /// The pause after the kernel has refused the rules.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -187,9 +187,10 @@ impl PolicyEnforcer {
             // Requests are taken before changes, so that the pass covers all that was known when a request was made.
             self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
             // A pod whose namespace has not arrived waits for a later pass, because no namespace selector matches it yet.
+            // That of a static pod need not exist.
             let postponed: Vec<_> = self
                 .waiting
-                .extract_if(.., |request| !is_known(&request.namespace))
+                .extract_if(.., |request| !is_known(&request.namespace) && !is_static_uid(&request.pod_uid))
                 .filter(StartRequest::is_awaited)
                 .collect();
             let mut own_changes = self.own_pods.changes();
@@ -256,12 +257,15 @@ impl PolicyEnforcer {
         by_address
     }
 
-    /// The identity of a sandbox's pod: that in the API, or else the last known one, or else one without labels.
+    /// The identity of a sandbox's pod: that in the API or in its request to start, or else the last known one, or else one without labels.
     fn identify(&self, sandbox: &Sandbox) -> Arc<PodIdentity> {
         if let Some(pod) = self.own_pods.get(&sandbox.namespace, &sandbox.name)
             && mirrored_uid(&pod).unwrap_or(pod.uid()) == sandbox.pod_uid
         {
             return PodIdentity::from_object(&pod).into();
+        }
+        if let Some(request) = self.waiting.iter().find(|request| request.pod_uid == sandbox.pod_uid) {
+            return request.identity.clone();
         }
         match self.sandboxes.get(&sandbox.pod_uid) {
             Some(known) => known.identity.clone(),

@@ -1,8 +1,8 @@
 //! NetworkPolicies. The test opens its sockets in the network namespaces of pods.
 
+use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
-use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
@@ -159,7 +159,9 @@ pub(crate) fn a_pod_is_judged_as_itself_at_the_ports_of_another_node(demo: &Demo
     let no_pods = "{ipBlock: {cidr: 0.0.0.0/0, except: [10.42.0.0/16]}}";
     demo.apply(ON_NODES);
     for spec in [
-        format!("podSelector: {{matchLabels: {{app: stranger}}}}, egress: [{{to: [{no_pods}]}}]"),
+        format!(
+            "podSelector: {{matchLabels: {{app: stranger}}}}, policyTypes: [Egress], egress: [{{to: [{no_pods}]}}]"
+        ),
         format!("ingress: [{{from: [{no_pods}, {{podSelector: {{matchLabels: {{app: friend}}}}}}]}}]"),
     ] {
         demo.apply(&policy(&spec));
@@ -362,8 +364,13 @@ pub(crate) fn pods_say_which_policies_their_node_cannot_enforce(demo: &Demo) {
     demo.apply(&policy(&ONLY_FRIENDS.replace("friend", "stranger")));
     expect_reached(&CLIENTS, &[SERVICE], &["stranger1", "stranger2"]);
     demo.apply(&pod("waiting1", "true"));
+    let manifest = demo.dir().join("static/pod.yaml");
+    fs::write(&manifest, pod("static1", "true")).expect("written");
     expect_event("NetworkNotReady", "cannot list the ClusterNetworkPolicies");
+    expect_event("NetworkNotReady", "static1-n1");
     demo.apply(CLUSTER_POLICY_KIND);
+    expect_event("Started", "static1-n1");
+    fs::remove_file(manifest).expect("removed");
     demo.xctl(&["delete", "crd", "clusternetworkpolicies.policy.networking.k8s.io"]).expect("deleted");
     demo.xctl(&["delete", "-n", "fenced", "pod", "waiting1"]).expect("deleted");
 }
@@ -378,11 +385,13 @@ pub(crate) fn the_table_goes_with_the_last_policy(demo: &Demo) {
     expect_reached(&CLIENTS, &[SERVICE], &CLIENTS);
 }
 
+/// Starts the agent of n1 with a folder for static pods.
 fn start_n1(demo: &Demo) {
-    demo.start_node(
-        "n1",
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n1.toml"),
-    );
+    let [config, folder] = ["static.toml", "static"].map(|name| demo.dir().join(name));
+    let text = include_str!("../../../cluster-configs/three-masters/n1.toml");
+    fs::create_dir_all(&folder).expect("created");
+    fs::write(&config, format!("static_pods_dir = {folder:?}\n{text}")).expect("written");
+    demo.start_node("n1", &config);
 }
 
 fn address(demo: &Demo, pod: &str, port: u16) -> String {

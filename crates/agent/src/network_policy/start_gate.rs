@@ -2,6 +2,8 @@
 //!
 //! Pods and policies arrive by two watches, so a pod can overtake a policy that was created before it. A pod's first
 //! start therefore asks a master which policies the node must have.
+//!
+//! A static pod must start without a master too. It then gets the rules that the node knows.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +15,16 @@ use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client, ListParams, Reason};
 use xebec_model::object::metadata;
 use xebec_model::{ResourceName, network_policy};
-use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy};
+use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy, PodIdentity};
 
 use super::cluster_policies::{ClusterPolicies, watch_cluster_policies};
+use super::{run_blocking, table};
+use crate::pod::static_pods::is_static_uid;
 
 /// How long a start waits for the rules. It then fails and is retried, so that the pod's status shows the cause.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a static pod waits for a master.
+const STATIC_POD_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_QUEUED_REQUESTS: usize = 256;
 
@@ -31,6 +37,8 @@ pub(crate) struct RulesNotReady(String);
 pub(super) struct StartRequest {
     pub(super) namespace: String,
     pub(super) pod_uid: String,
+    /// A static pod may have no mirror yet, from which the enforcer could read its labels.
+    pub(super) identity: Arc<PodIdentity>,
     answer: oneshot::Sender<Result<(), RulesNotReady>>,
 }
 
@@ -88,12 +96,22 @@ impl StartGate {
     ) -> Result<(), RulesNotReady> {
         let wait = async {
             self.check_cluster_policies()?;
-            while is_first_start && !self.has_all_policies(pod.namespace()).await? {
-                sleep(RETRY_INTERVAL).await;
+            if is_static_uid(pod.uid()) {
+                let listed = timeout(STATIC_POD_TIMEOUT, self.wait_for_policies(pod.namespace())).await;
+                let knows_policies = matches!(listed, Ok(Ok(()))) || self.policies.is_synced();
+                if !knows_policies && !run_blocking(table::exists).await {
+                    return Ok(());
+                }
+            } else if is_first_start {
+                self.wait_for_policies(pod.namespace()).await?;
             }
             let (answer, answered) = oneshot::channel();
-            let request =
-                StartRequest { namespace: pod.namespace().to_owned(), pod_uid: pod.uid().to_owned(), answer };
+            let request = StartRequest {
+                namespace: pod.namespace().to_owned(),
+                pod_uid: pod.uid().to_owned(),
+                identity: PodIdentity::from_object(pod).into(),
+                answer,
+            };
             // If the enforcer has stopped, the request is dropped, and waiting for its answer fails.
             let _ = self.requests.send(request).await;
             answered
@@ -109,6 +127,13 @@ impl StartGate {
 
     fn check_cluster_policies(&self) -> Result<(), RulesNotReady> {
         self.cluster.borrow().failure().map_or(Ok(()), |cause| Err(RulesNotReady(cause)))
+    }
+
+    async fn wait_for_policies(&self, namespace: &str) -> Result<(), RulesNotReady> {
+        while !self.has_all_policies(namespace).await? {
+            sleep(RETRY_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Whether the node has received the policies of this namespace and those of the cluster.

@@ -130,6 +130,11 @@ pub fn install_policy_table(rules: &NodeRules) -> Result<(), NetlinkError> {
     PolicyTable::default().replace(rules)
 }
 
+/// Whether the kernel has a table of any family.
+pub(super) fn exists() -> bool {
+    IpFamily::BOTH.into_iter().any(|family| matches!(find_table(policy_table(family)), Ok(Some(_))))
+}
+
 /// Whether the kernel's tables may have rules of ClusterNetworkPolicies.
 pub(super) fn has_cluster_rules() -> bool {
     let bare_tiers = PolicyDirection::BOTH.map(|direction| tier_chains(&NodeRules::default(), direction));

@@ -330,9 +330,7 @@ impl PodWorker {
         attempt: u32,
     ) -> Result<Poll<()>, StartError> {
         let sandbox = self.node.runtime.sandbox(&self.uid);
-        // A static pod starts without a master.
-        let is_new =
-            |it: &Sandbox| it.containers.is_empty() && !it.ips.is_empty() && !is_static_uid(&it.pod_uid);
+        let is_new = |it: &Sandbox| it.containers.is_empty() && !it.ips.is_empty();
         let gate = if sandbox.as_ref().is_some_and(is_new) { self.node.policy_gate.as_ref() } else { None };
         let rules =
             OptionFuture::from(gate.map(|gate| Box::pin(gate.wait_for_rules(&bound.object, attempt == 0))));
