@@ -16,7 +16,9 @@ pub(crate) fn follower_sends_its_clients_away_and_refuses_nobody(masters: &Maste
         let host = format!("{:?}", address.trim_end_matches(":6443"));
         masters.eventually("the endpoints of the Service kubernetes", || {
             let slice = reader.get(endpoint_slice::KIND, "default", "kubernetes")?;
-            ensure!(slice["endpoints"].to_string().contains(&host) == has_follower, "{slice}");
+            let listed =
+                slice["endpoints"].as_array().into_iter().flatten().find(|it| it.to_string().contains(&host));
+            ensure!(listed.is_some_and(|it| it["conditions"]["ready"] == has_follower), "{slice}");
             let subsets = &reader.get(endpoints::KIND, "default", "kubernetes")?["subsets"];
             let list = if has_follower { &subsets[0]["addresses"] } else { &subsets[1]["notReadyAddresses"] };
             ensure!(list.to_string().contains(&host), "{subsets}");

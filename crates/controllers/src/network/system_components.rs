@@ -76,7 +76,7 @@ impl Controller for SystemComponents {
         }
         let unavailable = view.unavailable_masters();
         let available = Vec::from_iter(masters.iter().filter(|it| !unavailable.contains(it)).cloned());
-        ensure_kubernetes_slices(view, &available, &mut plan);
+        ensure_kubernetes_slices(view, &masters, &unavailable, &mut plan);
         ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&available, &unavailable), &mut plan);
         ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
@@ -108,15 +108,19 @@ fn belongs_to_kubernetes_service(object: &Object) -> bool {
 }
 
 /// Writes one slice for each port that masters listen on.
-fn ensure_kubernetes_slices(view: &dyn ClusterView, masters: &[String], plan: &mut Plan) {
+fn ensure_kubernetes_slices(
+    view: &dyn ClusterView,
+    masters: &[String],
+    unavailable: &[String],
+    plan: &mut Plan,
+) {
     let mut stale: BTreeMap<String, Object> = view
         .slices_for_service("default", manifests::KUBERNETES)
         .into_iter()
         .map(|slice| (slice.name().to_owned(), slice))
         .collect();
-    for slice in
-        manifests::kubernetes_slices(masters, IpFamily::of(view.settings().service_cidr.primary().addr()))
-    {
+    let family = IpFamily::of(view.settings().service_cidr.primary().addr());
+    for slice in manifests::kubernetes_slices(masters, unavailable, family) {
         stale.remove(slice.name());
         ensure(view, ENDPOINT_SLICES, slice, plan);
     }

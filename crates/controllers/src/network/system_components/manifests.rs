@@ -42,11 +42,13 @@ pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String])
 }
 
 /// One slice per port. The first one has the name of the Service.
-pub(super) fn kubernetes_slices(masters: &[String], family: IpFamily) -> Vec<Object> {
-    let ports = group_by_port(
-        masters,
-        |host| json!({"addresses": [host], "conditions": {"ready": true, "serving": true, "terminating": false}}),
-    );
+///
+/// An unavailable master stays listed as not ready, because the proxies keep other Services off the listed ports.
+pub(super) fn kubernetes_slices(masters: &[String], unavailable: &[String], family: IpFamily) -> Vec<Object> {
+    let ports = group_by_port(masters, |master, host| {
+        let is_ready = !unavailable.iter().any(|it| it == master);
+        json!({"addresses": [host], "conditions": {"ready": is_ready, "serving": is_ready, "terminating": false}})
+    });
     let first = ports.keys().next().copied();
     let name =
         |port| if Some(port) == first { KUBERNETES.to_owned() } else { format!("{KUBERNETES}-{port}") };
@@ -67,7 +69,7 @@ pub(super) fn kubernetes_slices(masters: &[String], family: IpFamily) -> Vec<Obj
 
 /// The masters for clients that read no slices, such as Prometheus, which must go on scraping unavailable ones.
 pub(super) fn kubernetes_endpoints(available: &[String], unavailable: &[String]) -> Object {
-    let by_port = |masters: &[String]| group_by_port(masters, |host| json!({"ip": host})).into_iter();
+    let by_port = |masters: &[String]| group_by_port(masters, |_, host| json!({"ip": host})).into_iter();
     let ports = |port: u16| json!([{"name": "https", "port": port, "protocol": "TCP"}]);
     let ready = by_port(available).map(|(port, hosts)| json!({"addresses": hosts, "ports": ports(port)}));
     let not_ready =
@@ -88,10 +90,11 @@ pub(super) fn service_cidr(settings: &ClusterSettings) -> Object {
     }))
 }
 
-fn group_by_port(masters: &[String], describe: fn(&str) -> Value) -> BTreeMap<u16, Vec<Value>> {
+fn group_by_port(masters: &[String], describe: impl Fn(&str, &str) -> Value) -> BTreeMap<u16, Vec<Value>> {
     let mut ports: BTreeMap<u16, Vec<Value>> = BTreeMap::new();
-    for (host, port) in masters.iter().filter_map(|master| split_host_port(master)) {
-        ports.entry(port).or_default().push(describe(host));
+    for master in masters {
+        let Some((host, port)) = split_host_port(master) else { continue };
+        ports.entry(port).or_default().push(describe(master, host));
     }
     ports
 }
