@@ -4,6 +4,7 @@
 mod folder_scheme;
 mod idioms;
 mod json_keys;
+mod json_reading;
 mod layering;
 mod licenses;
 mod links;
@@ -25,6 +26,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("file headers and folder scheme", folder_scheme::check),
     ("string paths", string_paths::check),
     ("JSON keys", json_keys::check),
+    ("JSON reading", json_reading::check),
     ("idioms", idioms::check),
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),

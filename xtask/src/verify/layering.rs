@@ -74,6 +74,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "raft",
             "rpc",
             "scheduler",
+            "schema",
             "shares",
             "state",
         ],
