@@ -81,7 +81,7 @@ impl Authentication<'_> {
         match (credentials.authorization, credentials.certificate) {
             (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
-                let read = || certificate(der).map(|user| (user, CertificateExpiry::from_der(der)));
+                let read = || read_certificate(der);
                 let (user, expiry) = match credentials.certificate_user {
                     Some(CertificateUser(known)) => known.get_or_init(read).clone()?,
                     None => read()?,
@@ -168,6 +168,10 @@ pub fn unauthorized(message: impl Display) -> ApiError {
 /// # Errors
 /// `Unauthorized` if the certificate cannot be parsed or has no common name.
 pub fn certificate(der: &[u8]) -> Result<User, ApiError> {
+    read_certificate(der).map(|(user, _)| user)
+}
+
+fn read_certificate(der: &[u8]) -> Result<(User, CertificateExpiry), ApiError> {
     let (_, certificate) = X509Certificate::from_der(der)
         .map_err(|error| unauthorized(format!("the client certificate cannot be read: {error}")))?;
     let subject = certificate.subject();
@@ -181,7 +185,7 @@ pub fn certificate(der: &[u8]) -> Result<User, ApiError> {
     if user.node().is_some() {
         user.extra = node_key::extra(certificate.public_key().raw);
     }
-    Ok(user)
+    Ok((user, CertificateExpiry::from_certificate(&certificate)))
 }
 
 /// The user name of a ServiceAccount.

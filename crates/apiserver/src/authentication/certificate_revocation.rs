@@ -59,8 +59,12 @@ pub(super) struct CertificateExpiry(i64);
 impl CertificateExpiry {
     /// A certificate that cannot be read counts as expired.
     pub(super) fn from_der(der: &[u8]) -> Self {
-        let parsed = X509Certificate::from_der(der);
-        Self(parsed.map_or(i64::MIN, |(_, certificate)| certificate.validity().not_after.timestamp()))
+        X509Certificate::from_der(der)
+            .map_or(Self(i64::MIN), |(_, certificate)| Self::from_certificate(&certificate))
+    }
+
+    pub(super) fn from_certificate(certificate: &X509Certificate<'_>) -> Self {
+        Self(certificate.validity().not_after.timestamp())
     }
 
     pub(super) fn check(self, now: Timestamp) -> Result<(), ApiError> {
