@@ -4,7 +4,6 @@
 pub(crate) mod client_certificates;
 mod external_check;
 pub(crate) mod limits;
-mod namespace_cache;
 mod password_hashes;
 pub(crate) mod passwords;
 

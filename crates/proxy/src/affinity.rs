@@ -1,24 +1,29 @@
 //! Client affinity for Services with `sessionAffinity: ClientIP`.
 //!
 //! A client that returns within the Service's timeout gets the same endpoint, and its timeout
-//! starts again. The table is bounded: when it is full, it evicts the client that connected least
-//! recently.
+//! starts again. The table is bounded: when it is full, the namespace with the most clients loses the one
+//! that connected least recently.
 
 use std::net::{IpAddr, SocketAddr};
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lru::LruCache;
+use xebec_shares::TenantCache;
 
 /// The maximum number of clients in the table. An entry takes about 100 bytes.
-const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(1 << 16).expect("the limit is not zero");
+const MAX_CLIENTS: usize = 1 << 16;
 
 /// A client's address and the name of the Service port.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct AffinityKey {
     pub(crate) client: IpAddr,
     pub(crate) service_port: Arc<str>,
+}
+
+impl AffinityKey {
+    fn namespace(&self) -> &str {
+        self.service_port.split_once('/').map_or("", |(namespace, _)| namespace)
+    }
 }
 
 /// A client with the endpoint that it used last, and when.
@@ -30,7 +35,7 @@ pub(crate) struct AffinityEntry {
 
 /// The endpoint of each client, with LRU eviction.
 pub(crate) struct AffinityTable {
-    assignments: LruCache<AffinityKey, Assignment>,
+    assignments: TenantCache<AffinityKey, Assignment>,
 }
 
 struct Assignment {
@@ -40,9 +45,7 @@ struct Assignment {
 
 impl Default for AffinityTable {
     fn default() -> Self {
-        let mut assignments = LruCache::unbounded();
-        assignments.resize(MAX_CLIENTS);
-        Self { assignments }
+        Self { assignments: TenantCache::new(MAX_CLIENTS) }
     }
 }
 
@@ -54,14 +57,14 @@ impl AffinityTable {
         timeout: Duration,
         now_ms: u64,
     ) -> Option<SocketAddr> {
-        let assignment = self.assignments.get(client)?;
+        let assignment = self.assignments.get_mut(client.namespace(), client)?;
         let elapsed = u128::from(now_ms.saturating_sub(assignment.at_ms));
         (elapsed < timeout.as_millis()).then_some(assignment.endpoint)
     }
 
-    /// Each client with its endpoint and its time, the least recent first.
+    /// Each client with its endpoint and its time, the least recent of each namespace first.
     pub(crate) fn entries(&self) -> impl Iterator<Item = AffinityEntry> {
-        self.assignments.iter().rev().map(|(key, it)| AffinityEntry {
+        self.assignments.iter().map(|(key, it)| AffinityEntry {
             key: key.clone(),
             endpoint: it.endpoint,
             at_ms: it.at_ms,
@@ -70,7 +73,7 @@ impl AffinityTable {
 
     /// Records that the client uses this endpoint now.
     pub(crate) fn assign(&mut self, client: AffinityKey, endpoint: SocketAddr, now_ms: u64) {
-        self.assignments.put(client, Assignment { endpoint, at_ms: now_ms });
+        self.assignments.insert(client.namespace(), client.clone(), Assignment { endpoint, at_ms: now_ms });
     }
 }
 
@@ -105,10 +108,13 @@ mod tests {
     fn the_table_is_bounded_and_evicts_the_oldest() {
         let endpoint = "10.42.0.2:80".parse().expect("an address");
         let mut affinities = AffinityTable::default();
-        let clients = u32::try_from(MAX_CLIENTS.get()).expect("the value fits");
-        (0..=clients).for_each(|number| affinities.assign(client(number), endpoint, 0));
-        assert_eq!(affinities.assignments.len(), MAX_CLIENTS.get());
+        let clients = u32::try_from(MAX_CLIENTS).expect("the value fits");
+        let modest = AffinityKey { service_port: "modest/web:".into(), ..client(0) };
+        affinities.assign(modest.clone(), endpoint, 0);
+        (0..clients).for_each(|number| affinities.assign(client(number), endpoint, 0));
+        assert_eq!(affinities.entries().count(), MAX_CLIENTS);
         let hour = Duration::from_secs(3600);
+        assert_eq!(affinities.endpoint_for(&modest, hour, 0), Some(endpoint));
         assert_eq!(affinities.endpoint_for(&client(0), hour, 0), None);
         assert_eq!(affinities.endpoint_for(&client(1), hour, 0), Some(endpoint));
     }

@@ -8,6 +8,7 @@
 //! A tenant that holds nothing may take any amount that is free, so that an item larger than a share can pass.
 
 mod ledger;
+mod tenant_cache;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use self::ledger::{ShareLedger, Tenant};
+pub use self::tenant_cache::TenantCache;
 
 /// How much a tenant may hold of what the other tenants leave.
 #[derive(Clone, Copy, Debug)]

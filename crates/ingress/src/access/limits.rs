@@ -10,8 +10,7 @@ use http::StatusCode;
 use tokio::time::Instant;
 use xebec_ingress_routes::access::{ClientLimits, RequestRate};
 use xebec_ingress_routes::{ErrorReason, IngressBackend};
-
-use super::namespace_cache::NamespaceCache;
+use xebec_shares::TenantCache;
 
 /// Beyond these, a client that was quiet for long starts afresh.
 const MAX_RATES: usize = 65_536;
@@ -30,7 +29,7 @@ type RunningCounts = Arc<Mutex<HashMap<ClientKey, u32>>>;
 pub(crate) struct ClientCounters {
     hasher: RandomState,
     /// Until when a client has used up its time.
-    used_until: Mutex<NamespaceCache<(ClientKey, RequestRate), Instant>>,
+    used_until: Mutex<TenantCache<(ClientKey, RequestRate), Instant>>,
     running: RunningCounts,
 }
 
@@ -44,7 +43,7 @@ impl ClientCounters {
     pub(crate) fn new() -> Self {
         Self {
             hasher: RandomState::new(),
-            used_until: Mutex::new(NamespaceCache::new(MAX_RATES)),
+            used_until: Mutex::new(TenantCache::new(MAX_RATES)),
             running: Arc::default(),
         }
     }

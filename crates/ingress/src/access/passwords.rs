@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use super::password_hashes::matches;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::{HeaderMap, StatusCode, header};
 use ring::hmac;
@@ -14,10 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_ingress_routes::ErrorReason;
-use xebec_shares::{SharedLimit, TenantShare};
-
-use super::namespace_cache::NamespaceCache;
-use super::password_hashes::matches;
+use xebec_shares::{SharedLimit, TenantCache, TenantShare};
 
 const MAX_REMEMBERED: usize = 4096;
 const MAX_WAITING: usize = 1024;
@@ -29,7 +27,7 @@ const BUSY: ErrorReason =
 pub(crate) struct PasswordVerifier {
     key: hmac::Key,
     /// The signatures of hashes with their passwords.
-    remembered: Mutex<NamespaceCache<Vec<u8>, ()>>,
+    remembered: Mutex<TenantCache<Vec<u8>, ()>>,
     waiting: SharedLimit,
     turn: Arc<Semaphore>,
     /// Each namespace queues in its own lane first, so that a guesser's queue is not in front of everybody.
@@ -41,7 +39,7 @@ impl PasswordVerifier {
         let key = hmac::Key::new(hmac::HMAC_SHA256, &rand::random::<[u8; 32]>());
         Self {
             key,
-            remembered: Mutex::new(NamespaceCache::new(MAX_REMEMBERED)),
+            remembered: Mutex::new(TenantCache::new(MAX_REMEMBERED)),
             waiting: SharedLimit::new("waiting password checks", MAX_WAITING, TenantShare::Half),
             turn: Arc::new(Semaphore::new(1)),
             lanes: Mutex::default(),
@@ -83,7 +81,7 @@ impl PasswordVerifier {
         Arc::clone(lanes.entry(namespace.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(1))))
     }
 
-    fn remembered(&self) -> MutexGuard<'_, NamespaceCache<Vec<u8>, ()>> {
+    fn remembered(&self) -> MutexGuard<'_, TenantCache<Vec<u8>, ()>> {
         self.remembered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
