@@ -12,7 +12,7 @@ use crate::error::AgentError;
 /// The file with one master's address per line. It lies beside the CA of their cluster.
 const MASTERS_FILE: &str = "masters";
 /// The file with the [epoch](xebec_rpc::epoch) of the newest cluster that the node has seen, if that was restored.
-const EPOCH_FILE: &str = "epoch";
+pub(super) const EPOCH_FILE: &str = "epoch";
 
 /// Returns a client with the credentials in `pki`.
 pub(crate) fn connect(config: &AgentConfig, pki: &NodePki) -> Result<Client, AgentError> {

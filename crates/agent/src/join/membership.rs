@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use xebec_client::{Client, ClientSettings, Reason};
 
-use super::masters::{known_masters, parse_master_addresses};
+use super::masters::{EPOCH_FILE, known_masters, parse_master_addresses};
 use super::needs_token;
 use super::pki::{NodePki, certificate_error};
 use crate::config::AgentConfig;
@@ -44,6 +44,7 @@ pub fn check_membership(config: &AgentConfig) -> BoxFuture<'_, Result<NodeMember
         for master in parse_master_addresses(&known_masters(config, &pki))? {
             let settings = ClientSettings { deadline: ANSWER_TIMEOUT, ..ClientSettings::default() };
             let client = Client::new(vec![master], &credentials).map_err(certificate_error)?;
+            let client = client.with_epoch_file(pki.path(EPOCH_FILE));
             answers.push(async move { client.with_settings(settings).discover().await });
         }
         let mut membership = NodeMembership::Unknown;
