@@ -37,7 +37,7 @@ pub(crate) struct PodFacts<'a> {
     pub(crate) drain_order: Option<DrainOrder>,
     /// The pod needs no [lease](crate::fencing), or the node has one for it.
     pub(crate) has_permit: bool,
-    /// The pod is a deleted proxy, whose successor has room on the node and has not arrived.
+    /// The pod is a deleted proxy, whose successor has room on the node and does not run yet.
     pub(crate) expects_successor: bool,
 }
 

@@ -7,6 +7,7 @@ use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_runtime::Sandbox;
 
 use super::PodWorker;
+use crate::pod::container_run::has_running_containers;
 use crate::pod::machine::plan::SideEffect;
 use crate::pod::machine::review::PodFacts;
 use crate::pod::machine::succession::is_deleted_proxy;
@@ -54,11 +55,17 @@ impl PodWorker {
         }
     }
 
-    /// On a full node, the successor waits for the room of the deleted proxy.
     fn expects_successor(&self, pod: &Object) -> bool {
-        is_deleted_proxy(pod)
-            && !self.node.pods.list().iter().any(|other| is_proxy_pod(other) && is_active(other))
-            && self.node.allocator.has_room_for_copy(pod)
+        if !is_deleted_proxy(pod) {
+            return false;
+        }
+        match self.node.pods.list().iter().find(|other| is_proxy_pod(other) && is_active(other)) {
+            Some(successor) => {
+                !self.node.runtime.sandbox(successor.uid()).as_ref().is_some_and(has_running_containers)
+            }
+            // On a full node, the successor waits for the room of the deleted proxy.
+            None => self.node.allocator.has_room_for_copy(pod),
+        }
     }
 
     pub(super) fn handle_message(&mut self, bound: Option<&BoundPod>, worker_message: &WorkerMessage) {
