@@ -8,6 +8,8 @@ use crate::requests::{ClusterService, ServiceRequest};
 
 /// For how many rounds in a row a Service may fail although it has a reachable pod.
 const MAX_OUTAGE_ROUNDS: usize = 15;
+/// Within how many rounds a system pod that has ended needs a successor.
+const SUCCESSION_ROUNDS: usize = 6;
 /// For how many rounds a node may go on removing pods after it has returned.
 const AFTERMATH_ROUNDS: usize = 30;
 
@@ -28,6 +30,7 @@ pub(crate) fn judge_rows(witness: &str) -> Option<String> {
 
 pub(crate) fn judge_observations(rounds: &[Observation]) -> Vec<String> {
     let mut violations = find_lost_pods(rounds);
+    violations.extend(find_lost_system_pod(rounds));
     violations.extend(rounds.iter().find_map(find_twins));
     violations.extend(
         rounds.iter().find_map(|round| Some(format!("{} {}", round.time, round.intrusions.first()?))),
@@ -69,6 +72,20 @@ fn find_lost_pods(rounds: &[Observation]) -> Vec<String> {
         }
     }
     violations
+}
+
+/// A system pod may end, but its node then gets another one.
+fn find_lost_system_pod(rounds: &[Observation]) -> Option<String> {
+    rounds.windows(1 + SUCCESSION_ROUNDS).enumerate().find_map(|(index, window)| {
+        let recent = &rounds[index.saturating_sub(AFTERMATH_ROUNDS)..index + window.len()];
+        let lost = window[0].containers.iter().find(|container| {
+            let mut later = window[1..].iter().flat_map(|round| &round.containers);
+            !container.workload.belongs_to_shop()
+                && !later.any(|next| next.workload == container.workload && next.node == container.node)
+                && !recent.iter().any(|round| round.endangers(container))
+        })?;
+        Some(format!("{} {} loses its {:?} pod, and gets no other", window[1].time, lost.node, lost.workload))
+    })
 }
 
 /// A Service with a reachable ready pod answers.
