@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::Signal;
 
 use crate::cluster::{FaultCluster, repeat, try_run};
@@ -140,11 +140,17 @@ fn restart_agents(cluster: &FaultCluster) {
     NODES.into_iter().for_each(|node| cluster.host(node).stop(Signal::SIGTERM));
 }
 
-/// A request to a node needs its session. Its condition `Ready` may be from before the recovery.
+/// A request for a log needs the node's session. Its condition `Ready` may be from before the recovery.
 fn wait_until_nodes_follow(cluster: &FaultCluster) -> Result<()> {
-    NODES.into_iter().try_for_each(|node| {
-        cluster.operate(&format!("get --raw /api/v1/nodes/{node}/proxy/stats/summary")).map(drop)
-    })
+    for node in NODES {
+        repeat(&format!("a session of {node}"), || {
+            let dns = RunningContainer::list()
+                .into_iter()
+                .find(|it| it.workload == Workload::Dns && it.node == node);
+            cluster.try_operate(&format!("logs -n kube-system {}", dns.context("it runs no DNS")?.pod_name))
+        })?;
+    }
+    Ok(())
 }
 
 /// The database's claim, deleted after its user has saved the rows.
