@@ -9,7 +9,7 @@ use crate::host::{HostName, NODES};
 
 /// The workloads whose pods run until somebody ends them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Workload {
+pub(crate) enum ObservedWorkload {
     Web,
     Database,
     Stranger,
@@ -18,7 +18,7 @@ pub(crate) enum Workload {
     Ingress,
 }
 
-impl Workload {
+impl ObservedWorkload {
     pub(crate) fn belongs_to_shop(self) -> bool {
         matches!(self, Self::Web | Self::Database | Self::Stranger)
     }
@@ -26,7 +26,7 @@ impl Workload {
 
 #[derive(Clone, Debug)]
 pub(crate) struct RunningContainer {
-    pub(crate) workload: Workload,
+    pub(crate) workload: ObservedWorkload,
     pub(crate) pod_name: String,
     pub(crate) node: HostName,
     pub(crate) pid: Pid,
@@ -53,12 +53,12 @@ impl RunningContainer {
         let variable = |name: &str| environment.split('\0').find_map(|entry| entry.strip_prefix(name));
         let pod_name = variable("HOSTNAME=")?.to_owned();
         let workload = match read("cmdline")?.split('\0').collect::<Vec<_>>()[..] {
-            ["/xebec", "proxy", ..] => Workload::Proxy,
-            ["/xebec", "dns", ..] => Workload::Dns,
-            ["/xebec", "ingress", ..] => Workload::Ingress,
-            _ if pod_name.starts_with("web-") => Workload::Web,
-            _ if pod_name.starts_with("db-") => Workload::Database,
-            _ if pod_name.starts_with("stranger-") => Workload::Stranger,
+            ["/xebec", "proxy", ..] => ObservedWorkload::Proxy,
+            ["/xebec", "dns", ..] => ObservedWorkload::Dns,
+            ["/xebec", "ingress", ..] => ObservedWorkload::Ingress,
+            _ if pod_name.starts_with("web-") => ObservedWorkload::Web,
+            _ if pod_name.starts_with("db-") => ObservedWorkload::Database,
+            _ if pod_name.starts_with("stranger-") => ObservedWorkload::Stranger,
             _ => return None,
         };
         let cgroups = read("cgroup")?;

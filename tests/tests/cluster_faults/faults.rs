@@ -9,9 +9,9 @@ use nix::unistd::Pid;
 use xebec_tests::child_process::run_command_line;
 
 use crate::cluster::{FaultCluster, repeat, run_demo_functions};
-use crate::containers::{RunningContainer, Workload};
+use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::host::HostName;
-use crate::impairment::Impairment;
+use crate::impairment::DeclaredImpairment;
 use crate::overlap::EventRun;
 use crate::schedule::{HostRole, OneWayLink, VictimProcess};
 
@@ -25,7 +25,7 @@ pub(crate) fn cut_links(run: &EventRun, links: &[OneWayLink]) -> Result<()> {
     for link in links {
         let from = run.host_of(link.from);
         let to = run.host_of(link.to);
-        cuts.push(run.declare(Impairment::CutLink { from, to }));
+        cuts.push(run.declare(DeclaredImpairment::CutLink { from, to }));
         run_command_line(&format!("nft add rule {table} links iifname xebv-{from} oifname xebv-{to} drop"));
     }
     run.hold();
@@ -37,8 +37,8 @@ pub(crate) fn cut_links(run: &EventRun, links: &[OneWayLink]) -> Result<()> {
 pub(crate) fn kill(run: &EventRun, victim: VictimProcess) -> Result<()> {
     let found = FoundProcess::find(run, victim)?;
     let _killed = run.declare(match found.workload {
-        Some(workload) => Impairment::KilledPod { workload, node: found.host },
-        None => Impairment::Stopped(found.host),
+        Some(workload) => DeclaredImpairment::KilledPod { workload, node: found.host },
+        None => DeclaredImpairment::Stopped(found.host),
     });
     found.signal(Signal::SIGKILL);
     run.hold();
@@ -48,8 +48,8 @@ pub(crate) fn kill(run: &EventRun, victim: VictimProcess) -> Result<()> {
 pub(crate) fn freeze(run: &EventRun, victim: VictimProcess) -> Result<()> {
     let found = FoundProcess::find(run, victim)?;
     let _frozen = run.declare(match found.workload {
-        Some(workload) => Impairment::FrozenPod { workload, node: found.host },
-        None => Impairment::Frozen(found.host),
+        Some(workload) => DeclaredImpairment::FrozenPod { workload, node: found.host },
+        None => DeclaredImpairment::Frozen(found.host),
     });
     found.signal(Signal::SIGSTOP);
     run.hold();
@@ -59,7 +59,7 @@ pub(crate) fn freeze(run: &EventRun, victim: VictimProcess) -> Result<()> {
 
 /// The host loses its processes, its cgroups, and its network with all rules.
 pub(crate) fn cut_power(run: &EventRun, host: HostName) -> Result<()> {
-    let _off = run.declare(Impairment::PoweredOff(host));
+    let _off = run.declare(DeclaredImpairment::PoweredOff(host));
     run_demo_functions(&format!("remove_host {host}"));
     run.hold();
     run_demo_functions(&format!("make_host {host}"));
@@ -68,7 +68,7 @@ pub(crate) fn cut_power(run: &EventRun, host: HostName) -> Result<()> {
 
 pub(crate) fn fill_disks(run: &EventRun, roles: &[HostRole]) -> Result<()> {
     let hosts: Vec<HostName> = roles.iter().map(|role| run.host_of(*role)).collect();
-    let _full: Vec<_> = hosts.iter().map(|host| run.declare(Impairment::FullDisk(*host))).collect();
+    let _full: Vec<_> = hosts.iter().map(|host| run.declare(DeclaredImpairment::FullDisk(*host))).collect();
     hosts.iter().for_each(|host| run.cluster.host(*host).disk.fill(0));
     run.hold();
     hosts.iter().for_each(|host| run.cluster.host(*host).disk.free());
@@ -115,7 +115,7 @@ struct FoundProcess {
     pid: Pid,
     host: HostName,
     /// `None` for a master or an agent.
-    workload: Option<Workload>,
+    workload: Option<ObservedWorkload>,
 }
 
 impl FoundProcess {

@@ -6,19 +6,19 @@ use xebec_tests::api_reader::{ApiReader, CLUSTER_WIDE};
 use xebec_tests::objects::{is_ready, items};
 
 use crate::cluster::{FaultCluster, repeat};
-use crate::containers::{RunningContainer, Workload};
+use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::host::{MASTERS, NODES};
-use crate::impairment::Impairment;
+use crate::impairment::DeclaredImpairment;
 use crate::requests::{self, ServiceRequest};
 
-const REPLICAS: [(Workload, usize); 6] = [
-    (Workload::Web, 3),
-    (Workload::Database, 1),
-    (Workload::Stranger, 3),
-    (Workload::Proxy, 3),
+const REPLICAS: [(ObservedWorkload, usize); 6] = [
+    (ObservedWorkload::Web, 3),
+    (ObservedWorkload::Database, 1),
+    (ObservedWorkload::Stranger, 3),
+    (ObservedWorkload::Proxy, 3),
     // These two have a Deployment of two pods, and a DaemonSet.
-    (Workload::Dns, 5),
-    (Workload::Ingress, 5),
+    (ObservedWorkload::Dns, 5),
+    (ObservedWorkload::Ingress, 5),
 ];
 
 /// Waits until the cluster is healthy, and shows that it also follows changes again.
@@ -26,7 +26,7 @@ pub(crate) fn wait_until_healed(cluster: &FaultCluster) -> Result<()> {
     let reports = cluster.read_witness("reports");
     wait_until_healthy(cluster)?;
     // The new database counts its rows. It has a new address, which every proxy and policy must learn.
-    let _deleted = cluster.impairments.declare(Impairment::Deleted(Workload::Database));
+    let _deleted = cluster.impairments.declare(DeclaredImpairment::Deleted(ObservedWorkload::Database));
     cluster.operate("delete -n shop pod/db-0")?;
     wait_until_healthy(cluster)?;
     wait_for_news(cluster, "reports", &reports)
@@ -90,7 +90,7 @@ fn check_requests(containers: &[RunningContainer]) -> Result<()> {
     for request in ServiceRequest::all() {
         request.send().with_context(|| format!("{request:?}"))?;
     }
-    for web in containers.iter().filter(|container| container.workload == Workload::Web) {
+    for web in containers.iter().filter(|container| container.workload == ObservedWorkload::Web) {
         let name = &web.pod_name;
         for address in requests::database_addresses(containers) {
             requests::call_database(web, address)

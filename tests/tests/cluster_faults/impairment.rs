@@ -4,12 +4,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use nix::unistd::Pid;
 
-use crate::containers::Workload;
+use crate::containers::ObservedWorkload;
 use crate::host::HostName;
 use crate::narrate;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Impairment {
+pub(crate) enum DeclaredImpairment {
     /// The packets of one direction are lost.
     CutLink {
         from: HostName,
@@ -23,16 +23,16 @@ pub(crate) enum Impairment {
     FullDisk(HostName),
     /// A container or its shim is killed.
     KilledPod {
-        workload: Workload,
+        workload: ObservedWorkload,
         node: HostName,
     },
     /// A container or its shim is frozen.
     FrozenPod {
-        workload: Workload,
+        workload: ObservedWorkload,
         node: HostName,
     },
     /// A user has deleted the workload's pods.
-    Deleted(Workload),
+    Deleted(ObservedWorkload),
     /// The cluster goes back to a time at which only these containers ran.
     RolledBack {
         known_containers: Vec<Pid>,
@@ -41,7 +41,7 @@ pub(crate) enum Impairment {
 
 /// Ends its impairment when dropped.
 #[must_use]
-pub(crate) struct ActiveImpairment(Arc<Impairment>);
+pub(crate) struct ActiveImpairment(Arc<DeclaredImpairment>);
 
 impl Drop for ActiveImpairment {
     fn drop(&mut self) {
@@ -51,10 +51,10 @@ impl Drop for ActiveImpairment {
 
 /// The active impairments, and those that have ended since the last observation.
 #[derive(Default)]
-pub(crate) struct ImpairmentRegistry(Mutex<Vec<Arc<Impairment>>>);
+pub(crate) struct ImpairmentRegistry(Mutex<Vec<Arc<DeclaredImpairment>>>);
 
 impl ImpairmentRegistry {
-    pub(crate) fn declare(&self, impairment: Impairment) -> ActiveImpairment {
+    pub(crate) fn declare(&self, impairment: DeclaredImpairment) -> ActiveImpairment {
         narrate(&format!("begins: {impairment:?}"));
         let impairment = Arc::new(impairment);
         self.entries().push(impairment.clone());
@@ -62,23 +62,23 @@ impl ImpairmentRegistry {
     }
 
     pub(crate) fn keeps_stopped(&self, host: HostName) -> bool {
-        let causes = [Impairment::Stopped(host), Impairment::PoweredOff(host)];
+        let causes = [DeclaredImpairment::Stopped(host), DeclaredImpairment::PoweredOff(host)];
         self.entries().iter().any(|entry| is_active(entry) && causes.contains(entry))
     }
 
     /// Returns all that were active at some time since the last call.
-    pub(crate) fn observe(&self) -> Vec<Impairment> {
+    pub(crate) fn observe(&self) -> Vec<DeclaredImpairment> {
         let mut entries = self.entries();
-        let observed = entries.iter().map(|entry| Impairment::clone(entry)).collect();
+        let observed = entries.iter().map(|entry| DeclaredImpairment::clone(entry)).collect();
         entries.retain(is_active);
         observed
     }
 
-    fn entries(&self) -> MutexGuard<'_, Vec<Arc<Impairment>>> {
+    fn entries(&self) -> MutexGuard<'_, Vec<Arc<DeclaredImpairment>>> {
         self.0.lock().expect("lock is not poisoned")
     }
 }
 
-fn is_active(entry: &Arc<Impairment>) -> bool {
+fn is_active(entry: &Arc<DeclaredImpairment>) -> bool {
     Arc::strong_count(entry) > 1
 }

@@ -1,9 +1,9 @@
 //! Finds the broken promises in what was observed. It does no I/O.
 
-use crate::containers::{RunningContainer, Workload};
+use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::host::{HostName, MASTERS, NODES};
-use crate::impairment::Impairment;
-use crate::observer::Observation;
+use crate::impairment::DeclaredImpairment;
+use crate::observer::ObservedRound;
 use crate::requests::{ClusterService, ServiceRequest};
 
 /// For how many rounds in a row a Service may fail although it has a reachable pod.
@@ -28,7 +28,7 @@ pub(crate) fn judge_rows(witness: &str) -> Option<String> {
     None
 }
 
-pub(crate) fn judge_observations(rounds: &[Observation]) -> Vec<String> {
+pub(crate) fn judge_observations(rounds: &[ObservedRound]) -> Vec<String> {
     let mut violations = find_lost_pods(rounds);
     violations.extend(find_lost_system_pod(rounds));
     violations.extend(rounds.iter().find_map(find_twins));
@@ -40,7 +40,7 @@ pub(crate) fn judge_observations(rounds: &[Observation]) -> Vec<String> {
 }
 
 /// No two pods of one name run.
-fn find_twins(round: &Observation) -> Option<String> {
+fn find_twins(round: &ObservedRound) -> Option<String> {
     round.shop_containers().find_map(|first| {
         let second = round
             .shop_containers()
@@ -50,7 +50,7 @@ fn find_twins(round: &Observation) -> Option<String> {
 }
 
 /// A node that reaches a working majority loses no pod.
-fn find_lost_pods(rounds: &[Observation]) -> Vec<String> {
+fn find_lost_pods(rounds: &[ObservedRound]) -> Vec<String> {
     let mut violations = Vec::new();
     for index in 1..rounds.len() {
         let recent = &rounds[index.saturating_sub(AFTERMATH_ROUNDS)..=index];
@@ -62,8 +62,8 @@ fn find_lost_pods(rounds: &[Observation]) -> Vec<String> {
             let is_restarted =
                 later.iter().flat_map(|round| &round.containers).any(|next| next.shim == container.shim);
             // A full disk excuses an eviction, but no failed probe.
-            let is_evicted =
-                !is_restarted && recent.iter().any(|round| round.has(Impairment::FullDisk(container.node)));
+            let is_evicted = !is_restarted
+                && recent.iter().any(|round| round.has(DeclaredImpairment::FullDisk(container.node)));
             if !is_evicted && !recent.iter().any(|round| round.endangers(container)) {
                 let fate = if is_restarted { "restarts" } else { "loses" };
                 violations
@@ -75,7 +75,7 @@ fn find_lost_pods(rounds: &[Observation]) -> Vec<String> {
 }
 
 /// A system pod may end, but its node then gets another one.
-fn find_lost_system_pod(rounds: &[Observation]) -> Option<String> {
+fn find_lost_system_pod(rounds: &[ObservedRound]) -> Option<String> {
     rounds.windows(1 + SUCCESSION_ROUNDS).enumerate().find_map(|(index, window)| {
         let recent = &rounds[index.saturating_sub(AFTERMATH_ROUNDS)..index + window.len()];
         let lost = window[0].containers.iter().find(|container| {
@@ -89,7 +89,7 @@ fn find_lost_system_pod(rounds: &[Observation]) -> Option<String> {
 }
 
 /// A Service with a reachable ready pod answers.
-fn find_outage(rounds: &[Observation], request: ServiceRequest) -> Option<String> {
+fn find_outage(rounds: &[ObservedRound], request: ServiceRequest) -> Option<String> {
     let mut failed_rounds = 0;
     // The pods that no event has touched. A node that is cut off may know no newer ones.
     let mut untouched: Vec<&RunningContainer> = rounds.first()?.containers.iter().collect();
@@ -116,7 +116,7 @@ fn find_outage(rounds: &[Observation], request: ServiceRequest) -> Option<String
     None
 }
 
-impl Observation {
+impl ObservedRound {
     fn shop_containers(&self) -> impl Iterator<Item = &RunningContainer> {
         self.containers.iter().filter(|container| container.workload.belongs_to_shop())
     }
@@ -125,20 +125,20 @@ impl Observation {
         self.containers.iter().any(|running| running.pid == container.pid)
     }
 
-    fn has(&self, impairment: Impairment) -> bool {
+    fn has(&self, impairment: DeclaredImpairment) -> bool {
         self.impairments.contains(&impairment)
     }
 
     /// Whether the host's master or agent works.
     fn is_up(&self, host: HostName) -> bool {
-        !self.has(Impairment::Stopped(host))
-            && !self.has(Impairment::Frozen(host))
-            && !self.has(Impairment::PoweredOff(host))
+        !self.has(DeclaredImpairment::Stopped(host))
+            && !self.has(DeclaredImpairment::Frozen(host))
+            && !self.has(DeclaredImpairment::PoweredOff(host))
     }
 
     fn are_linked(&self, one: HostName, other: HostName) -> bool {
-        !self.has(Impairment::CutLink { from: one, to: other })
-            && !self.has(Impairment::CutLink { from: other, to: one })
+        !self.has(DeclaredImpairment::CutLink { from: one, to: other })
+            && !self.has(DeclaredImpairment::CutLink { from: other, to: one })
     }
 
     /// Whether the node's agent reaches two masters that work together.
@@ -158,12 +158,13 @@ impl Observation {
 
     /// Whether an impairment is a reason for the container to end.
     fn endangers(&self, container: &RunningContainer) -> bool {
-        let hits_container = |impairment: &Impairment| match impairment {
-            Impairment::KilledPod { workload, node } | Impairment::FrozenPod { workload, node } => {
+        let hits_container = |impairment: &DeclaredImpairment| match impairment {
+            DeclaredImpairment::KilledPod { workload, node }
+            | DeclaredImpairment::FrozenPod { workload, node } => {
                 *workload == container.workload && *node == container.node
             }
-            Impairment::Deleted(workload) => *workload == container.workload,
-            Impairment::RolledBack { known_containers } => !known_containers.contains(&container.pid),
+            DeclaredImpairment::Deleted(workload) => *workload == container.workload,
+            DeclaredImpairment::RolledBack { known_containers } => !known_containers.contains(&container.pid),
             _ => false,
         };
         self.is_lost(container.node) || self.impairments.iter().any(hits_container)
@@ -172,19 +173,21 @@ impl Observation {
     /// Whether the request has a way to one of these pods.
     fn could_serve(&self, request: ServiceRequest, pods: &[&RunningContainer]) -> bool {
         let node = request.node;
-        let workload = Workload::Proxy;
+        let workload = ObservedWorkload::Proxy;
         let runs_proxy = self.containers.iter().any(|pod| pod.workload == workload && pod.node == node);
-        let has_proxy = !self.has(Impairment::FrozenPod { workload, node })
+        let has_proxy = !self.has(DeclaredImpairment::FrozenPod { workload, node })
             && (runs_proxy || self.reaches_majority(node));
         let hosts = |node, workload| pods.iter().any(|pod| pod.workload == workload && pod.node == node);
         let reaches =
             |from, workload| NODES.into_iter().any(|to| hosts(to, workload) && self.are_linked(from, to));
         has_proxy
             && match request.service {
-                ClusterService::Web => reaches(node, Workload::Web),
-                ClusterService::Dns => reaches(node, Workload::Dns),
+                ClusterService::Web => reaches(node, ObservedWorkload::Web),
+                ClusterService::Dns => reaches(node, ObservedWorkload::Dns),
                 ClusterService::Ingress => NODES.into_iter().any(|via| {
-                    hosts(via, Workload::Ingress) && self.are_linked(node, via) && reaches(via, Workload::Web)
+                    hosts(via, ObservedWorkload::Ingress)
+                        && self.are_linked(node, via)
+                        && reaches(via, ObservedWorkload::Web)
                 }),
             }
     }

@@ -7,24 +7,24 @@ use std::sync::{Condvar, Mutex};
 use std::thread;
 
 use crate::cluster::FaultCluster;
-use crate::containers::{RunningContainer, Workload};
-use crate::impairment::Impairment;
+use crate::containers::{ObservedWorkload, RunningContainer};
+use crate::impairment::DeclaredImpairment;
 use crate::requests::{self, ServiceRequest};
 use crate::time_of_day;
 
 /// What one round has seen.
-pub(crate) struct Observation {
+pub(crate) struct ObservedRound {
     pub(crate) time: String,
     pub(crate) containers: Vec<RunningContainer>,
     pub(crate) failed_requests: BTreeMap<ServiceRequest, anyhow::Error>,
     /// Describes each forbidden connection that has passed.
     pub(crate) intrusions: Vec<String>,
-    pub(crate) impairments: Vec<Impairment>,
+    pub(crate) impairments: Vec<DeclaredImpairment>,
 }
 
 #[derive(Default)]
 pub(crate) struct ClusterObserver {
-    observations: Mutex<Vec<Observation>>,
+    observations: Mutex<Vec<ObservedRound>>,
     round_ended: Condvar,
 }
 
@@ -43,12 +43,12 @@ impl ClusterObserver {
         drop(self.round_ended.wait_while(observations, |observations| observations.len() < wanted));
     }
 
-    pub(crate) fn into_observations(self) -> Vec<Observation> {
+    pub(crate) fn into_observations(self) -> Vec<ObservedRound> {
         self.observations.into_inner().expect("lock is not poisoned")
     }
 }
 
-fn observe(cluster: &FaultCluster) -> Observation {
+fn observe(cluster: &FaultCluster) -> ObservedRound {
     let time = time_of_day();
     let containers = RunningContainer::list();
     let mut failed_requests = BTreeMap::new();
@@ -58,7 +58,8 @@ fn observe(cluster: &FaultCluster) -> Observation {
             .map(|request| scope.spawn(move || Some((request, request.send().err()?))))
             .collect();
         let mut forbidden = Vec::new();
-        for stranger in containers.iter().filter(|container| container.workload == Workload::Stranger) {
+        for stranger in containers.iter().filter(|container| container.workload == ObservedWorkload::Stranger)
+        {
             for address in requests::database_addresses(&containers) {
                 forbidden.push(scope.spawn(move || {
                     requests::call_database(stranger, address).ok()?;
@@ -74,5 +75,11 @@ fn observe(cluster: &FaultCluster) -> Observation {
         failed_requests.extend(allowed.into_iter().filter_map(|thread| thread.join().expect("no panic")));
         intrusions.extend(forbidden.into_iter().filter_map(|thread| thread.join().expect("no panic")));
     });
-    Observation { time, containers, failed_requests, intrusions, impairments: cluster.impairments.observe() }
+    ObservedRound {
+        time,
+        containers,
+        failed_requests,
+        intrusions,
+        impairments: cluster.impairments.observe(),
+    }
 }

@@ -7,9 +7,9 @@ use std::thread;
 use anyhow::{Context as _, Result};
 
 use crate::cluster::FaultCluster;
-use crate::containers::{RunningContainer, Workload};
+use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::host::{HostName, NODES};
-use crate::impairment::{ActiveImpairment, Impairment};
+use crate::impairment::{ActiveImpairment, DeclaredImpairment};
 use crate::observer::ClusterObserver;
 use crate::schedule::{ClusterEvent, FaultSchedule, HostRole, ScheduledEvent};
 use crate::{faults, procedures};
@@ -43,7 +43,7 @@ pub(crate) fn run_events(
     schedule: &FaultSchedule,
 ) -> Result<()> {
     let containers = RunningContainer::list();
-    let database = containers.iter().find(|container| container.workload == Workload::Database);
+    let database = containers.iter().find(|container| container.workload == ObservedWorkload::Database);
     let pair = &EventPair {
         schedule,
         observer,
@@ -114,7 +114,7 @@ impl EventRun<'_> {
         self.pair.observer.wait_for_rounds(self.scheduled.rounds);
     }
 
-    pub(crate) fn declare(&self, impairment: Impairment) -> ActiveImpairment {
+    pub(crate) fn declare(&self, impairment: DeclaredImpairment) -> ActiveImpairment {
         self.cluster.impairments.declare(impairment)
     }
 

@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::Signal;
 
 use crate::cluster::{FaultCluster, repeat, try_run};
-use crate::containers::{RunningContainer, Workload};
+use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::health;
 use crate::host::{HostName, MASTERS, NODES};
-use crate::impairment::{ActiveImpairment, Impairment};
+use crate::impairment::{ActiveImpairment, DeclaredImpairment};
 use crate::overlap::EventRun;
 use crate::schedule::{ClusterEvent, HostRole};
 
@@ -38,7 +38,7 @@ pub(crate) fn rotate_keys(run: &EventRun) -> Result<()> {
 }
 
 pub(crate) fn break_and_undo(run: &EventRun) -> Result<()> {
-    let _deleted = run.declare(Impairment::Deleted(Workload::Database));
+    let _deleted = run.declare(DeclaredImpairment::Deleted(ObservedWorkload::Database));
     run.cluster.operate("delete -n shop statefulset/db cronjob/report --ignore-not-found")?;
     run.cluster.operate("set image -n shop deployment/web main=xebec.local/missing:1")?;
     run.hold();
@@ -60,7 +60,7 @@ pub(crate) fn back_up_and_restore(run: &EventRun, deletes_claim: bool) -> Result
     run.hold();
 
     let _replacing = run.pair.replacing_masters.lock().expect("lock is not poisoned");
-    let _rolled_back = run.declare(Impairment::RolledBack { known_containers });
+    let _rolled_back = run.declare(DeclaredImpairment::RolledBack { known_containers });
     let founder = MASTERS[0];
     let stopped_founder = stop_masters(run, [founder], Signal::SIGTERM);
     let stopped_others = stop_masters(run, founder.other_masters(), Signal::SIGTERM);
@@ -86,7 +86,7 @@ pub(crate) fn lose_majority_and_recover(
 
     // The other event may have kept the last writes from the survivor.
     let known_containers = run.pair.containers.iter().map(|container| container.pid).collect();
-    let _rolled_back = run.declare(Impairment::RolledBack { known_containers });
+    let _rolled_back = run.declare(DeclaredImpairment::RolledBack { known_containers });
     let stopped = stop_masters(run, [survivor], Signal::SIGTERM);
     repeat("xebec recover", || try_run(&mut cluster.host(survivor).command("recover")))?;
     cluster.set_founder(survivor);
@@ -110,7 +110,7 @@ fn stop_masters(
     signal: Signal,
 ) -> Vec<ActiveImpairment> {
     let stop = |master| {
-        let stopped = run.declare(Impairment::Stopped(master));
+        let stopped = run.declare(DeclaredImpairment::Stopped(master));
         run.cluster.host(master).stop(signal);
         stopped
     };
@@ -146,7 +146,7 @@ fn wait_until_nodes_follow(cluster: &FaultCluster) -> Result<()> {
         repeat(&format!("a session of {node}"), || {
             let dns = RunningContainer::list()
                 .into_iter()
-                .find(|it| it.workload == Workload::Dns && it.node == node);
+                .find(|it| it.workload == ObservedWorkload::Dns && it.node == node);
             cluster.try_operate(&format!("logs -n kube-system {}", dns.context("it runs no DNS")?.pod_name))
         })?;
     }
@@ -163,7 +163,7 @@ struct DeletedClaim {
 impl DeletedClaim {
     fn delete(run: &EventRun) -> Result<Self> {
         let cluster = run.cluster;
-        let deleted = run.declare(Impairment::Deleted(Workload::Database));
+        let deleted = run.declare(DeclaredImpairment::Deleted(ObservedWorkload::Database));
         let volume = cluster.operate("get -n shop pvc/data-db-0 -o jsonpath={.spec.volumeName}")?;
         let node = cluster.host(run.host_of(HostRole::DatabaseNode));
         let folder = node.data_dir().join("local-path").join(volume.trim());

@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 
-use crate::containers::Workload;
+use crate::containers::ObservedWorkload;
 
 /// A host, by its role when the first event begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +32,8 @@ pub(crate) enum VictimProcess {
     /// The host's master or agent.
     Service(HostRole),
     /// On this node if the workload runs there, and otherwise on another.
-    Container(Workload, HostRole),
-    Shim(Workload, HostRole),
+    Container(ObservedWorkload, HostRole),
+    Shim(ObservedWorkload, HostRole),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,7 +85,7 @@ impl FaultSchedule {
 /// The first seeds have the pairs that release 0.3.0 does not survive.
 fn known_pair(seed: u64) -> Option<[ClusterEvent; 2]> {
     let deaf_follower = vec![OneWayLink { from: HostRole::Leader, to: HostRole::Follower(0) }];
-    let proxy = VictimProcess::Container(Workload::Proxy, HostRole::DatabaseNode);
+    let proxy = VictimProcess::Container(ObservedWorkload::Proxy, HostRole::DatabaseNode);
     let agent = VictimProcess::Service(HostRole::OtherNode(0));
     Some(match seed {
         0 => [ClusterEvent::CutLinks(deaf_follower), ClusterEvent::Undo],
@@ -164,8 +164,16 @@ fn draw_links(random: &mut StdRng) -> Vec<OneWayLink> {
 }
 
 fn draw_process(random: &mut StdRng) -> VictimProcess {
-    let workload =
-        pick(random, &[Workload::Web, Workload::Database, Workload::Proxy, Workload::Dns, Workload::Ingress]);
+    let workload = pick(
+        random,
+        &[
+            ObservedWorkload::Web,
+            ObservedWorkload::Database,
+            ObservedWorkload::Proxy,
+            ObservedWorkload::Dns,
+            ObservedWorkload::Ingress,
+        ],
+    );
     let node = pick(random, &NODE_ROLES);
     match random.random_range(0..4) {
         0 => VictimProcess::Container(workload, node),
