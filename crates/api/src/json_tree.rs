@@ -145,6 +145,15 @@ mod tests {
     use crate::object::Object;
 
     #[test]
+    fn a_number_keeps_its_last_digit() {
+        for text in
+            ["0.9313225746154785", "51.248178375505404", "-93.31137037688033", "2.2250738585072014e-308"]
+        {
+            assert_eq!(parse(text.as_bytes()).expect("JSON").as_f64(), text.parse().ok(), "{text}");
+        }
+    }
+
+    #[test]
     fn the_private_keys_of_serde_json_are_ordinary_keys() {
         for key in ["$serde_json::private::RawValue", "$serde_json::private::Number"] {
             for content in [json!("x"), json!("1"), json!(r#"{"other":true}"#), json!([null, -1, 0.5])] {
