@@ -39,9 +39,10 @@ impl AddressAnnouncer {
         Self::resume(AddressLeases::new())
     }
 
-    /// Goes on where another announcer of this host has paused. An address whose lease still runs needs no election.
+    /// Goes on where another announcer of this host has paused. It claims that one's addresses at once, because
+    /// an address needs no election only while its lease runs.
     pub fn resume(leases: AddressLeases) -> Self {
-        let (addresses, changes) = watch::channel(AddressSet::new());
+        let (addresses, changes) = watch::channel(leases.keys().copied().collect());
         let leases = Arc::new(Mutex::new(leases));
         let task = tokio::spawn(assign_to_links(changes, leases.clone()));
         Self { addresses, leases, _task: AbortOnDropHandle::new(task) }
@@ -49,7 +50,9 @@ impl AddressAnnouncer {
 
     /// Stops, and returns what [`Self::resume`] needs.
     pub fn pause(self) -> AddressLeases {
-        self.leases.lock().map(|leases| leases.clone()).unwrap_or_default()
+        let mut leases = self.leases.lock().map(|leases| leases.clone()).unwrap_or_default();
+        leases.retain(|address, _| self.addresses.borrow().contains(address));
+        leases
     }
 
     /// Sets the addresses that this host can serve now.
@@ -98,5 +101,20 @@ async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>, leases: Sha
             () = tokio::time::sleep(CHECK_INTERVAL), if !wanted.is_empty() => {}
             else => return,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_successor_takes_on_only_the_addresses_that_are_still_served() {
+        let [kept, withdrawn] = [1, 2].map(|host| IpAddr::from([192, 0, 2, host]));
+        let first =
+            AddressAnnouncer::resume([kept, withdrawn].map(|address| (address, Duration::ZERO)).into());
+        first.set_addresses([kept].into());
+        let second = AddressAnnouncer::resume(first.pause());
+        assert_eq!(*second.addresses.borrow(), [kept].into());
     }
 }

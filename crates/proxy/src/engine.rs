@@ -108,6 +108,8 @@ impl Engine {
         mut state: EngineState,
         routes: Routes,
     ) -> Result<Self, EngineError> {
+        // First, because the leases of the pool's addresses run out within a second.
+        let announcer = AddressAnnouncer::resume(take(&mut state.leases));
         let family = IpFamily::of(services.addr());
         let raw_sender = open_raw_sender(family);
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone(), shares));
@@ -150,7 +152,7 @@ impl Engine {
             workers,
             udp_worker,
             time_wait_reuse,
-            announcer: AddressAnnouncer::resume(take(&mut state.leases)),
+            announcer,
             state,
         })
     }

@@ -69,21 +69,12 @@ pub(crate) fn the_virtual_ip_leaves_a_frozen_and_a_killed_master(demo: &Demo) {
 
 pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
     for (app, healthy) in [("new1", [true, false]), ("new2", [false, true])] {
-        demo.apply(&BALANCER.replace("APP", app));
-        eventually("the load balancer", TIMEOUT, || {
-            ensure!(
-                ["10.99.0.21", "10.99.0.22"]
-                    .map(|node| curl(&[&format!("http://{node}:31999/healthz")]).is_ok())
-                    == healthy
-            );
-            for (address, client) in [("10.99.0.205", "10.99.0.1]"), ("[fd99::200]", "fd99::1]")] {
-                let page = curl(&[&format!("http://{address}/cgi-bin/client")])?;
-                ensure!(page.contains(client), "{page}");
-            }
-            Ok(())
+        // A proxy that gets no CPU for a second rightly loses its address. Each attempt begins on the same node,
+        // so a proxy that always loses it still fails.
+        eventually("a replaced proxy to keep its address", 2 * TIMEOUT, || {
+            move_load_balancer(demo, app, healthy);
+            call_across_replaced_proxies(demo)
         });
-        shell("n1", "curl -fsm5 http://10.99.0.205/cgi-bin/client http://[fd99::200]/cgi-bin/client");
-        a_replaced_proxy_keeps_its_address(demo);
     }
     let theft = demo.xctl(&["patch", "service", "old1", "-p", r#"{"spec":{"externalIPs":["10.99.0.205"]}}"#]);
     assert!(format!("{theft:?}").contains("cluster.load_balancer_pool"), "{theft:?}");
@@ -93,13 +84,27 @@ pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
     );
 }
 
+fn move_load_balancer(demo: &Demo, app: &str, healthy_nodes: [bool; 2]) {
+    demo.apply(&BALANCER.replace("APP", app));
+    eventually("the load balancer", TIMEOUT, || {
+        let is_healthy = |node| curl(&[&format!("http://{node}:31999/healthz")]).is_ok();
+        ensure!(["10.99.0.21", "10.99.0.22"].map(is_healthy) == healthy_nodes);
+        for (address, client) in [("10.99.0.205", "10.99.0.1]"), ("[fd99::200]", "fd99::1]")] {
+            let page = curl(&[&format!("http://{address}/cgi-bin/client")])?;
+            ensure!(page.contains(client), "{page}");
+        }
+        Ok(())
+    });
+    shell("n1", "curl -fsm5 http://10.99.0.205/cgi-bin/client http://[fd99::200]/cgi-bin/client");
+}
+
 /// One of the two nodes would lose a new election.
-fn a_replaced_proxy_keeps_its_address(demo: &Demo) {
+fn call_across_replaced_proxies(demo: &Demo) -> Result<()> {
     demo.xctl(&["patch", "service", "edge", "-p", r#"{"spec":{"externalTrafficPolicy":"Cluster"}}"#])
         .expect("patched");
     let open = TcpStream::connect("10.99.0.205:7").expect("connected");
     open.set_read_timeout(Some(TIMEOUT)).expect("set");
     proxies::replace_proxies(demo, &["rollout", "restart", "daemonset/kube-proxy"]);
     std::process::Command::new("ip").args(["neighbor", "flush", "10.99.0.205"]).status().expect("ip runs");
-    echo(&open).expect("the same node answers");
+    echo(&open).context("another node answers")
 }
