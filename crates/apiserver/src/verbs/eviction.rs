@@ -73,9 +73,11 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
     }
     let mut budgets = state
         .list(BUDGETS, Some(pod.namespace()))
-        .map(|(_, _, entry)| codec::decode_lossy(entry))
-        .filter(|budget| disruption::covers(budget, pod));
-    let Some(mut budget) = budgets.next() else { return Ok(None) };
+        .map(|(_, _, entry)| entry)
+        .filter(|entry| disruption::covers(&codec::decode_lossy(entry), pod));
+    let Some(entry) = budgets.next() else { return Ok(None) };
+    // The budget is written back, so all of it must be readable.
+    let mut budget = codec::decode(entry)?;
     if budgets.next().is_some() {
         let detail = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
         return Err(ApiError::new(Reason::InternalError, detail));
