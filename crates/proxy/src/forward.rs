@@ -28,7 +28,7 @@ use crate::pipe_pool::PipePool;
 use crate::raw_packets::RawSender;
 use crate::relay::{BothDirections, UnsentBytes, dead_peer, relay};
 use crate::routes::{Backend, BackendConnection, BackendState, ClientOrigin, Route, Routes};
-use crate::tenants::{ConnectionShares, Tenant};
+use crate::tenants::{ClientTenant, ConnectionShares};
 
 /// The maximum number of endpoints to try for one connection or flow.
 pub(crate) const MAX_ATTEMPTS: usize = 4;
@@ -257,7 +257,7 @@ impl Forwarder {
     }
 
     /// Whose share a client's connection or flow counts for.
-    pub(crate) fn tenant(&self, protocol: Protocol, client: IpAddr, destination: SocketAddr) -> Tenant {
+    pub(crate) fn tenant(&self, protocol: Protocol, client: IpAddr, destination: SocketAddr) -> ClientTenant {
         let routes = self.routes();
         if routes.is_local_pod(client) {
             return self.shares.tenants.tenant_of_pod(client);

@@ -25,7 +25,7 @@ use xebec_shares::{SharedLimit, TenantShare};
 use crate::connection::UpstreamConnection;
 use crate::forward::Forwarder;
 use crate::raw_packets::{RawSender, SynPacket};
-use crate::tenants::Tenant;
+use crate::tenants::ClientTenant;
 
 /// The most handshakes that are held at a time. Clients beyond their tenant's share are accepted at once.
 const MAX_HELD: usize = 1024;
@@ -110,7 +110,7 @@ impl Drop for UnansweredSyn {
 }
 
 /// Connects to an endpoint, and then passes the SYN on or refuses it.
-async fn hold(mut syn: UnansweredSyn, tenant: Tenant, forwarder: &Forwarder) {
+async fn hold(mut syn: UnansweredSyn, tenant: ClientTenant, forwarder: &Forwarder) {
     let Some(SynPacket { client, destination, .. }) = syn.packet else { return };
     if forwarder.routes().health_report(destination).is_some() {
         return;

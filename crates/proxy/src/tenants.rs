@@ -15,7 +15,7 @@ use xebec_shares::{ShareExceeded, SharePermit, SharedLimit, TenantShare};
 
 use crate::routes::Route;
 
-pub(crate) struct Tenant {
+pub(crate) struct ClientTenant {
     pub(crate) name: Arc<str>,
     client: IpAddr,
     kind: ClientKind,
@@ -49,21 +49,21 @@ impl TenantDirectory {
         }
     }
 
-    pub(crate) fn tenant_of_pod(&self, client: IpAddr) -> Tenant {
+    pub(crate) fn tenant_of_pod(&self, client: IpAddr) -> ClientTenant {
         match self.namespace_of(client) {
-            Some(name) => Tenant { name, client, kind: ClientKind::Pod },
-            None => Tenant { name: client.to_string().into(), client, kind: ClientKind::UnlistedPod },
+            Some(name) => ClientTenant { name, client, kind: ClientKind::Pod },
+            None => ClientTenant { name: client.to_string().into(), client, kind: ClientKind::UnlistedPod },
         }
     }
 
-    pub(crate) fn tenant_of_outside_client(&self, client: IpAddr, route: Option<&Route>) -> Tenant {
+    pub(crate) fn tenant_of_outside_client(&self, client: IpAddr, route: Option<&Route>) -> ClientTenant {
         let namespace = route.and_then(|route| match &*route.namespace {
             // A host port belongs to its pod.
             "" => self.namespace_of(route.backends.first()?.endpoint.address.ip()),
             _ => Some(route.namespace.clone()),
         });
         let name = format!("outside clients of {}", namespace.as_deref().unwrap_or("the node"));
-        Tenant { name: name.into(), client, kind: ClientKind::Outside }
+        ClientTenant { name: name.into(), client, kind: ClientKind::Outside }
     }
 
     fn namespace_of(&self, pod: IpAddr) -> Option<Arc<str>> {
@@ -82,7 +82,7 @@ pub(crate) struct ConnectionShares {
 
 /// Counts a connection until it is dropped.
 pub(crate) struct ConnectionPermit {
-    tenant: Tenant,
+    tenant: ClientTenant,
     is_inherited: bool,
     _of_tenant: SharePermit,
     _of_address: Option<SharePermit>,
@@ -99,7 +99,7 @@ impl ConnectionShares {
         }
     }
 
-    pub(crate) fn admit(&self, tenant: Tenant) -> Result<ConnectionPermit, ShareExceeded> {
+    pub(crate) fn admit(&self, tenant: ClientTenant) -> Result<ConnectionPermit, ShareExceeded> {
         let of_address = (tenant.kind == ClientKind::Outside)
             .then(|| self.by_address.try_take(&tenant.client.to_string(), 1));
         let _of_address = of_address.transpose()?;
@@ -108,7 +108,7 @@ impl ConnectionShares {
     }
 
     /// Counts a connection of the previous proxy, even beyond the share.
-    pub(crate) fn inherit(&self, tenant: Tenant) -> ConnectionPermit {
+    pub(crate) fn inherit(&self, tenant: ClientTenant) -> ConnectionPermit {
         let _of_address = (tenant.kind == ClientKind::Outside)
             .then(|| self.by_address.adopt(&tenant.client.to_string(), 1));
         let _of_tenant = self.by_tenant.adopt(&tenant.name, 1);

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use crate::{ShareExceeded, TenantShare};
+use crate::{LogPacer, ShareExceeded, TenantShare};
 
-/// A flood of refusals must not flood the log.
-const LOG_INTERVAL: Duration = Duration::from_secs(10);
-
+/// What the permits of one tenant have in common.
 #[derive(Debug)]
-pub(crate) struct Tenant {
+pub(crate) struct TenantHandle {
     name: Arc<str>,
     /// Held by the one waiting caller whose turn it is, so that a release wakes only one of each tenant.
     pub(crate) queue: tokio::sync::Mutex<()>,
@@ -18,7 +16,7 @@ pub(crate) struct Tenant {
 
 #[derive(Debug)]
 struct TenantAccount {
-    tenant: Arc<Tenant>,
+    tenant: Arc<TenantHandle>,
     held: usize,
     permits: usize,
 }
@@ -31,21 +29,12 @@ pub(crate) struct ShareLedger {
     /// The sum of all accounts.
     held: usize,
     accounts: BTreeMap<Arc<str>, TenantAccount>,
-    logged_at: Option<Instant>,
-    unlogged_refusals: u64,
+    log_pacer: LogPacer,
 }
 
 impl ShareLedger {
     pub(crate) fn new(subject: &'static str, total: usize, share: TenantShare) -> Self {
-        Self {
-            subject,
-            total,
-            share,
-            held: 0,
-            accounts: BTreeMap::new(),
-            logged_at: None,
-            unlogged_refusals: 0,
-        }
+        Self { subject, total, share, held: 0, accounts: BTreeMap::new(), log_pacer: LogPacer::default() }
     }
 
     pub(crate) fn total(&self) -> usize {
@@ -56,20 +45,20 @@ impl ShareLedger {
         self.held
     }
 
-    pub(crate) fn open_permit(&mut self, name: &str, amount: usize) -> Arc<Tenant> {
+    pub(crate) fn open_permit(&mut self, name: &str, amount: usize) -> Arc<TenantHandle> {
         self.held += amount;
         if let Some(account) = self.accounts.get_mut(name) {
             account.held += amount;
             account.permits += 1;
             return account.tenant.clone();
         }
-        let tenant = Arc::new(Tenant { name: name.into(), queue: tokio::sync::Mutex::default() });
+        let tenant = Arc::new(TenantHandle { name: name.into(), queue: tokio::sync::Mutex::default() });
         self.accounts
             .insert(tenant.name.clone(), TenantAccount { tenant: tenant.clone(), held: amount, permits: 1 });
         tenant
     }
 
-    pub(crate) fn close_permit(&mut self, tenant: &Tenant, amount: usize) {
+    pub(crate) fn close_permit(&mut self, tenant: &TenantHandle, amount: usize) {
         self.subtract(tenant, amount);
         let account = self.account(tenant);
         account.permits -= 1;
@@ -79,9 +68,9 @@ impl ShareLedger {
         }
     }
 
-    /// Adds `amount` if it fits into the tenant's share.
-    pub(crate) fn try_add(&mut self, tenant: &Tenant, amount: usize) -> bool {
-        let held = self.account(tenant).held;
+    /// Whether `amount` fits into the tenant's share.
+    pub(crate) fn has_room(&self, name: &str, amount: usize) -> bool {
+        let held = self.held_by(name);
         let left_by_others = self.total.saturating_sub(self.held - held);
         let allowed = match self.share {
             _ if held == 0 => left_by_others,
@@ -89,39 +78,48 @@ impl ShareLedger {
             TenantShare::Half => left_by_others / 2,
             TenantShare::ThreeQuarters => left_by_others - left_by_others.div_ceil(4),
         };
-        let fits = amount <= allowed.saturating_sub(held);
-        if fits {
-            self.account(tenant).held += amount;
-            self.held += amount;
-        }
-        fits
+        amount <= allowed.saturating_sub(held)
     }
 
-    pub(crate) fn subtract(&mut self, tenant: &Tenant, amount: usize) {
+    /// Adds `amount` if it fits.
+    pub(crate) fn try_add(&mut self, tenant: &TenantHandle, amount: usize) -> Result<(), ShareExceeded> {
+        self.check_room(&tenant.name, amount)?;
+        self.account(tenant).held += amount;
+        self.held += amount;
+        Ok(())
+    }
+
+    pub(crate) fn subtract(&mut self, tenant: &TenantHandle, amount: usize) {
         self.account(tenant).held -= amount;
         self.held -= amount;
     }
 
-    /// Returns the reason for a refusal, and logs it unless another one was logged a moment ago.
-    pub(crate) fn refuse(&mut self, tenant: &Tenant) -> ShareExceeded {
-        let held = self.account(tenant).held;
-        let refusal = ShareExceeded {
+    /// Returns why a tenant has no room, and logs it unless another reason was logged a moment ago.
+    fn report_excess(&mut self, name: &str) -> ShareExceeded {
+        let held = self.held_by(name);
+        let excess = ShareExceeded {
             subject: self.subject,
-            tenant: tenant.name.to_string(),
+            tenant: name.to_owned(),
             held,
             held_by_others: self.held - held,
             total: self.total,
         };
-        self.unlogged_refusals += 1;
-        if self.logged_at.is_none_or(|time| time.elapsed() >= LOG_INTERVAL) {
-            tracing::warn!(refusals = self.unlogged_refusals, "{refusal}");
-            self.logged_at = Some(Instant::now());
-            self.unlogged_refusals = 0;
+        if let Some(times) = self.log_pacer.count(Instant::now()) {
+            tracing::warn!(times, "{excess}");
         }
-        refusal
+        excess
     }
 
-    fn account(&mut self, tenant: &Tenant) -> &mut TenantAccount {
+    /// Refuses an amount that does not fit.
+    pub(crate) fn check_room(&mut self, name: &str, amount: usize) -> Result<(), ShareExceeded> {
+        if self.has_room(name, amount) { Ok(()) } else { Err(self.report_excess(name)) }
+    }
+
+    fn held_by(&self, name: &str) -> usize {
+        self.accounts.get(name).map_or(0, |account| account.held)
+    }
+
+    fn account(&mut self, tenant: &TenantHandle) -> &mut TenantAccount {
         self.accounts.get_mut(&tenant.name).expect("a permit keeps its tenant's account open")
     }
 }

@@ -8,6 +8,7 @@
 //! A tenant that holds nothing may take any amount that is free, so that an item larger than a share can pass.
 
 mod ledger;
+mod log_pacer;
 mod tenant_cache;
 #[cfg(test)]
 mod tests;
@@ -17,7 +18,8 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use self::ledger::{ShareLedger, Tenant};
+use self::ledger::{ShareLedger, TenantHandle};
+pub use self::log_pacer::LogPacer;
 pub use self::tenant_cache::TenantCache;
 
 /// How much a tenant may hold of what the other tenants leave.
@@ -67,13 +69,27 @@ impl SharedLimit {
     /// # Errors
     /// If it exceeds the tenant's share. The refusal is logged.
     pub fn try_take(&self, tenant: &str, amount: usize) -> Result<SharePermit, ShareExceeded> {
-        let mut permit = self.adopt(tenant, 0);
-        permit.try_resize(amount)?;
-        Ok(permit)
+        let mut ledger = self.ledger();
+        ledger.check_room(tenant, amount)?;
+        Ok(SharePermit { limit: self.clone(), tenant: ledger.open_permit(tenant, amount), amount })
+    }
+
+    /// Like [`Self::try_take`], but takes nothing.
+    ///
+    /// # Errors
+    /// If `amount` exceeds the tenant's share. The refusal is logged.
+    pub fn check_room(&self, tenant: &str, amount: usize) -> Result<(), ShareExceeded> {
+        self.ledger().check_room(tenant, amount)
+    }
+
+    /// Like [`Self::check_room`], but logs nothing. It is for a cache, where a full share is no fault.
+    #[must_use]
+    pub fn has_room(&self, tenant: &str, amount: usize) -> bool {
+        self.ledger().has_room(tenant, amount)
     }
 
     /// Waits until `amount` fits into the tenant's share. A tenant's callers are served in the order of their
-    /// arrival. An amount above the total counts as the total.
+    /// arrival. An amount above the total counts as the total. A wait is logged like a refusal.
     pub async fn take(&self, tenant: &str, amount: usize) -> SharePermit {
         let amount = amount.min(self.ledger().total());
         let mut permit = self.adopt(tenant, 0);
@@ -82,7 +98,7 @@ impl SharedLimit {
         loop {
             // Created before the attempt, so that it sees a release in between.
             let released = self.0.released.notified();
-            if self.ledger().try_add(&tenant, amount) {
+            if self.ledger().try_add(&tenant, amount).is_ok() {
                 permit.amount = amount;
                 return permit;
             }
@@ -126,7 +142,7 @@ impl SharedLimit {
 #[must_use]
 pub struct SharePermit {
     limit: SharedLimit,
-    tenant: Arc<Tenant>,
+    tenant: Arc<TenantHandle>,
     amount: usize,
 }
 
@@ -140,8 +156,8 @@ impl SharePermit {
         if amount <= self.amount {
             ledger.subtract(&self.tenant, self.amount - amount);
             self.limit.0.released.notify_waiters();
-        } else if !ledger.try_add(&self.tenant, amount - self.amount) {
-            return Err(ledger.refuse(&self.tenant));
+        } else {
+            ledger.try_add(&self.tenant, amount - self.amount)?;
         }
         self.amount = amount;
         Ok(())

@@ -34,7 +34,10 @@ impl<K: Hash + Eq, V> TenantCache<K, V> {
 
     /// Adds or replaces an entry.
     pub fn insert(&mut self, tenant: &str, key: K, value: V) {
-        let entries = self.by_tenant.entry(tenant.to_owned()).or_insert_with(LruCache::unbounded);
+        let entries = match self.by_tenant.get_mut(tenant) {
+            Some(entries) => entries,
+            None => self.by_tenant.entry(tenant.to_owned()).or_insert_with(LruCache::unbounded),
+        };
         if entries.put(key, value).is_some() {
             return;
         }

@@ -66,15 +66,13 @@ impl ResponseCache {
     }
 
     fn make_room(&mut self, tenant: &str, bytes: usize) -> Option<SharePermit> {
-        loop {
-            if let Ok(permit) = self.bytes.try_take(tenant, bytes) {
-                return Some(permit);
-            }
+        while !self.bytes.has_room(tenant, bytes) {
             let oldest = self.by_tenant.get_mut(tenant)?.pop_front()?;
             if self.responses.get(&oldest.question).is_some_and(|it| Arc::ptr_eq(it, &oldest.response)) {
                 self.responses.remove(&oldest.question);
             }
         }
+        Some(self.bytes.adopt(tenant, bytes))
     }
 
     fn remove_expired(&mut self, now: Instant) {

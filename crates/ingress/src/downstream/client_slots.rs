@@ -7,21 +7,20 @@
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http::StatusCode;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use xebec_ingress_routes::ErrorReason;
-use xebec_shares::{SharePermit, SharedLimit, TenantShare};
+use xebec_shares::{LogPacer, SharePermit, SharedLimit, TenantShare};
 
 /// How long a new connection has to send its request, and a dismissed one to finish its response.
 const GRACE: Duration = Duration::from_secs(1);
 /// While a client waits, one in so many connections is dismissed in each interval.
 const DISMISSED_ONE_IN: usize = 64;
 const DISMISSAL_INTERVAL: Duration = Duration::from_millis(50);
-const LOG_INTERVAL: Duration = Duration::from_secs(10);
 const SHARE_USED_UP: ErrorReason = ErrorReason::new(
     StatusCode::SERVICE_UNAVAILABLE,
     "the namespace has used up its share of the running requests",
@@ -34,7 +33,7 @@ pub(crate) struct ClientSlots {
     requests: SharedLimit,
     /// Each notification asks the connection that has waited longest to close.
     dismissals: Notify,
-    logged_at: Mutex<Option<Instant>>,
+    log_pacer: Mutex<LogPacer>,
 }
 
 /// Counts the admitted requests of one connection. Clones count together.
@@ -54,7 +53,7 @@ impl ClientSlots {
             free: Arc::new(Semaphore::new(total)),
             requests: SharedLimit::new("running requests", total, TenantShare::ThreeQuarters),
             dismissals: Notify::new(),
-            logged_at: Mutex::default(),
+            log_pacer: Mutex::default(),
         }
     }
 
@@ -109,10 +108,9 @@ impl ClientSlots {
     }
 
     fn log_shortage(&self) {
-        let mut logged_at = self.logged_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if logged_at.is_none_or(|time| time.elapsed() >= LOG_INTERVAL) {
-            tracing::warn!(limit = self.total, "too many client connections: closing idle ones");
-            *logged_at = Some(Instant::now());
+        let mut pacer = self.log_pacer.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(times) = pacer.count(Instant::now()) {
+            tracing::warn!(times, limit = self.total, "too many client connections: closing idle ones");
         }
     }
 }

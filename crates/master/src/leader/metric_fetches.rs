@@ -49,11 +49,7 @@ impl MetricFetches {
                 let work = work.clone();
                 let slots = self.slots.clone();
                 self.tasks.spawn(async move {
-                    // The first attempt logs that the namespace has to wait.
-                    let _slot = match slots.try_take(&work.key.namespace, 1) {
-                        Ok(slot) => slot,
-                        Err(_) => slots.take(&work.key.namespace, 1).await,
-                    };
+                    let _slot = slots.take(&work.key.namespace, 1).await;
                     (work, Box::pin(measure(&term, request)).await)
                 });
             }

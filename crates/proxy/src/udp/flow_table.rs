@@ -118,7 +118,7 @@ impl<T> FlowTable<T> {
     /// Adds a new flow, and evicts others until it fits. No client is refused, because most flows have ended long
     /// before they expire.
     pub(super) fn add(&mut self, key: FlowKey, tenant: Arc<str>, flow: T, now_ms: u64) -> usize {
-        while self.limit.try_take(&tenant, 1).is_err() {
+        while self.limit.check_room(&tenant, 1).is_err() {
             // A tenant without a flow finds no room only if the whole table is full.
             let largest = || self.tenants.values().max_by_key(|flows| flows.count());
             let Some(number) =

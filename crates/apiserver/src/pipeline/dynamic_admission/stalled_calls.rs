@@ -39,7 +39,7 @@ impl StallCounter {
         namespace: &str,
         call: impl Future<Output = T>,
     ) -> Result<T, ApiError> {
-        if endpoint.stalled.try_take(namespace, 1).is_err() {
+        if endpoint.stalled.check_room(namespace, 1).is_err() {
             let message =
                 format!("too many requests are waiting for webhook {:?}: try again", endpoint.webhook.name);
             return Err(ApiError::new(Reason::TooManyRequests, message));

@@ -66,7 +66,7 @@ impl CallQueue {
 
     /// The next key of a namespace that is within its share.
     pub(super) fn pop(&mut self, now: Instant) -> Option<ObjectKey> {
-        let key = self.keys.pop_where(now, |namespace| self.slots.try_take(namespace, 1).is_ok())?;
+        let key = self.keys.pop_where(now, |namespace| self.slots.check_room(namespace, 1).is_ok())?;
         self.running.insert(key.clone(), self.slots.adopt(&key.namespace, 1));
         Some(key)
     }
