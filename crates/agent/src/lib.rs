@@ -26,7 +26,6 @@ mod fencing;
 mod hollow;
 mod host_mounts;
 mod join;
-mod keyed_locks;
 mod kubelet_port;
 mod logs;
 mod metrics;

@@ -7,6 +7,7 @@
 //!
 //! A tenant that holds nothing may take any amount that is free, so that an item larger than a share can pass.
 
+mod keyed_locks;
 mod ledger;
 mod log_pacer;
 mod tenant_cache;
@@ -18,6 +19,7 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
+pub use self::keyed_locks::KeyedLocks;
 use self::ledger::{ShareLedger, TenantHandle};
 pub use self::log_pacer::LogPacer;
 pub use self::tenant_cache::TenantCache;

@@ -3,7 +3,6 @@
 //! Hashes are slow on purpose, so they take at most one thread, and a right password is remembered. Guessing then
 //! delays only new logins.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_ingress_routes::ErrorReason;
-use xebec_shares::{SharedLimit, TenantCache, TenantShare};
+use xebec_shares::{KeyedLocks, SharedLimit, TenantCache, TenantShare};
 
 const MAX_REMEMBERED: usize = 4096;
 const MAX_WAITING: usize = 1024;
@@ -31,7 +30,7 @@ pub(crate) struct PasswordVerifier {
     waiting: SharedLimit,
     turn: Arc<Semaphore>,
     /// Each namespace queues in its own lane first, so that a guesser's queue is not in front of everybody.
-    lanes: Mutex<HashMap<String, Arc<Semaphore>>>,
+    lanes: KeyedLocks,
 }
 
 impl PasswordVerifier {
@@ -42,7 +41,7 @@ impl PasswordVerifier {
             remembered: Mutex::new(TenantCache::new(MAX_REMEMBERED)),
             waiting: SharedLimit::new("waiting password checks", MAX_WAITING, TenantShare::Half),
             turn: Arc::new(Semaphore::new(1)),
-            lanes: Mutex::default(),
+            lanes: KeyedLocks::default(),
         }
     }
 
@@ -60,7 +59,7 @@ impl PasswordVerifier {
             return Ok(true);
         }
         let _waiting = self.waiting.try_take(namespace, 1).map_err(|_| BUSY)?;
-        let _place = timeout(MAX_WAIT, self.lane(namespace).acquire_owned()).await.map_err(|_| BUSY)?;
+        let _place = timeout(MAX_WAIT, self.lanes.acquire(namespace)).await.map_err(|_| BUSY)?;
         // A browser sends a new password with many requests at once.
         if is_remembered() {
             return Ok(true);
@@ -73,12 +72,6 @@ impl PasswordVerifier {
             self.remembered().insert(namespace, signature, ());
         }
         Ok(is_right)
-    }
-
-    fn lane(&self, namespace: &str) -> Arc<Semaphore> {
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
-        lanes.retain(|_, lane| Arc::strong_count(lane) > 1);
-        Arc::clone(lanes.entry(namespace.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(1))))
     }
 
     fn remembered(&self) -> MutexGuard<'_, TenantCache<Vec<u8>, ()>> {
@@ -109,7 +102,7 @@ mod tests {
         let users = format!("jane:{}", bcrypt::hash("secret", 4).expect("a hash"));
         let field = format!("Basic {}", BASE64_STANDARD.encode("jane:secret"));
         let headers = HeaderMap::from_iter([(header::AUTHORIZATION, field.parse().expect("a value"))]);
-        let _first_guess = verifier.lane("guessed").acquire_owned().await;
+        let _first_guess = verifier.lanes.acquire("guessed").await;
         let _other_guesses = verifier.waiting.adopt("guessed", MAX_WAITING / 2);
         assert_eq!(
             timeout(Duration::ZERO, verifier.verify("guessed", &users, &headers)).await,

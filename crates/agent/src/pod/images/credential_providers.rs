@@ -17,11 +17,11 @@ use tokio::process::Command;
 use tokio::time::Instant;
 use xebec_api::excerpt::shorten;
 use xebec_runtime::image::{Credentials, ImageName};
+use xebec_shares::KeyedLocks;
 
 pub(crate) use self::config::CredentialProviderPaths;
 use self::config::{ProviderSpec, parse_duration};
 use super::keyring::{DockerAuth, Keyring, RegistryPattern};
-use crate::keyed_locks::KeyedLocks;
 
 /// As for the kubelet.
 const TIMEOUT: Duration = Duration::from_secs(60);

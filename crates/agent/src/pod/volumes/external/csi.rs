@@ -24,6 +24,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 use xebec_client::Client;
 use xebec_model::{csi_driver, persistent_volume};
+use xebec_shares::KeyedLocks;
 
 use self::driver_client::DriverCapability;
 use self::drivers::CsiDrivers;
@@ -31,7 +32,6 @@ use self::publication::{CsiPublication, check_lifecycle};
 use super::records::{CsiVolume, VolumeBackend, VolumeRecord, VolumeRecords};
 use super::request::VolumeRequest;
 use crate::host_mounts;
-use crate::keyed_locks::KeyedLocks;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::plugins::proto::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use crate::pod::volumes::error::VolumeError;
