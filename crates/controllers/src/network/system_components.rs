@@ -75,9 +75,8 @@ impl Controller for SystemComponents {
             ensure(view, SERVICES, service, &mut plan);
         }
         let unavailable = view.unavailable_masters();
-        let available = Vec::from_iter(masters.iter().filter(|it| !unavailable.contains(it)).cloned());
         ensure_kubernetes_slices(view, &masters, &unavailable, &mut plan);
-        ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&available, &unavailable), &mut plan);
+        ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&masters, &unavailable), &mut plan);
         ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::account(manifests::PROXY), &mut plan);

@@ -68,10 +68,11 @@ pub(super) fn kubernetes_slices(masters: &[String], unavailable: &[String], fami
 }
 
 /// The masters for clients that read no slices, such as Prometheus, which must go on scraping unavailable ones.
-pub(super) fn kubernetes_endpoints(available: &[String], unavailable: &[String]) -> Object {
+pub(super) fn kubernetes_endpoints(masters: &[String], unavailable: &[String]) -> Object {
+    let available = Vec::from_iter(masters.iter().filter(|it| !unavailable.contains(it)).cloned());
     let by_port = |masters: &[String]| group_by_port(masters, |_, host| json!({"ip": host})).into_iter();
     let ports = |port: u16| json!([{"name": "https", "port": port, "protocol": "TCP"}]);
-    let ready = by_port(available).map(|(port, hosts)| json!({"addresses": hosts, "ports": ports(port)}));
+    let ready = by_port(&available).map(|(port, hosts)| json!({"addresses": hosts, "ports": ports(port)}));
     let not_ready =
         by_port(unavailable).map(|(port, hosts)| json!({"notReadyAddresses": hosts, "ports": ports(port)}));
     let subsets = ready.chain(not_ready);
