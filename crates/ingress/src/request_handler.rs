@@ -245,10 +245,13 @@ impl RequestHandler {
         // Before the access checks, because a request may wait in them too.
         let has_tls = forwarding.protocol.has_tls
             || rule.check_server.get().is_some_and(|it| it.policy.protocol.has_tls);
+        let mut close =
+            |_: &ErrorReason| effects.fields.push((header::CONNECTION, HeaderValue::from_static("close")));
         let admitted = self
             .client_slots
             .admit(&rule.namespace, has_tls, &client.connection_load)
-            .inspect_err(|_| effects.fields.push((header::CONNECTION, HeaderValue::from_static("close"))))?;
+            .inspect_err(&mut close)?;
+        let _unanswered = self.client_slots.admit_unanswered(&rule.namespace).inspect_err(close)?;
         if rule.policy.access.is_some() || rule.certificate_check().is_some() {
             Box::pin(AccessCheck { handler: self, client, head: &mut head, is_https, effects }.run(rule))
                 .await?;

@@ -74,6 +74,8 @@ pub(crate) struct ServerSettings {
     pub(crate) max_connections: usize,
     /// The maximum number of connections to endpoints.
     pub(crate) max_endpoint_connections: usize,
+    /// The maximum number of requests that wait for the head of their response.
+    pub(crate) max_unanswered_requests: usize,
 }
 
 /// The HTTP server. It needs a table before it listens, so that no request finds it without rules.
@@ -124,7 +126,7 @@ impl IngressServer {
             tls_configs: TlsConfigs::new()?,
             mirror_slots: SharedLimit::new("mirrored requests", MAX_MIRRORED, TenantShare::ThreeQuarters),
             encoder_slots: SharedLimit::new("compressed responses", MAX_ENCODERS, TenantShare::ThreeQuarters),
-            client_slots: ClientSlots::new(settings.max_connections),
+            client_slots: ClientSlots::new(settings.max_connections, settings.max_unanswered_requests),
             passwords: PasswordVerifier::new(),
             limits: ClientCounters::new(),
             stopping: AtomicBool::new(false),

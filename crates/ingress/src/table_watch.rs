@@ -25,6 +25,12 @@ use crate::server::{IngressServer, ServerError, ServerSettings};
 
 /// File descriptors that are reserved for uses other than connections.
 const RESERVED_FILES: u64 = 256;
+/// One for the client and one for the endpoint. Each side has its own limit, as an HTTP/2 client can reach several
+/// endpoints.
+const FILES_PER_CONNECTION: u64 = 2;
+/// A node's proxy has the same limit on open files, and carries a fifth as many connections to the ingress. A
+/// hanging site's shares of two ingress pods must leave some of those over.
+const FILES_PER_UNANSWERED_REQUEST: u64 = 9;
 /// The bounds of the pause after a new table.
 const MIN_PAUSE: Duration = Duration::from_millis(10);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
@@ -54,12 +60,13 @@ pub fn run(
 
 async fn run_ingress(config: IngressConfig, cancel: CancellationToken) -> Result<(), IngressError> {
     let client = config.api.connect()?;
-    let limit = connection_limit();
+    let limit = limit_by_files(FILES_PER_CONNECTION);
     let settings = ServerSettings {
         http: config.http,
         https: config.https,
         max_connections: limit,
         max_endpoint_connections: limit,
+        max_unanswered_requests: limit_by_files(FILES_PER_UNANSWERED_REQUEST),
     };
     let mut group = CacheGroup::new(config.api.copy_folder()).without_debounce();
     let caches = IngressCaches::start(&mut group, &client);
@@ -159,11 +166,10 @@ impl IngressCaches {
     }
 }
 
-/// How many client connections fit into the limit on open files. There may be as many connections
-/// to endpoints, which have their own limit, as an HTTP/2 client can have several.
-fn connection_limit() -> usize {
+/// How many connections or requests fit into the limit on open files, and into memory.
+fn limit_by_files(files_for_each: u64) -> usize {
     let (files, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
-    usize::try_from(files.saturating_sub(RESERVED_FILES) / 2)
+    usize::try_from(files.saturating_sub(RESERVED_FILES) / files_for_each)
         .unwrap_or(MAX_CONNECTIONS)
         .clamp(16, MAX_CONNECTIONS)
 }

@@ -31,6 +31,7 @@ pub(crate) struct ClientSlots {
     total: usize,
     free: Arc<Semaphore>,
     requests: SharedLimit,
+    unanswered_requests: SharedLimit,
     /// Each notification asks the connection that has waited longest to close.
     dismissals: Notify,
     log_pacer: Mutex<LogPacer>,
@@ -47,11 +48,16 @@ pub(crate) struct AdmittedRequest {
 }
 
 impl ClientSlots {
-    pub(crate) fn new(total: usize) -> Self {
+    pub(crate) fn new(total: usize, max_unanswered_requests: usize) -> Self {
         Self {
             total,
             free: Arc::new(Semaphore::new(total)),
             requests: SharedLimit::new("running requests", total, TenantShare::ThreeQuarters),
+            unanswered_requests: SharedLimit::new(
+                "unanswered requests",
+                max_unanswered_requests,
+                TenantShare::ThreeQuarters,
+            ),
             dismissals: Notify::new(),
             log_pacer: Mutex::default(),
         }
@@ -69,6 +75,11 @@ impl ClientSlots {
         let share = self.requests.try_take(namespace, amount).map_err(|_| SHARE_USED_UP)?;
         load.0.fetch_add(1, Ordering::Relaxed);
         Ok(AdmittedRequest { load: load.clone(), _share: share })
+    }
+
+    /// Counts a request until its endpoint begins to answer.
+    pub(crate) fn admit_unanswered(&self, namespace: &str) -> Result<SharePermit, ErrorReason> {
+        self.unanswered_requests.try_take(namespace, 1).map_err(|_| SHARE_USED_UP)
     }
 
     /// Takes the slot for a new connection, and dismisses others until one is free.
@@ -133,7 +144,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_oldest_idle_connection_makes_room_even_if_it_does_not_close() {
-        let slots = Arc::new(ClientSlots::new(3));
+        let slots = Arc::new(ClientSlots::new(3, 3));
         let loads: [ConnectionLoad; 3] = Default::default();
         let _running = slots.admit("a", false, &loads[0]).expect("the first request");
         let mut connections = Vec::new();

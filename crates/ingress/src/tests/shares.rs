@@ -28,6 +28,10 @@ struct TwoTeams {
 
 impl TwoTeams {
     async fn start(greedy_annotations: &str) -> Self {
+        Self::with_unanswered_limit(greedy_annotations, LIMIT).await
+    }
+
+    async fn with_unanswered_limit(greedy_annotations: &str, limit: usize) -> Self {
         let greedy = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let modest = TestEndpoint::Echo("modest").run().await;
         let mut ingresses = Vec::new();
@@ -58,7 +62,7 @@ impl TwoTeams {
             secrets: &[],
             owners: &Default::default(),
         });
-        Self { ingress: TestIngress::with_limit(table, LIMIT), greedy, _modest: modest }
+        Self { ingress: TestIngress::with_limits(table, LIMIT, limit), greedy, _modest: modest }
     }
 
     async fn accept_request(&self) -> TcpStream {
@@ -102,6 +106,23 @@ async fn a_request_counts_wherever_it_waits() {
         }
         teams.assert_only_greedy_is_refused().await;
     }
+}
+
+#[tokio::test]
+async fn the_lower_limit_for_a_hanging_site_spares_answers_that_have_begun() {
+    let teams = TwoTeams::with_unanswered_limit("", 2).await;
+    let mut held = Vec::new();
+    for is_answered in [true, true, false] {
+        let mut client = teams.ingress.connect().await;
+        client.send("GET / HTTP/1.1\r\nHost: greedy\r\n\r\n").await;
+        let mut endpoint = teams.accept_request().await;
+        if is_answered {
+            endpoint.write_all(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n").await.expect("sent");
+            assert_eq!(client.response().await.status, 200);
+        }
+        held.push((client, endpoint));
+    }
+    teams.assert_only_greedy_is_refused().await;
 }
 
 #[tokio::test]

@@ -113,6 +113,17 @@ pub(super) fn nginx_annotations(text: &str) -> Value {
     pairs.map(|(name, value)| (format!("nginx.ingress.kubernetes.io/{name}"), value)).collect()
 }
 
+fn settings_at(address: [u8; 4]) -> ServerSettings {
+    let any_port = SocketAddr::from((address, 0));
+    ServerSettings {
+        http: any_port,
+        https: any_port,
+        max_connections: 100,
+        max_endpoint_connections: 100,
+        max_unanswered_requests: 100,
+    }
+}
+
 impl TestIngress {
     pub(super) fn start(table: IngressTable) -> Self {
         Self::start_with(table, 100)
@@ -125,39 +136,40 @@ impl TestIngress {
 
     /// Starts a server with a limit on connections to endpoints.
     pub(super) fn start_with(table: IngressTable, max_endpoint_connections: usize) -> Self {
-        Self::start_at([127, 0, 0, 1], table, 100, max_endpoint_connections)
+        Self::with_settings(
+            table,
+            &ServerSettings { max_endpoint_connections, ..settings_at([127, 0, 0, 1]) },
+        )
     }
 
     /// Starts a server with the same limit on the connections of both sides, as a pod has.
-    pub(super) fn with_limit(table: IngressTable, limit: usize) -> Self {
-        Self::start_at([127, 0, 0, 1], table, limit, limit)
+    pub(super) fn with_limits(
+        table: IngressTable,
+        max_connections: usize,
+        max_unanswered_requests: usize,
+    ) -> Self {
+        let settings = ServerSettings {
+            max_connections,
+            max_endpoint_connections: max_connections,
+            max_unanswered_requests,
+            ..settings_at([127, 0, 0, 1])
+        };
+        Self::with_settings(table, &settings)
     }
 
     /// For Gateways, whose ports the table prescribes.
     pub(super) fn start_at_own_address() -> Self {
         static NEXT: AtomicU8 = AtomicU8::new(1);
         let [.., high, low] = std::process::id().to_be_bytes();
-        Self::start_at(
-            [127, NEXT.fetch_add(1, Ordering::Relaxed), high, low],
-            IngressTable::default(),
-            100,
-            100,
-        )
+        let address = [127, NEXT.fetch_add(1, Ordering::Relaxed), high, low];
+        Self::with_settings(IngressTable::default(), &settings_at(address))
     }
 
-    fn start_at(
-        address: [u8; 4],
-        table: IngressTable,
-        max_connections: usize,
-        max_endpoint_connections: usize,
-    ) -> Self {
-        let loopback = SocketAddr::from((address, 0));
-        let settings =
-            ServerSettings { http: loopback, https: loopback, max_connections, max_endpoint_connections };
+    fn with_settings(table: IngressTable, settings: &ServerSettings) -> Self {
         let log = CapturedLog::default();
-        let mut server = IngressServer::new(log.clone(), &settings).expect("the server starts");
+        let mut server = IngressServer::new(log.clone(), settings).expect("the server starts");
         server.set_table(table, |_| None);
-        let [http, https] = server.listen(&settings).expect("free ports");
+        let [http, https] = server.listen(settings).expect("free ports");
         Self { server, http, https, log }
     }
 
