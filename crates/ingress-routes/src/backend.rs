@@ -99,6 +99,13 @@ impl IngressBackend {
         self.is_refused || self.policy.access.is_some() || self.host_access.get().is_some()
     }
 
+    /// Whether it may get a request that, as it was sent, belongs to `other`. Mere limits are no reason to send it to
+    /// another Service.
+    pub(crate) fn may_take_from(&self, other: &Self) -> bool {
+        let has_only_limits = self.strictness() == Strictness::Open && self.certificate_check().is_none();
+        !has_only_limits || self.namespace == other.namespace && self.service == other.service
+    }
+
     /// Whoever adds a stricter copy of a rule in its own namespace wants that one.
     pub(crate) fn replaces(&self, older: &Self) -> bool {
         self.strictness() > older.strictness() && self.namespace == older.namespace

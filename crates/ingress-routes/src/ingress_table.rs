@@ -77,7 +77,7 @@ impl IngressTable {
         for reading in all_readings(path)? {
             restricted.extend(find_as_spelled(&reading)?);
         }
-        restricted.retain(|rule| rule.has_access_rules());
+        restricted.retain(|rule| rule.has_access_rules() && as_sent.is_none_or(|it| rule.may_take_from(it)));
         Ok(choose_strictest(&restricted)?.or(as_sent))
     }
 

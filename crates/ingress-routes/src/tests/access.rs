@@ -104,6 +104,13 @@ fn another_spelling_never_leads_to_a_weaker_rule() {
 }
 
 #[test]
+fn a_limit_takes_no_request_from_another_service() {
+    let limited = with(site("limited", 1, "x.com/", "Prefix"), "limit-rps", "1");
+    let ingresses = [limited, in_other_namespace(site("api", 1, "x.com/api", "Prefix"))];
+    assert_eq!(answers(&ingresses, &["x.com//api/users", "x.com/users"]), ["api", "limited"]);
+}
+
+#[test]
 fn one_password_opens_no_path_of_another() {
     let table =
         TestCluster::new(vec![guarded("all", "x.com/", "Prefix"), guarded("admin", "x.com/admin", "Prefix")])
