@@ -55,7 +55,7 @@ impl<'a> CompiledListener<'a> {
             validation: None,
             is_open: true,
             hosts: HostMap::default(),
-            hosts_with_invalid_rules: HostMap::default(),
+            invalid_matches: HostMap::default(),
         };
         if matches!(protocol, ListenerProtocol::Https | ListenerProtocol::TlsTerminate) {
             listener.read_certificates(&mut routes, owner, references);

@@ -20,6 +20,8 @@ use crate::prefix_map::{PrefixMap, ends_element};
 const MISDIRECTED: ErrorReason =
     ErrorReason::new(StatusCode::MISDIRECTED_REQUEST, "this host needs a new connection");
 
+type MatchesByHostAndPrefix = HostMap<PrefixMap<Vec<Arc<RouteMatch>>>>;
+
 /// What a client sends first. Listeners share a port only if they agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PortProtocol {
@@ -110,8 +112,9 @@ pub struct ListenerRoutes {
     pub validation: Option<ClientValidation>,
     /// Whether it serves clients. An invalid listener refuses them, so that no wider listener gets its hosts.
     pub is_open: bool,
-    pub(super) hosts: HostMap<PrefixMap<Vec<Arc<RouteMatch>>>>,
-    pub(super) hosts_with_invalid_rules: HostMap<()>,
+    pub(super) hosts: MatchesByHostAndPrefix,
+    /// Their prefixes are in lower case here.
+    pub(super) invalid_matches: MatchesByHostAndPrefix,
 }
 
 impl GatewayPort {
@@ -158,28 +161,23 @@ impl GatewayPort {
         }
         let path = request.uri().path();
         let mut budget = MatchBudget::default();
-        let mut find_as_spelled = |path: &str| {
-            let path = normalize_path(path);
-            for candidate in listener.candidates(&host, &path) {
-                if candidate.matches(&path, request, &mut budget)? {
-                    return Ok(Some(candidate));
-                }
-            }
-            Ok::<_, ErrorReason>(None)
-        };
-        let as_sent = find_as_spelled(path)?;
+        let as_sent = listener.find(&host, path, request, &mut budget)?;
         // An invalid rule may be one that asks for a login, so it gets all that an endpoint may take for its path.
-        if listener.hosts_with_invalid_rules.matching(&host).next().is_some()
+        if listener.invalid_matches.matching(&host).next().is_some()
             && as_sent.is_none_or(|it| !it.is_invalid)
         {
             let readings = if has_one_reading(path) { [path.to_owned()].into() } else { all_readings(path)? };
             for reading in readings {
-                let found = if reading == path { as_sent } else { find_as_spelled(&reading)? };
-                let folded = reading.trim_end_matches('/').to_ascii_lowercase();
-                let respelled = if folded == reading { None } else { find_as_spelled(&folded)? };
+                let found = if reading == path {
+                    as_sent
+                } else {
+                    listener.find(&host, &reading, request, &mut budget)?
+                };
+                let respelled =
+                    listener.find_invalid_in_any_spelling(&host, &reading, request, &mut budget)?;
                 let narrower =
                     respelled.filter(|it| found.is_none_or(|found| it.prefix().len() > found.prefix().len()));
-                if let Some(invalid) = found.into_iter().chain(narrower).find(|it| it.is_invalid) {
+                if let Some(invalid) = found.filter(|it| it.is_invalid).or(narrower) {
                     return Ok(Some(&invalid.backends));
                 }
             }
@@ -195,7 +193,7 @@ impl ListenerRoutes {
         if !self.is_open {
             return None;
         }
-        self.candidates(server_name, "").next().map(|first| &first.backends)
+        candidates(&self.hosts, server_name, "").next().map(|first| &first.backends)
     }
 
     pub(crate) fn has_routes_for(&self, host: &str) -> bool {
@@ -206,16 +204,44 @@ impl ListenerRoutes {
         self.hosts.contains(host)
     }
 
-    fn candidates<'a>(&'a self, host: &str, path: &str) -> impl Iterator<Item = &'a Arc<RouteMatch>> {
-        self.hosts
-            .matching(host)
-            .flat_map(|paths| paths.matching(path, ends_element))
-            .flat_map(|(_, matches)| matches)
+    fn find(
+        &self,
+        host: &str,
+        path: &str,
+        request: &Request<impl Sized>,
+        budget: &mut MatchBudget,
+    ) -> Result<Option<&RouteMatch>, ErrorReason> {
+        let path = normalize_path(path);
+        for candidate in candidates(&self.hosts, host, &path) {
+            if candidate.matches(&path, request, budget)? {
+                return Ok(Some(candidate));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Ignores the case and the trailing slash of both the request's path and the rule's.
+    fn find_invalid_in_any_spelling(
+        &self,
+        host: &str,
+        path: &str,
+        request: &Request<impl Sized>,
+        budget: &mut MatchBudget,
+    ) -> Result<Option<&RouteMatch>, ErrorReason> {
+        let folded = normalize_path(path).trim_end_matches('/').to_ascii_lowercase();
+        for candidate in candidates(&self.invalid_matches, host, &folded) {
+            budget.spend_on_scan(folded.len())?;
+            if candidate.matches(&candidate.respell(&folded), request, budget)? {
+                return Ok(Some(candidate));
+            }
+        }
+        Ok(None)
     }
 
     pub(super) fn add(&mut self, host: &str, matches: &[Arc<RouteMatch>]) {
-        if matches.iter().any(|it| it.is_invalid) {
-            self.hosts_with_invalid_rules.entry(host).or_default();
+        for invalid in matches.iter().filter(|it| it.is_invalid) {
+            let paths = self.invalid_matches.entry(host).or_default();
+            paths.get_or_default(invalid.prefix().to_ascii_lowercase()).push(Arc::clone(invalid));
         }
         let paths = self.hosts.entry(host).or_default();
         for route_match in matches {
@@ -229,4 +255,12 @@ impl ListenerRoutes {
             matches.sort_by_key(|it| it.precedence());
         }
     }
+}
+
+fn candidates<'a>(
+    all: &'a MatchesByHostAndPrefix,
+    host: &str,
+    path: &str,
+) -> impl Iterator<Item = &'a Arc<RouteMatch>> {
+    all.matching(host).flat_map(|paths| paths.matching(path, ends_element)).flat_map(|(_, matches)| matches)
 }

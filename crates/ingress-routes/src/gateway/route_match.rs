@@ -107,6 +107,14 @@ impl RouteMatch {
         self.path.trim_end_matches('/')
     }
 
+    /// Gives a path that starts with [`Self::prefix`] in another case the spelling of this match.
+    pub(super) fn respell(&self, path: &str) -> String {
+        match path.get(self.prefix().len()..).unwrap_or_default() {
+            "" => self.path.clone(),
+            rest => format!("{}{rest}", self.prefix()),
+        }
+    }
+
     /// Orders matches with the same prefix.
     pub(super) fn precedence(&self) -> impl Ord + use<> {
         (self.path_type, Reverse((self.method.is_some(), self.headers.len(), self.parameters.len())))

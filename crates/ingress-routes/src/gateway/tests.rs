@@ -275,6 +275,19 @@ fn what_cannot_be_enforced_stays_closed_and_is_reported() {
 }
 
 #[test]
+fn a_closed_rule_holds_however_its_own_path_is_spelled() {
+    let [prefix, mut exact] =
+        ["/Admin", "/login/"].map(|path| filtered(path, json!({"type": "ExternalAuth"})));
+    exact["matches"][0]["path"]["type"] = "Exact".into();
+    let rules = json!([rule("PathPrefix", "/", "a"), prefix, exact]);
+    let outcome = compile(&[plain_gateway(), route("HTTPRoute", "site", &[], rules)]);
+    assert_eq!(["h/admin/users", "h/ADMIN", "h/login", "h/Login/"].map(|url| outcome.get(url)), ["500"; 4]);
+    for url in ["h/admins", "h/login/a"] {
+        assert_ne!(outcome.get(url), "500", "{url}");
+    }
+}
+
+#[test]
 fn a_connection_reaches_only_the_listener_that_checked_it() {
     let listener = |host, secret| json!({"port": 443, "protocol": "HTTPS", "hostname": host, "tls": {"certificateRefs": [{"kind": "Secret", "name": secret}]}});
     let tls = json!({"frontend": {"default": {"validation": {"caCertificateRefs": [{"kind": "ConfigMap", "name": "ca"}]}}}});
