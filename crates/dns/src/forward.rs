@@ -13,16 +13,19 @@ mod response_cache;
 mod upstream_response;
 
 use std::collections::{BTreeMap, HashMap};
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use hickory_proto::rr::RecordType;
 use tokio::sync::OnceCell;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use xebec_service_routes::dns::Name;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::query::{Query, bits};
+use exchange::ExchangeError;
 pub(crate) use resolv_conf::read_upstreams;
 use response_cache::ResponseCache;
 pub(crate) use upstream_response::UpstreamResponse;
@@ -41,6 +44,8 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
 const ROUNDS: usize = 2;
 /// How long a resolver that did not respond is tried last.
 const AVOID_TIME: Duration = Duration::from_secs(5);
+/// How long a resolver may be silent before a probe finds out whether the resolver is at fault, or only the name.
+const PROBE_DELAY: Duration = Duration::from_millis(500);
 
 /// A query as sent to upstream resolvers, which is also the cache key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -53,6 +58,11 @@ pub(crate) struct UpstreamQuery {
 }
 
 impl UpstreamQuery {
+    /// A query that every working resolver answers or refuses at once: for the servers of the root zone.
+    fn probe() -> Self {
+        Self { name: [0].into(), kind: RecordType::NS.into(), dnssec_ok: false, checking_disabled: false }
+    }
+
     /// The upstream query for a client's query, with this name.
     pub(crate) fn new(query: &Query<'_>, name: &[u8]) -> Self {
         Self {
@@ -69,6 +79,7 @@ struct UpstreamResolver {
     address: SocketAddr,
     /// Until when other resolvers are preferred.
     avoided_until: Mutex<Option<Instant>>,
+    responded_at: Mutex<Option<Instant>>,
 }
 
 /// One request to the upstream resolvers, for all clients that have the same query.
@@ -160,9 +171,8 @@ impl Forwarder {
         for _ in 0..ROUNDS {
             let mut fallback = None;
             for upstream in in_order(&upstreams) {
-                match exchange::send_query(upstream.address, question).await {
+                match upstream.ask_and_judge(question, upstreams.len() > 1).await {
                     Ok(response) if response.is_final() => {
-                        upstream.avoid(None);
                         let response = Arc::new(response);
                         lock(&self.cache).insert(question.clone(), Arc::clone(&response), tenant);
                         return Some(response);
@@ -175,7 +185,6 @@ impl Forwarder {
                     Ok(response) => fallback = Some(Arc::new(response)),
                     Err(error) => {
                         tracing::debug!(upstream = %upstream.address, %error, "the upstream query failed");
-                        upstream.avoid(Some(Instant::now() + AVOID_TIME));
                     }
                 }
             }
@@ -205,15 +214,44 @@ fn in_order(upstreams: &[UpstreamResolver]) -> Vec<&UpstreamResolver> {
 
 impl UpstreamResolver {
     fn all(addresses: Vec<SocketAddr>) -> Arc<[Self]> {
-        addresses.into_iter().map(|address| Self { address, avoided_until: Mutex::default() }).collect()
+        addresses
+            .into_iter()
+            .map(|address| Self { address, avoided_until: Mutex::default(), responded_at: Mutex::default() })
+            .collect()
     }
 
     fn is_avoided(&self, now: Instant) -> bool {
         lock(&self.avoided_until).is_some_and(|until| now < until)
     }
 
-    fn avoid(&self, until: Option<Instant>) {
-        *lock(&self.avoided_until) = until;
+    /// Avoids the resolver if it responds to nothing meanwhile. Otherwise one tenant's dead names would send the queries
+    /// of all others to a second choice, which may not know their private names.
+    async fn ask_and_judge(
+        &self,
+        question: &UpstreamQuery,
+        has_alternative: bool,
+    ) -> Result<UpstreamResponse, ExchangeError> {
+        let asked_at = Instant::now();
+        let is_silent = || lock(&self.responded_at).is_none_or(|time| time < asked_at);
+        let probe = async {
+            sleep(PROBE_DELAY).await;
+            if is_silent() {
+                let _ = Box::pin(self.ask(&UpstreamQuery::probe())).await;
+            }
+            std::future::pending::<Infallible>().await
+        };
+        let outcome = tokio::select! {
+            outcome = self.ask(question) => outcome,
+            never = probe, if has_alternative => match never {},
+        };
+        *lock(&self.avoided_until) = is_silent().then(|| Instant::now() + AVOID_TIME);
+        outcome
+    }
+
+    async fn ask(&self, question: &UpstreamQuery) -> Result<UpstreamResponse, ExchangeError> {
+        let response = exchange::send_query(self.address, question).await?;
+        *lock(&self.responded_at) = Some(Instant::now());
+        Ok(response)
     }
 }
 

@@ -39,7 +39,7 @@ enum UpstreamBehavior {
     IgnoresOneName,
 }
 
-/// A resolver on loopback that counts its UDP queries.
+/// A resolver on loopback that counts its UDP queries, except probes.
 struct TestUpstream {
     address: SocketAddr,
     query_count: Arc<AtomicUsize>,
@@ -56,7 +56,9 @@ impl TestUpstream {
         tasks.spawn(async move {
             let mut buffer = [0; 2048];
             while let Ok((length, peer)) = udp.recv_from(&mut buffer).await {
-                let before = counter.fetch_add(1, Ordering::Relaxed);
+                let query = Message::from_vec(&buffer[..length]).expect("a query");
+                let is_probe = query.queries[0].name().is_root();
+                let before = counter.fetch_add(usize::from(!is_probe), Ordering::Relaxed);
                 if matches!(behavior, UpstreamBehavior::LosesEveryOtherQuery) && before.is_multiple_of(2) {
                     continue;
                 }
@@ -232,6 +234,17 @@ async fn a_silent_upstream_is_avoided() {
         assert!(text.contains("192.0.2.1"), "{text}");
     }
     assert_eq!((silent.query_count(), failing.query_count(), good.query_count()), (1, 3, 3));
+}
+
+#[tokio::test]
+async fn a_dead_name_sends_no_other_name_to_the_second_resolver() {
+    let company = TestUpstream::start(UpstreamBehavior::IgnoresOneName).await;
+    let public = TestUpstream::start(UpstreamBehavior::AnswersNxDomain).await;
+    let resolver = resolver(vec![company.address, public.address]);
+    ask(&resolver, "A dead.test.").await;
+    let text = ask(&resolver, "A wiki.test.").await;
+    assert!(text.contains("192.0.2.1"), "{text}");
+    assert_eq!(public.query_count(), 1);
 }
 
 /// With a single resolver, as on most hosts, one lost datagram must not make the name fail.
