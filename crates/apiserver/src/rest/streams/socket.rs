@@ -26,7 +26,9 @@ use crate::rest::forward::header_tokens;
 
 /// The maximum size of a message. Clients send at most one copy buffer.
 const MAX_MESSAGE_BYTES: usize = 1 << 20;
-/// The number of messages that are buffered in each direction.
+/// The number of messages that wait for a client to read them. No share of bytes counts them, so they are few.
+const OUTPUT_CAPACITY: usize = 2;
+/// The number of a client's messages that wait for a pod.
 pub(super) const CHANNEL_CAPACITY: usize = 16;
 /// How long a client may take to read the last output and to close its side.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -107,7 +109,7 @@ impl StreamUpgrade {
         session: impl FnOnce(SocketReader, mpsc::Sender<Bytes>) -> BoxFuture<'static, ()>,
     ) -> Response {
         let (input, incoming) = mpsc::channel(1);
-        let (outgoing, output) = mpsc::channel(CHANNEL_CAPACITY);
+        let (outgoing, output) = mpsc::channel(OUTPUT_CAPACITY);
         self.respond(SessionEnds { session: session(incoming, outgoing), input, output })
     }
 
