@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use xebec_api::object::Object;
-use xebec_model::{cluster_role, object, role_binding};
+use xebec_model::{ServiceType, cluster_role, object, role_binding, service};
 
 /// Parts of the names of the annotations that restrict access to an Ingress.
 const ACCESS_ANNOTATIONS: [&str; 3] = ["/auth-", "-source-range", "/satisfy"];
@@ -28,8 +28,13 @@ pub(crate) fn describe_loosening(
             let text = if is_deleted { "it lifts these limits" } else { "it replaces the present limits" };
             (changes_spec && !is_created).then_some(text)
         }
-        ("", "namespaces") => (is_updated && !pod_security_labels(present).eq(pod_security_labels(wanted)))
-            .then_some("it changes which pods Pod Security admits"),
+        ("", "namespaces") if is_updated && !pod_security_labels(present).eq(pod_security_labels(wanted)) => {
+            Some("it changes which pods Pod Security admits")
+        }
+        ("", "namespaces") => (is_updated && !present.labels().eq(wanted.labels()))
+            .then_some("policies and webhooks may select the namespace by these labels"),
+        ("", "services") => (is_updated && may_widen_exposure(present, wanted))
+            .then_some("it changes who may reach this Service from outside"),
         ("", "serviceaccounts") => (is_created && wanted.name() != "default")
             .then_some("the account gets the rights of all bindings that name it"),
         ("rbac.authorization.k8s.io", "rolebindings" | "clusterrolebindings") => {
@@ -50,7 +55,8 @@ pub(crate) fn describe_loosening(
         ("networking.k8s.io", "networkpolicies") | ("policy.networking.k8s.io", _) => {
             changes_spec.then_some("it may allow connections that are refused now")
         }
-        ("networking.k8s.io", "ingresses") => (is_updated
+        // The paths of a deleted Ingress fall to other rules of their host, which may be open.
+        ("networking.k8s.io", "ingresses") => (!is_created
             && !access_annotations(present).eq(access_annotations(wanted)))
         .then_some("it changes who may reach this Ingress"),
         ("gateway.networking.k8s.io", "referencegrants") => {
@@ -59,6 +65,16 @@ pub(crate) fn describe_loosening(
         ("admissionregistration.k8s.io", _) => Some("it changes how requests are admitted"),
         _ => None,
     }
+}
+
+fn may_widen_exposure(present: &Object, wanted: &Object) -> bool {
+    use service::spec::{EXTERNAL_IPS, LOAD_BALANCER_SOURCE_RANGES, TYPE};
+    let is_exposed = TYPE.is(wanted, ServiceType::NodePort)
+        || TYPE.is(wanted, ServiceType::LoadBalancer)
+        || EXTERNAL_IPS.json(wanted).is_some();
+    let exposure =
+        |service| [TYPE.json(service), EXTERNAL_IPS.json(service), LOAD_BALANCER_SOURCE_RANGES.json(service)];
+    is_exposed && exposure(present) != exposure(wanted)
 }
 
 fn pod_security_labels(namespace: &Object) -> impl Iterator<Item = (&str, &str)> {
@@ -75,4 +91,34 @@ fn subjects(binding: &Object) -> BTreeSet<String> {
 
 fn rules(role: &Object) -> BTreeSet<String> {
     cluster_role::RULES.get(role).map(|rule| rule.json().to_string()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn steps_that_open_a_way_from_outside_are_marked() {
+        let password =
+            json!({"metadata": {"annotations": {"nginx.ingress.kubernetes.io/auth-type": "basic"}}});
+        let inside = json!({"spec": {"type": "ClusterIP"}});
+        let public = json!({"spec": {"type": "LoadBalancer"}});
+        let office = json!({"spec": {"type": "LoadBalancer", "loadBalancerSourceRanges": ["192.0.2.0/24"]}});
+        let labeled = json!({"metadata": {"labels": {"zone": "closed"}}});
+        let plain = json!({});
+        for (resource, present, wanted, is_marked) in [
+            ("networking.k8s.io/ingresses", &password, None, true),
+            ("networking.k8s.io/ingresses", &plain, None, false),
+            ("services", &inside, Some(&public), true),
+            ("services", &office, Some(&public), true),
+            ("services", &public, Some(&inside), false),
+            ("namespaces", &labeled, Some(&plain), true),
+        ] {
+            let wanted = wanted.map(Object::from_typed);
+            let warning = describe_loosening(resource, Some(&Object::from_typed(present)), wanted.as_ref());
+            assert_eq!(warning.is_some(), is_marked, "{present} to {wanted:?}");
+        }
+    }
 }
