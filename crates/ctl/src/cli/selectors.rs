@@ -11,11 +11,6 @@ pub(crate) fn parse_labels(text: &str) -> Result<String> {
     Ok(text.to_owned())
 }
 
-/// Like [`parse_labels`], for an option whose default is `""`.
-pub(crate) fn parse_optional_labels(text: &str) -> Result<String> {
-    if text.is_empty() { Ok(String::new()) } else { parse_labels(text) }
-}
-
 /// A field selector, or `""`.
 pub(crate) fn parse_fields(text: &str) -> Result<String> {
     FieldSelector::parse(text)?;
@@ -41,8 +36,13 @@ mod tests {
             "xctl rollout restart deployment -l",
             "xctl drain -l",
             "xctl drain n1 --pod-selector",
+            "xctl cluster upgrade a.deb -l",
+            "xctl image push a.tar -l",
         ] {
             assert_eq!(refusal(command, "a=b"), None, "{command}");
+            if !command.ends_with("--field-selector") {
+                assert_eq!(refusal(command, ""), Some(ErrorKind::ValueValidation), "{command}");
+            }
             for selector in [",", " ", " , "] {
                 assert_eq!(
                     refusal(command, selector),
@@ -51,6 +51,5 @@ mod tests {
                 );
             }
         }
-        assert_eq!(refusal("xctl drain -l", ""), Some(ErrorKind::ValueValidation));
     }
 }

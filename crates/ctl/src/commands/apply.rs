@@ -61,7 +61,7 @@ pub(crate) async fn run(session: &Session, args: &ApplyArgs, out: &mut Output) -
     let mut code = ExitCode::SUCCESS;
     let mut printer = ChangePrinter::default();
     let session = &args.ownership.writing_session(session, args.output_args.dry_run)?;
-    let selector = LabelSelector::parse(&args.prune.selector)?;
+    let selector = LabelSelector::parse(args.prune.selector.as_deref().unwrap_or_default())?;
     let mut pruner = Pruner::new(session, &args.prune).await?;
     for document in manifest::read_documents(session, &args.files).await? {
         let outcome = match document {

@@ -46,8 +46,8 @@ pub(crate) struct DrainArgs {
     #[arg(long, value_parser = durations::parse_limit, default_value = "0s")]
     pub(crate) timeout: Duration,
     /// Evict only pods with these labels
-    #[arg(long, default_value = "", value_parser = selectors::parse_optional_labels)]
-    pub(crate) pod_selector: String,
+    #[arg(long, value_parser = selectors::parse_labels)]
+    pub(crate) pod_selector: Option<String>,
     #[command(flatten)]
     pub(crate) dry_run: DryRunArgs,
 }
@@ -69,7 +69,7 @@ pub(crate) async fn run(session: &Session, args: &DrainArgs, out: &mut Output) -
 async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut Output) -> Result<()> {
     let params = ListParams {
         field_selector: format!("spec.nodeName={name}"),
-        label_selector: args.pod_selector.clone(),
+        label_selector: args.pod_selector.clone().unwrap_or_default(),
         ..ListParams::default()
     };
     let pods = session.client.list(pod::KIND, "", &params).await?.items;

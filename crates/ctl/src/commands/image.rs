@@ -24,8 +24,8 @@ pub(crate) enum ImageCommand {
         /// The output of `docker save`, or an OCI archive
         archive: PathBuf,
         /// Select nodes by label, such as kubernetes.io/arch=arm64
-        #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
-        selector: String,
+        #[arg(short = 'l', long, value_parser = selectors::parse_labels)]
+        selector: Option<String>,
     },
 }
 
@@ -36,7 +36,7 @@ pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Outp
     let name = archive.display();
     let found = archive.metadata().with_context(|| format!("cannot read {name}"))?;
     ensure!(found.is_file(), "{name} is not a file: write the archive with `docker save -o FILE`");
-    let params = ListParams { label_selector: selector, ..ListParams::default() };
+    let params = ListParams { label_selector: selector.unwrap_or_default(), ..ListParams::default() };
     let nodes = session.client.list(node::KIND, "", &params).await?.items;
     ensure!(!nodes.is_empty(), "no nodes found");
     let pushes =

@@ -45,8 +45,8 @@ pub(crate) struct WorkloadArgs {
     #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// Select workloads by label, such as app=web
-    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
-    pub(crate) selector: String,
+    #[arg(short = 'l', long, value_parser = selectors::parse_labels)]
+    pub(crate) selector: Option<String>,
 }
 
 #[derive(Args)]
@@ -129,13 +129,14 @@ async fn resolve_workloads(
             bail!("{plural} have no rollouts: only deployments, daemonsets and statefulsets do");
         }
         if !arg.names.is_empty() {
-            if !args.selector.is_empty() {
+            if args.selector.is_some() {
                 bail!("names cannot be combined with -l");
             }
             workloads.extend(arg.names.into_iter().map(|name| (resource, name)));
             continue;
         }
-        let params = ListParams { label_selector: args.selector.clone(), ..ListParams::default() };
+        let params =
+            ListParams { label_selector: args.selector.clone().unwrap_or_default(), ..ListParams::default() };
         let list = session.client.list(resource, &session.namespace, &params).await?;
         workloads.extend(list.items.iter().map(|object| (resource, object.name().to_owned())));
     }

@@ -18,8 +18,8 @@ pub(crate) struct ObjectSelector {
     #[command(flatten)]
     pub(crate) files: ManifestArgs,
     /// Select objects by label, such as app=web
-    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
-    pub(crate) selector: String,
+    #[arg(short = 'l', long, value_parser = selectors::parse_labels)]
+    pub(crate) selector: Option<String>,
     /// Select objects by field, such as status.phase=Failed
     #[arg(long, default_value = "", value_parser = selectors::parse_fields)]
     pub(crate) field_selector: String,
@@ -34,7 +34,7 @@ pub(crate) struct ObjectSelector {
 impl ObjectSelector {
     /// Returns whether objects are selected by a query and not by name.
     fn has_query(&self) -> bool {
-        self.all || !self.selector.is_empty() || !self.field_selector.is_empty()
+        self.all || self.selector.is_some() || !self.field_selector.is_empty()
     }
 }
 
@@ -99,7 +99,7 @@ async fn select_objects(
         if !object_selector.field_selector.is_empty() {
             bail!("-f cannot be combined with --field-selector: use -l, or name a kind");
         }
-        let labels = LabelSelector::parse(&object_selector.selector)?;
+        let labels = LabelSelector::parse(object_selector.selector.as_deref().unwrap_or_default())?;
         let named = |(resource, object): (&'static Resource, Object)| {
             SelectedObject::Named(object_ref(resource, &object))
         };
@@ -152,7 +152,7 @@ async fn list_matching(
 ) -> Result<Vec<Object>> {
     let namespace = if object_selector.all_namespaces { "" } else { session.namespace_for(resource) };
     let params = ListParams {
-        label_selector: object_selector.selector.clone(),
+        label_selector: object_selector.selector.clone().unwrap_or_default(),
         field_selector: object_selector.field_selector.clone(),
         ..ListParams::default()
     };

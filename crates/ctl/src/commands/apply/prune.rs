@@ -45,8 +45,8 @@ pub(crate) struct PruneArgs {
     #[arg(long, conflicts_with = "selector")]
     pub(crate) all: bool,
     /// Apply and prune only objects with these labels
-    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
-    pub(crate) selector: String,
+    #[arg(short = 'l', long, value_parser = selectors::parse_labels)]
+    pub(crate) selector: Option<String>,
     /// Prune only these kinds, such as apps/v1/Deployment or core/v1/ConfigMap
     #[arg(long, value_name = "GROUP/VERSION/KIND", value_delimiter = ',')]
     pub(crate) prune_allowlist: Vec<String>,
@@ -73,7 +73,7 @@ impl Pruner {
         if !args.prune {
             return Ok(None);
         }
-        if !args.all && args.selector.is_empty() {
+        if !args.all && args.selector.is_none() {
             bail!(
                 "--prune deletes objects: select them with -l SELECTOR, or use --all for all applied objects"
             );
@@ -89,7 +89,7 @@ impl Pruner {
         }
         Ok(Some(Self {
             kinds: if kinds.is_empty() { default().map(AsRef::as_ref).collect() } else { kinds },
-            selector: args.selector.clone(),
+            selector: args.selector.clone().unwrap_or_default(),
             applied_uids: BTreeSet::new(),
             applied_namespaces: BTreeSet::new(),
         }))

@@ -35,8 +35,8 @@ pub(crate) struct UpgradeArgs {
     #[arg(required = true, value_name = "PACKAGE")]
     packages: Vec<PathBuf>,
     /// Upgrade the masters, and only the nodes with these labels
-    #[arg(short = 'l', long, default_value = "", value_parser = selectors::parse_optional_labels)]
-    selector: String,
+    #[arg(short = 'l', long, value_parser = selectors::parse_labels)]
+    selector: Option<String>,
     /// How long a host may take to receive its package, and again to come back healthy
     #[arg(long, value_parser = durations::parse, default_value = "5m")]
     timeout: Duration,
@@ -51,7 +51,8 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
         Ok(PackageFile { path: path.clone(), contents })
     };
     let packages = args.packages.iter().map(read).collect::<Result<Vec<_>>>()?;
-    let hosts = prepare(session, &args.selector, &packages, out).await.context("nothing was installed")?;
+    let selector = args.selector.as_deref().unwrap_or_default();
+    let hosts = prepare(session, selector, &packages, out).await.context("nothing was installed")?;
     for host in &hosts {
         let from = &host.release.version;
         let to = &host.package.contents.version;
