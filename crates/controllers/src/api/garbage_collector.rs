@@ -26,7 +26,7 @@ use crate::view::ClusterView;
 
 use owners::{OwnerState, referenced_resource};
 
-const FOREGROUND: &str = "foregroundDeletion";
+pub(crate) const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";
 const COMPONENT: &str = "garbage-collector-controller";
 

@@ -22,8 +22,10 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{container, daemon_set};
 
 use self::pod_templates::ensure_workload;
+use crate::api::garbage_collector::FOREGROUND;
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::ensure;
+use crate::finalizers::without_finalizer;
 use crate::plan::Plan;
 use crate::resources::{
     CONFIG_MAPS, DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, ENDPOINTS, NAMESPACES, SERVICE_ACCOUNTS,
@@ -81,6 +83,7 @@ impl Controller for SystemComponents {
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::account(manifests::PROXY), &mut plan);
         ensure_workload(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
+        release_deleted_proxy_set(view, &mut plan);
         let proxy_metrics = manifests::metrics_service(manifests::PROXY, manifests::PROXY_METRICS_PORT);
         ensure(view, SERVICES, proxy_metrics, &mut plan);
         dns_servers::ensure_all(view, now, &mut plan);
@@ -99,6 +102,14 @@ pub(crate) fn can_proxies_announce(view: &dyn ClusterView) -> bool {
         let mut containers = daemon_set::spec::template::spec::CONTAINERS.get(&proxies);
         containers.any(|it| container::security_context::capabilities::ADD.get(it).contains("NET_RAW"))
     })
+}
+
+/// A delete in the foreground would never end: the set waits for its pods, and they wait for those of the next set.
+fn release_deleted_proxy_set(view: &dyn ClusterView, plan: &mut Plan) {
+    let proxies = view.get(DAEMON_SETS, manifests::KUBE_SYSTEM, manifests::PROXY);
+    if let Some(proxies) = proxies.filter(Object::is_terminating) {
+        plan.update(&proxies, without_finalizer(&proxies, FOREGROUND));
+    }
 }
 
 fn belongs_to_kubernetes_service(object: &Object) -> bool {

@@ -50,6 +50,19 @@ fn new_cluster_gets_its_components_once() {
 }
 
 #[test]
+fn a_deleted_set_of_proxies_does_not_wait_for_its_pods() {
+    let mut cluster = TestCluster::new();
+    cluster.run_controllers(&[&SystemComponents]);
+    cluster.edit(DAEMON_SETS, "kube-system", "kube-proxy", |set| {
+        set.set(&["metadata", "finalizers"], json!([FOREGROUND]));
+        set.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:00Z");
+    });
+    cluster.run_controllers(&[&SystemComponents]);
+    let set = cluster.get(DAEMON_SETS, "kube-system", "kube-proxy").expect("it is created again");
+    assert!(!set.is_terminating());
+}
+
+#[test]
 fn created_objects_are_valid() {
     let mut cluster = TestCluster::new();
     cluster.run_controllers(&[&SystemComponents]);
