@@ -149,6 +149,10 @@ async fn join_with_token(
     if join_state == JoinState::New {
         xebec_runtime::check_cluster_networks(&response.pod_cidr, &response.service_cidr).await?;
         nat::record(config, pki, &response.observed_address)?;
+    }
+    let is_known_cluster =
+        join_state != JoinState::New && pki.read("ca.crt").is_ok_and(|bundle| has_ca(&bundle, ca_hash));
+    if !is_known_cluster {
         masters::forget_epoch(pki)?;
     }
     pki.write("ca.crt", response.ca_certificate.as_bytes())?;

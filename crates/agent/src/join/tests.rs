@@ -367,8 +367,10 @@ async fn certificate_of_a_ca_that_a_restore_took_back_is_replaced_by_the_token()
     let error = node.rejoin(&client).await.expect_err("no token");
     assert!(error.contains("run `xebec join` with it, or write it into token_file"), "{error}");
     node.write_token("new");
+    node.pki.write(masters::EPOCH_FILE, b"7").expect("written");
     node.rejoin(&client).await.expect("rejoined");
     renew(&client, &node.pki).await.expect("the running client is accepted");
+    assert!(node.pki.has(masters::EPOCH_FILE), "the node has trusted this CA all along");
 }
 
 #[tokio::test]
@@ -381,6 +383,8 @@ async fn only_a_new_token_leads_back_to_a_retired_ca() {
     assert!(error.contains("the CA of this token was retired"), "{error}");
     assert!(node.callers().is_empty());
     node.write_token("new");
+    node.pki.write(masters::EPOCH_FILE, b"7").expect("written");
     node.rejoin(&client).await.expect("rejoined");
+    assert!(!node.pki.has(masters::EPOCH_FILE), "this may be another cluster");
     assert_eq!(node.pki.read("ca.crt").expect("a file"), node.fake.authority.pem.as_bytes());
 }
