@@ -292,3 +292,25 @@ async fn no_container_starts_on_the_empty_mount_point_of_a_disk() {
         cluster.stop().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_folder_of_a_host_path_volume_is_created_only_once() {
+    for is_from_earlier_release in [false, true] {
+        let mut cluster = TestCluster::start().await;
+        let disk = tempfile::tempdir().expect("a folder");
+        let folder = disk.path().join("database");
+        put_bound_claim(&cluster, "data", json!({"hostPath": {"path": folder}}));
+        let uid = run_pod(&cluster, spec_with_claim("data")).await;
+        if is_from_earlier_release {
+            let marks = cluster.config.data_dir.join("local-path-created/.used");
+            cluster.restart_after(|_| fs::remove_dir_all(&marks).expect("removed")).await;
+            cluster.spawn_storage_tasks();
+            cluster.until("a new mark", |_| marks.exists()).await;
+        }
+        fs::remove_dir(&folder).expect("it was created");
+        cluster.runtime.exit(&uid, "web.0", 1, false);
+        until_refused(&cluster, "a", "of PersistentVolume \"pv-data\" is gone: restore it").await;
+        assert!(!folder.exists());
+        cluster.stop().await;
+    }
+}

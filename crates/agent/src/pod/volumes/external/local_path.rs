@@ -22,6 +22,8 @@ use crate::pod::volumes::error::VolumeError;
 const COMPLETE_SINCE: &str = ".complete-since";
 /// The folder among the marks with a file for each path that had a disk mounted.
 const MOUNT_MARKS: &str = ".mounted";
+/// The folder among the marks with a file for each volume on the host that a pod has used.
+const USE_MARKS: &str = ".used";
 /// How far the node's clock may be ahead of the leader's.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
@@ -64,12 +66,35 @@ impl LocalPathRoot {
         if self.has_lost_disk(folder, key) {
             return Err(missing_data(volume, folder, MissingDataCause::DiskUnmounted));
         }
-        let marks = self.marks.join(MOUNT_MARKS);
-        let mark = marks.join(key);
-        if !mark.exists() && has_disk(folder) {
-            create_folder(&marks).and_then(|()| write_durably(&mark, b"")).map_err(VolumeError::at(&mark))?;
+        self.remember_use(folder, key)
+    }
+
+    /// Refuses a missing path that a pod has used before, as one below the mount point of a missing disk.
+    pub(super) fn check_not_gone(&self, volume: &Object, path: &Path) -> Result<(), VolumeError> {
+        if self.was_used(volume.uid()) && !path.exists() {
+            return Err(missing_data(volume, path, MissingDataCause::FolderGone));
         }
         Ok(())
+    }
+
+    pub(super) fn was_used(&self, key: &str) -> bool {
+        self.marks.join(USE_MARKS).join(key).is_file()
+    }
+
+    pub(super) fn remember_use(&self, folder: &Path, key: &str) -> Result<(), VolumeError> {
+        if has_disk(folder) {
+            self.write_mark(MOUNT_MARKS, key)?;
+        }
+        self.write_mark(USE_MARKS, key)
+    }
+
+    fn write_mark(&self, kind: &str, key: &str) -> Result<(), VolumeError> {
+        let marks = self.marks.join(kind);
+        let mark = marks.join(key);
+        if mark.exists() {
+            return Ok(());
+        }
+        create_folder(&marks).and_then(|()| write_durably(&mark, b"")).map_err(VolumeError::at(&mark))
     }
 
     pub(super) fn has_lost_disk(&self, folder: &Path, key: &str) -> bool {
