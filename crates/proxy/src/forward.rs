@@ -129,7 +129,9 @@ impl Forwarder {
             tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
             return reset(client);
         };
-        if let Err(error) = self.relay_while_alive(client, peer.ip(), upstream, unsent, backend).await {
+        if let Err(error) =
+            self.relay_while_alive(client, peer.ip(), destination, upstream, unsent, backend).await
+        {
             tracing::debug!(%destination, %peer, %error, "the connection failed");
             reset(client);
             reset(upstream);
@@ -140,10 +142,12 @@ impl Forwarder {
         &self,
         client: &mut TcpStream,
         peer: IpAddr,
+        destination: SocketAddr,
         upstream: &mut TcpStream,
         unsent: &mut BothDirections<UnsentBytes>,
         backend: &BackendConnection,
     ) -> io::Result<()> {
+        let is_room_needed = || self.shares.is_nearly_used_up(&self.tenant(Protocol::Tcp, peer, destination));
         let mut known_lapses = self.policy_lapses();
         loop {
             let (_relay_guard, registration) = backend.register_relay();
@@ -163,7 +167,7 @@ impl Forwarder {
             let probe = OptionFuture::from(probed.map(|socket| Box::pin(dead_peer::is_dead(socket))));
             tokio::select! {
                 biased;
-                relayed = Abortable::new(relay(client, upstream, unsent, &self.pipes), registration) => {
+                relayed = Abortable::new(relay(client, upstream, unsent, &self.pipes, &is_room_needed), registration) => {
                     if let Ok(outcome) = relayed {
                         return outcome;
                     }

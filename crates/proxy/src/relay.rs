@@ -25,6 +25,7 @@ use tokio::net::tcp::ReadHalf;
 
 use self::batching::UnansweredBytes;
 pub(crate) use self::unsent_bytes::UnsentBytes;
+use crate::forward::reset;
 use crate::pipe_pool::{PIPE_BYTES, PipePool};
 
 /// Up to this size data is copied, above it is spliced.
@@ -34,6 +35,9 @@ const SPLICES_PER_TURN: usize = 32;
 const SPLICE_FLAGS: SpliceFFlags = SpliceFFlags::SPLICE_F_MOVE.union(SpliceFFlags::SPLICE_F_NONBLOCK);
 /// How long the last bytes of a side that has reset may wait for the other.
 const LAST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a client must be quiet after its endpoint has closed, before its connection may have to make room.
+const ABANDONED_AFTER: Duration = Duration::from_millis(500);
 
 /// A value for each direction of a connection.
 #[derive(Default)]
@@ -45,6 +49,8 @@ pub(crate) struct BothDirections<T> {
 /// Relays until both sides have closed their direction. The end of one direction is forwarded as a
 /// half-close and leaves the other open. Cancel safe: a later call goes on with the same `unsent`.
 ///
+/// Some clients never close, whatever their endpoint does. Their connections end early while `is_room_needed`.
+///
 /// # Errors
 /// The first failure. Neither connection is usable then.
 pub(crate) async fn relay(
@@ -52,6 +58,7 @@ pub(crate) async fn relay(
     endpoint: &mut TcpStream,
     unsent: &mut BothDirections<UnsentBytes>,
     pipes: &PipePool,
+    is_room_needed: impl Fn() -> bool,
 ) -> io::Result<()> {
     let (from_client, to_client) = client.split();
     let (from_endpoint, to_endpoint) = endpoint.split();
@@ -63,17 +70,39 @@ pub(crate) async fn relay(
         pin!(relay_direction(from_client, to_endpoint.as_ref(), for_endpoint, pipes, &ended, uploaded));
     let responses =
         pin!(relay_direction(from_endpoint, to_client.as_ref(), for_client, pipes, &ended, downloaded));
-    let (first, receiver, other) = match select(requests, responses).await {
-        Either::Left((outcome, other)) => (outcome, to_endpoint.as_ref(), other),
-        Either::Right((outcome, other)) => (outcome, to_client.as_ref(), other),
+    let (error, receiver, other) = match select(requests, responses).await {
+        Either::Left((Ok(()), responses)) => return responses.await,
+        Either::Right((Ok(()), requests)) => {
+            let dismissal =
+                Box::pin(dismiss_if_abandoned(to_client.as_ref(), to_endpoint.as_ref(), is_room_needed));
+            return select(requests, dismissal).await.factor_first().0;
+        }
+        Either::Left((Err(error), responses)) => (error, to_endpoint.as_ref(), responses),
+        Either::Right((Err(error), requests)) => (error, to_client.as_ref(), requests),
     };
-    let Err(error) = first else { return other.await };
     // A server that refuses an upload answers and then resets. The answer must come first.
     if receiver.peer_addr().is_err() {
         ended.store(true, Ordering::Relaxed);
         let _ = Box::pin(tokio::time::timeout(LAST_BYTES_TIMEOUT, other)).await;
     }
     Err(error)
+}
+
+/// Returns when a connection that its endpoint has closed must end. The client can still read the whole answer, but the
+/// endpoint must not take what it has got for complete.
+async fn dismiss_if_abandoned(
+    client: &TcpStream,
+    endpoint: &TcpStream,
+    is_room_needed: impl Fn() -> bool,
+) -> io::Result<()> {
+    loop {
+        tokio::time::sleep(ABANDONED_AFTER).await;
+        if is_room_needed() && dead_peer::time_without_data(client)? >= ABANDONED_AFTER {
+            tracing::debug!("ending a half-closed connection to make room");
+            reset(endpoint);
+            return Ok(());
+        }
+    }
 }
 
 /// `ended` is set when one direction has ended. The end of the second needs no half-close, as both
@@ -233,11 +262,27 @@ mod tests {
         check_relay(PipePool::new(0)).await;
     }
 
+    #[tokio::test]
+    async fn a_client_that_never_closes_makes_room_and_keeps_its_answer() {
+        let (mut client, mut a) = pair().await;
+        let (mut b, mut server) = pair().await;
+        server.write_all(b"503").await.expect("answered");
+        server.shutdown().await.expect("half-closed");
+        relay(&mut a, &mut b, &mut Default::default(), &PipePool::new(0), || true).await.expect("dismissed");
+        drop((a, b));
+        let mut answer = String::new();
+        client.read_to_string(&mut answer).await.expect("a clean end");
+        assert_eq!(answer, "503");
+        assert_eq!(server.read(&mut [0]).await.expect_err("no clean end").kind(), ErrorKind::ConnectionReset);
+    }
+
     async fn check_relay(pipes: PipePool) {
         let (client, mut a) = pair().await;
         let (mut b, server) = pair().await;
         let relayed =
-            tokio::spawn(async move { relay(&mut a, &mut b, &mut Default::default(), &pipes).await });
+            tokio::spawn(
+                async move { relay(&mut a, &mut b, &mut Default::default(), &pipes, || false).await },
+            );
         let data: Vec<u8> = (0..3 << 20).map(|i: u32| i.to_le_bytes()[1]).collect();
         let answer: Vec<u8> = data.iter().rev().copied().collect();
         let (mut client_read, mut client_write) = client.into_split();

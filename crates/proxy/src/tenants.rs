@@ -107,6 +107,11 @@ impl ConnectionShares {
         Ok(ConnectionPermit { tenant, is_inherited: false, _of_tenant, _of_address })
     }
 
+    /// Whether less than an eighth of the total is left for this tenant.
+    pub(crate) fn is_nearly_used_up(&self, tenant: &ClientTenant) -> bool {
+        !self.by_tenant.has_room(&tenant.name, self.total.div_ceil(8))
+    }
+
     /// Counts a connection of the previous proxy, even beyond the share.
     pub(crate) fn inherit(&self, tenant: ClientTenant) -> ConnectionPermit {
         let _of_address = (tenant.kind == ClientKind::Outside)

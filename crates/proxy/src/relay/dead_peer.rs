@@ -38,17 +38,7 @@ struct ConnectionHealth {
 
 impl ConnectionHealth {
     fn from_socket(stream: &impl AsFd) -> io::Result<Self> {
-        // SAFETY: the structure is plain integers, for which zero is valid.
-        let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
-        let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-        let socket = stream.as_fd().as_raw_fd();
-        let into = (&raw mut info).cast();
-        // SAFETY: the kernel writes no more than `length` bytes into the structure.
-        let outcome =
-            unsafe { libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, into, &raw mut length) };
-        if outcome < 0 {
-            return Err(io::Error::last_os_error());
-        }
+        let info = read_tcp_info(stream)?;
         let retransmits = info.tcpi_retransmits;
         let probes = info.tcpi_probes;
         Ok(Self { silent_ms: info.tcpi_last_ack_recv, retransmits, probes })
@@ -57,6 +47,26 @@ impl ConnectionHealth {
     fn is_dead(self) -> bool {
         self.silent_ms >= DEAD_AFTER_MS && self.retransmits.max(self.probes) >= MIN_UNANSWERED
     }
+}
+
+fn read_tcp_info(stream: &impl AsFd) -> io::Result<libc::tcp_info> {
+    // SAFETY: the structure is plain integers, for which zero is valid.
+    let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
+    let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
+    let socket = stream.as_fd().as_raw_fd();
+    let into = (&raw mut info).cast();
+    // SAFETY: the kernel writes no more than `length` bytes into the structure.
+    let outcome =
+        unsafe { libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, into, &raw mut length) };
+    if outcome < 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(info)
+}
+
+/// For how long the peer has sent no data.
+pub(super) fn time_without_data(socket: &impl AsFd) -> io::Result<Duration> {
+    Ok(Duration::from_millis(read_tcp_info(socket)?.tcpi_last_data_recv.into()))
 }
 
 /// Whether the peer has sent its last byte.
