@@ -102,7 +102,8 @@ boot_nodes() {
     done
     for host in "${NODES[@]}"; do
         step "node $host is Ready"
-        eventually $((30 * ${#NODES[@]})) "$host is Ready (see $DEMO_DIR/$host/log)" node_ready "$host"
+        # All nodes first unpack their images, perhaps beside other clusters.
+        eventually $((90 * ${#NODES[@]})) "$host is Ready (see $DEMO_DIR/$host/log)" node_ready "$host"
         done_step
     done
 }
