@@ -97,7 +97,11 @@ async fn dismiss_if_abandoned(
 ) -> io::Result<()> {
     loop {
         tokio::time::sleep(ABANDONED_AFTER).await;
-        if is_room_needed() && dead_peer::time_without_data(client)? >= ABANDONED_AFTER {
+        // A client is also quiet while a slow endpoint holds its upload back.
+        if is_room_needed()
+            && dead_peer::time_without_data(client)? >= ABANDONED_AFTER
+            && dead_peer::has_taken_all(endpoint)?
+        {
             tracing::debug!("ending a half-closed connection to make room");
             reset(endpoint);
             return Ok(());
@@ -274,6 +278,35 @@ mod tests {
         client.read_to_string(&mut answer).await.expect("a clean end");
         assert_eq!(answer, "503");
         assert_eq!(server.read(&mut [0]).await.expect_err("no clean end").kind(), ErrorKind::ConnectionReset);
+    }
+
+    #[tokio::test]
+    async fn an_upload_that_its_endpoint_holds_back_does_not_make_room() {
+        let (mut client, mut a) = pair().await;
+        let (mut b, mut server) = pair().await;
+        server.shutdown().await.expect("half-closed");
+        let upload = vec![7; 64 << 20];
+        let (checks, mut seen_checks) = tokio::sync::watch::channel(0);
+        let is_room_needed = || {
+            checks.send_modify(|count| *count += 1);
+            *checks.borrow() <= 3
+        };
+        let relaying = async {
+            relay(&mut a, &mut b, &mut Default::default(), &PipePool::new(0), is_room_needed)
+                .await
+                .expect("relayed");
+            drop((a, b));
+        };
+        let sending = async {
+            client.write_all(&upload).await.expect("sent");
+            client.shutdown().await.expect("half-closed");
+        };
+        let receiving = async {
+            seen_checks.wait_for(|count| *count >= 3).await.expect("checked");
+            tokio::io::copy(&mut server, &mut tokio::io::sink()).await.expect("received")
+        };
+        let ((), (), received_bytes) = tokio::join!(sending, relaying, receiving);
+        assert_eq!(received_bytes, upload.len() as u64);
     }
 
     async fn check_relay(pipes: PipePool) {

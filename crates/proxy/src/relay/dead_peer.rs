@@ -4,12 +4,13 @@
 //! `TCP_USER_TIMEOUT` does not fit: it also closes connections to an endpoint that is alive but
 //! keeps its window closed. Such an endpoint answers window probes, and may keep its window closed
 //! as long as it likes (RFC 9293, 3.8.6.1).
-#![allow(unsafe_code, reason = "nix has no TCP_INFO")]
+#![allow(unsafe_code, reason = "nix has no TCP_INFO and no SIOCOUTQ")]
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
 use std::time::Duration;
 
+use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{setsockopt, sockopt};
@@ -67,6 +68,15 @@ fn read_tcp_info(stream: &impl AsFd) -> io::Result<libc::tcp_info> {
 /// For how long the peer has sent no data.
 pub(super) fn time_without_data(socket: &impl AsFd) -> io::Result<Duration> {
     Ok(Duration::from_millis(read_tcp_info(socket)?.tcpi_last_data_recv.into()))
+}
+
+/// Whether the peer has acknowledged all that was written to the socket.
+pub(super) fn has_taken_all(socket: &impl AsFd) -> io::Result<bool> {
+    let mut queued_bytes: libc::c_int = 0;
+    // SAFETY: the kernel writes one integer.
+    let status = unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::TIOCOUTQ, &raw mut queued_bytes) };
+    Errno::result(status)?;
+    Ok(queued_bytes == 0)
 }
 
 /// Whether the peer has sent its last byte.
