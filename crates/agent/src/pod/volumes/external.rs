@@ -14,6 +14,7 @@ mod node_fields;
 pub(super) mod records;
 mod request;
 mod selinux_label;
+mod use_marks;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -25,6 +26,7 @@ pub(crate) use self::csi::drivers::CsiDrivers;
 use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
+use self::use_marks::UseMarks;
 use super::error::VolumeError;
 use super::ownership;
 use super::token::TokenCache;
@@ -47,6 +49,7 @@ pub(crate) struct ExternalVolumes {
     client: Client,
     kubelet_dir: KubeletDir,
     local_path: LocalPathRoot,
+    uses: UseMarks,
     pub(super) records: Arc<VolumeRecords>,
     csi: CsiVolumes,
     /// Whether pods get SELinux labels.
@@ -77,6 +80,7 @@ impl ExternalVolumes {
             client,
             kubelet_dir,
             local_path,
+            uses: UseMarks::new(data_dir),
             records,
             csi,
             labels_pods: config.labels_pods(),
@@ -122,7 +126,7 @@ impl ExternalVolumes {
     /// A disk can also be unmounted between two runs of a container.
     fn has_lost_disk(&self, record: &VolumeRecord) -> bool {
         matches!(record.backend, VolumeBackend::HostPath)
-            && self.local_path.has_lost_disk(&record.path, &record.volume_uid)
+            && self.uses.has_lost_disk(&record.path, &record.volume_uid)
     }
 
     /// The scheduler does not see pods that name their node, or that were deleted by force and still run.

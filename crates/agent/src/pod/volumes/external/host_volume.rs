@@ -63,8 +63,8 @@ impl ExternalVolumes {
     /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.
     pub(super) fn remember_volumes_in_use(&self) -> Result<(), VolumeError> {
         for record in self.records.list()? {
-            if record.backend == VolumeBackend::HostPath && !self.local_path.was_used(&record.volume_uid) {
-                self.local_path.remember_use(&record.path, &record.volume_uid)?;
+            if record.backend == VolumeBackend::HostPath {
+                self.uses.adopt(&record.volume_uid, &record.path)?;
             }
         }
         Ok(())
@@ -75,13 +75,13 @@ impl ExternalVolumes {
 
         if let Some(path) = spec::local::PATH.find(volume) {
             self.local_path.provide(volume)?;
-            self.local_path.check_disk(volume, path.as_ref(), volume.uid())?;
+            self.uses.begin_use(volume, path.as_ref())?;
             return path_source(request, path, spec::local::FS_TYPE.find(volume).unwrap_or("auto"));
         }
         if let Some(path) = spec::host_path::PATH.find(volume) {
-            self.local_path.check_not_gone(volume, path.as_ref())?;
+            self.uses.check_not_gone(volume, path.as_ref())?;
             host_path::set_up(path, spec::host_path::TYPE.get(volume))?;
-            self.local_path.check_disk(volume, path.as_ref(), volume.uid())?;
+            self.uses.begin_use(volume, path.as_ref())?;
             return path_source(request, path, "auto");
         }
         match (spec::nfs::SERVER.find(volume), spec::nfs::PATH.find(volume)) {

@@ -9,21 +9,18 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
-use xebec_model::messages::missing_data::{MissingData, MissingDataCause};
+use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_model::{ReclaimPolicy, VolumePhase, object};
 
+use super::use_marks::{UseMarks, missing_data};
 use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::pod::volumes::error::VolumeError;
 
 /// The file whose time says since when no mark is missing. No volume's name starts with a dot.
 const COMPLETE_SINCE: &str = ".complete-since";
-/// The folder among the marks with a file for each path that had a disk mounted.
-const MOUNT_MARKS: &str = ".mounted";
-/// The folder among the marks with a file for each volume on the host that a pod has used.
-const USE_MARKS: &str = ".used";
 /// How far the node's clock may be ahead of the leader's.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
@@ -33,11 +30,16 @@ pub(super) struct LocalPathRoot {
     root: PathBuf,
     /// Has a file for each folder that was created. It is outside the root, which may be a disk that is missing.
     marks: PathBuf,
+    uses: UseMarks,
 }
 
 impl LocalPathRoot {
     pub(super) fn new(data_dir: &DataDir) -> Self {
-        Self { root: data_dir.local_path_root(), marks: data_dir.local_path_marks() }
+        Self {
+            root: data_dir.local_path_root(),
+            marks: data_dir.local_path_marks(),
+            uses: UseMarks::new(data_dir),
+        }
     }
 
     /// The folder of a volume, if the provisioner has put it below this root.
@@ -52,55 +54,13 @@ impl LocalPathRoot {
     /// Creates the folder of a local-path volume, but only once: a database must not take a loss for a first start.
     pub(super) fn provide(&self, volume: &Object) -> Result<(), VolumeError> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
-        self.check_disk(volume, &self.root, "root")?;
+        self.uses.check_disk(volume, &self.root, "root")?;
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
         if !folder.exists() && (mark.exists() || self.is_older_than_marks(volume).map_err(&describe)?) {
             return Err(missing_data(volume, &folder, MissingDataCause::FolderGone));
         }
         if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
-    }
-
-    /// Refuses an empty folder on which a disk was mounted before. `key` names the mark that remembers this.
-    pub(super) fn check_disk(&self, volume: &Object, folder: &Path, key: &str) -> Result<(), VolumeError> {
-        if self.has_lost_disk(folder, key) {
-            return Err(missing_data(volume, folder, MissingDataCause::DiskUnmounted));
-        }
-        self.remember_use(folder, key)
-    }
-
-    /// Refuses a missing path that a pod has used before, as one below the mount point of a missing disk.
-    pub(super) fn check_not_gone(&self, volume: &Object, path: &Path) -> Result<(), VolumeError> {
-        if self.was_used(volume.uid()) && !path.exists() {
-            return Err(missing_data(volume, path, MissingDataCause::FolderGone));
-        }
-        Ok(())
-    }
-
-    pub(super) fn was_used(&self, key: &str) -> bool {
-        self.marks.join(USE_MARKS).join(key).is_file()
-    }
-
-    pub(super) fn remember_use(&self, folder: &Path, key: &str) -> Result<(), VolumeError> {
-        if has_disk(folder) {
-            self.write_mark(MOUNT_MARKS, key)?;
-        }
-        self.write_mark(USE_MARKS, key)
-    }
-
-    fn write_mark(&self, kind: &str, key: &str) -> Result<(), VolumeError> {
-        let marks = self.marks.join(kind);
-        let mark = marks.join(key);
-        if mark.exists() {
-            return Ok(());
-        }
-        create_folder(&marks).and_then(|()| write_durably(&mark, b"")).map_err(VolumeError::at(&mark))
-    }
-
-    pub(super) fn has_lost_disk(&self, folder: &Path, key: &str) -> bool {
-        self.marks.join(MOUNT_MARKS).join(key).is_file()
-            && !has_disk(folder)
-            && fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
     }
 
     /// Since when every created folder has its mark. The first call records it.
@@ -142,18 +102,6 @@ impl LocalPathRoot {
         assert_eq!(folder.parent(), Some(&*self.root), "only folders directly below the root are removed");
         host_mounts::unmount_and_remove(&folder)
     }
-}
-
-fn missing_data(volume: &Object, folder: &Path, cause: MissingDataCause) -> VolumeError {
-    VolumeError::MissingData(MissingData {
-        folder: folder.display().to_string(),
-        volume: volume.name().to_owned(),
-        cause,
-    })
-}
-
-fn has_disk(folder: &Path) -> bool {
-    fs::canonicalize(folder).and_then(|resolved| host_mounts::is_mount_point(&resolved)).unwrap_or(false)
 }
 
 pub(super) fn is_to_be_deleted(volume: &Object) -> bool {
