@@ -349,6 +349,7 @@ pub(crate) fn spawn_storage_tasks(
     let plugins = PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler(), registrar]);
     tasks.spawn(until_stopped(stop, plugins.run()));
     tasks.spawn(until_stopped(stop, volumes.clone().report_to_node(health.own_node.clone())));
+    tasks.spawn(until_stopped(stop, volumes.clone().remember_volumes_in_use()));
     tasks.spawn(until_stopped(stop, volumes.clone().reclaim_local_paths()));
 }
 

@@ -1,7 +1,9 @@
 //! The external volumes that need no driver: `local`, `hostPath` and `nfs`.
 
 use std::fs;
+use std::io;
 use std::os::unix::fs::FileTypeExt;
+use std::sync::Arc;
 
 use xebec_model::Volume;
 use xebec_model::persistent_volume::{SPEC, spec};
@@ -61,7 +63,15 @@ impl ExternalVolumes {
     }
 
     /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.
-    pub(super) fn remember_volumes_in_use(&self) -> Result<(), VolumeError> {
+    pub(crate) async fn remember_volumes_in_use(self: Arc<Self>) {
+        // A path may be on a share that hangs.
+        let adopted = tokio::task::spawn_blocking(move || self.adopt_recorded_volumes()).await;
+        if let Err(error) = adopted.unwrap_or_else(|failure| Err(io::Error::other(failure).into())) {
+            tracing::warn!(%error, "failed to remember the volumes of running pods");
+        }
+    }
+
+    fn adopt_recorded_volumes(&self) -> Result<(), VolumeError> {
         for record in self.records.list()? {
             if record.backend == VolumeBackend::HostPath {
                 self.uses.adopt(&record.volume_uid, &record.path)?;

@@ -26,10 +26,6 @@ impl ExternalVolumes {
         if let Err(error) = self.local_path.marks_complete_since() {
             tracing::warn!(%error, "failed to date the marks of local-path volumes");
         }
-        let volumes = Arc::clone(&self);
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || volumes.remember_volumes_in_use()).await {
-            tracing::warn!(%error, "failed to remember the volumes of running pods");
-        }
         let selector = format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&self.node_name));
         let selection = CacheSelection { label_selector: selector.clone(), ..CacheSelection::all(VOLUMES) };
         let extract = |volume: Object| is_to_be_deleted(&volume).then_some(volume);
