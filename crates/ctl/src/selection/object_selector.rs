@@ -21,8 +21,8 @@ pub(crate) struct ObjectSelector {
     #[arg(short = 'l', long, value_parser = selectors::parse_labels)]
     pub(crate) selector: Option<String>,
     /// Select objects by field, such as status.phase=Failed
-    #[arg(long, default_value = "", value_parser = selectors::parse_fields)]
-    pub(crate) field_selector: String,
+    #[arg(long, value_parser = selectors::parse_fields)]
+    pub(crate) field_selector: Option<String>,
     /// Select all objects of the kind in the namespace
     #[arg(long)]
     pub(crate) all: bool,
@@ -34,7 +34,7 @@ pub(crate) struct ObjectSelector {
 impl ObjectSelector {
     /// Returns whether objects are selected by a query and not by name.
     fn has_query(&self) -> bool {
-        self.all || self.selector.is_some() || !self.field_selector.is_empty()
+        self.all || self.selector.is_some() || self.field_selector.is_some()
     }
 }
 
@@ -96,7 +96,7 @@ async fn select_objects(
     object_selector: &ObjectSelector,
 ) -> Result<Vec<Result<SelectedObject, String>>> {
     if !object_selector.files.is_empty() {
-        if !object_selector.field_selector.is_empty() {
+        if object_selector.field_selector.is_some() {
             bail!("-f cannot be combined with --field-selector: use -l, or name a kind");
         }
         let labels = LabelSelector::parse(object_selector.selector.as_deref().unwrap_or_default())?;
@@ -153,7 +153,7 @@ async fn list_matching(
     let namespace = if object_selector.all_namespaces { "" } else { session.namespace_for(resource) };
     let params = ListParams {
         label_selector: object_selector.selector.clone().unwrap_or_default(),
-        field_selector: object_selector.field_selector.clone(),
+        field_selector: object_selector.field_selector.clone().unwrap_or_default(),
         ..ListParams::default()
     };
     Ok(session.client.list(resource, namespace, &params).await?.items)
