@@ -80,6 +80,8 @@ struct UpstreamResolver {
     /// Until when other resolvers are preferred.
     avoided_until: Mutex<Option<Instant>>,
     responded_at: Mutex<Option<Instant>>,
+    /// Held during a probe. Its response counts for all queries that wait.
+    probe_turn: tokio::sync::Mutex<()>,
 }
 
 /// One request to the upstream resolvers, for all clients that have the same query.
@@ -216,7 +218,12 @@ impl UpstreamResolver {
     fn all(addresses: Vec<SocketAddr>) -> Arc<[Self]> {
         addresses
             .into_iter()
-            .map(|address| Self { address, avoided_until: Mutex::default(), responded_at: Mutex::default() })
+            .map(|address| Self {
+                address,
+                avoided_until: Mutex::default(),
+                responded_at: Mutex::default(),
+                probe_turn: tokio::sync::Mutex::default(),
+            })
             .collect()
     }
 
@@ -235,9 +242,11 @@ impl UpstreamResolver {
         let is_silent = || lock(&self.responded_at).is_none_or(|time| time < asked_at);
         let probe = async {
             sleep(PROBE_DELAY).await;
+            let turn = self.probe_turn.lock().await;
             if is_silent() {
                 let _ = Box::pin(self.ask(&UpstreamQuery::probe())).await;
             }
+            drop(turn);
             std::future::pending::<Infallible>().await
         };
         let outcome = tokio::select! {
