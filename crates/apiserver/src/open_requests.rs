@@ -103,7 +103,7 @@ impl OpenRequest<'_> {
             Some(bytes) => permits.push(take(bytes)?),
             None => {
                 if is_read {
-                    drop(take(1)?);
+                    totals.unread_bytes.check_room(&tenant, 1).map_err(too_many_requests)?;
                 }
                 meter = Some(StreamMeter::new(totals, tenant));
             }

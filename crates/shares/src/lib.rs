@@ -95,14 +95,20 @@ impl SharedLimit {
     pub async fn take(&self, tenant: &str, amount: usize) -> SharePermit {
         let amount = amount.min(self.ledger().total());
         let mut permit = self.adopt(tenant, 0);
-        let tenant = permit.tenant.clone();
-        let _first_in_queue = tenant.queue.lock().await;
+        let handle = permit.tenant.clone();
+        let _first_in_queue = handle.queue.lock().await;
+        while permit.try_resize(amount).is_err() {
+            self.wait_for_room(tenant, amount).await;
+        }
+        permit
+    }
+
+    async fn wait_for_room(&self, tenant: &str, amount: usize) {
         loop {
-            // Created before the attempt, so that it sees a release in between.
+            // Created before the look, so that it sees a release in between.
             let released = self.0.released.notified();
-            if self.ledger().try_add(&tenant, amount).is_ok() {
-                permit.amount = amount;
-                return permit;
+            if self.has_room(tenant, amount) {
+                return;
             }
             released.await;
         }
