@@ -11,7 +11,7 @@ use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
 use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS, STDERR, STDOUT};
-use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
+use super::socket::{self, INPUT_CAPACITY, SocketReader};
 use super::{StreamRequest, spdy_channels};
 use crate::pod_streams::{self, ProcessOutputStream};
 use crate::rest::{Query, reply};
@@ -58,7 +58,7 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         Ok(upgrade) => upgrade,
         Err(error) => return Err(explained(error).await),
     };
-    let (sender, input) = mpsc::channel(CHANNEL_CAPACITY);
+    let (sender, input) = mpsc::channel(INPUT_CAPACITY);
     let outputs = match start(server, ctx, target, &stream.query, selection, input).await {
         // Clients try SPDY last, and show that error.
         Err(error) if upgrade.is_spdy() && error.reason == Reason::BadRequest => {

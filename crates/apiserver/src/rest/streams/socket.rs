@@ -29,7 +29,7 @@ const MAX_MESSAGE_BYTES: usize = 1 << 20;
 /// The number of messages that wait for a client to read them. No share of bytes counts them, so they are few.
 const OUTPUT_CAPACITY: usize = 2;
 /// The number of a client's messages that wait for a pod.
-pub(super) const CHANNEL_CAPACITY: usize = 16;
+pub(super) const INPUT_CAPACITY: usize = 16;
 /// How long a client may take to read the last output and to close its side.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 const SPDY: &str = "SPDY/3.1";

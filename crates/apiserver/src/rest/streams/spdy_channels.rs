@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use tokio::sync::{Notify, mpsc};
 
 use super::channels::{self, CLOSE, RESIZE, STDIN};
-use super::socket::{CHANNEL_CAPACITY, SocketReader};
+use super::socket::{INPUT_CAPACITY, SocketReader};
 use super::spdy::{self, Frame, Inflater};
 
 /// The `streamType` of each channel.
@@ -37,7 +37,7 @@ pub(super) async fn run(
     session: ChannelSession,
 ) {
     let streams = ChannelStreams { streams: Default::default(), expected, all_open: Notify::new(), outgoing };
-    let (input, session_input) = mpsc::channel(CHANNEL_CAPACITY);
+    let (input, session_input) = mpsc::channel(INPUT_CAPACITY);
     let (session_output, output) = mpsc::channel(1);
     let translation = async {
         tokio::select! {

@@ -10,7 +10,7 @@ use xebec_api::error::{ApiError, bad_request};
 use xebec_rpc::v1::port_forward_request::Message;
 
 use super::super::channels;
-use super::super::socket::{CHANNEL_CAPACITY, SocketReader};
+use super::super::socket::{INPUT_CAPACITY, SocketReader};
 use super::relay;
 use crate::pod_streams::PodPorts;
 use crate::rest::Query;
@@ -41,7 +41,7 @@ pub(super) async fn run(
                 return;
             }
         }
-        let (sender, input) = mpsc::channel(CHANNEL_CAPACITY);
+        let (sender, input) = mpsc::channel(INPUT_CAPACITY);
         inputs.push(sender);
         connections.push(serve_port(&pod, port, data_channel, input, &outgoing));
     }

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use xebec_rpc::v1::port_forward_request::Message;
 
-use super::super::socket::{CHANNEL_CAPACITY, SocketReader};
+use super::super::socket::{INPUT_CAPACITY, SocketReader};
 use super::super::spdy::{self, Frame, FrameError, HeaderError, Inflater};
 use super::relay;
 use crate::pod_streams::PodPorts;
@@ -145,7 +145,7 @@ impl PortForwardSession {
     }
 
     fn connect(&mut self, data: u32, errors: u32, port: u16, fin: bool) {
-        let (sender, input) = mpsc::channel(CHANNEL_CAPACITY);
+        let (sender, input) = mpsc::channel(INPUT_CAPACITY);
         if fin {
             // The channel is empty, so this cannot fail.
             let _ = sender.try_send(Message::Closed(true));
