@@ -67,14 +67,18 @@ pub(crate) fn the_virtual_ip_leaves_a_frozen_and_a_killed_master(demo: &Demo) {
     demo.restart_master(second);
 }
 
+#[allow(clippy::print_stderr, reason = "a lost attempt must show")]
 pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
     for (app, healthy) in [("new1", [true, false]), ("new2", [false, true])] {
         // A proxy that gets no CPU for a second rightly loses its address. Each attempt begins on the same node,
         // so a proxy that always loses it still fails.
-        eventually("a replaced proxy to keep its address", 2 * TIMEOUT, || {
+        let is_kept = (1..=3).any(|attempt| {
             move_load_balancer(demo, app, healthy);
             call_across_replaced_proxies(demo)
+                .inspect_err(|error| eprintln!("attempt {attempt}: {error:#}"))
+                .is_ok()
         });
+        assert!(is_kept, "a replaced proxy loses its address");
     }
     let theft = demo.xctl(&["patch", "service", "old1", "-p", r#"{"spec":{"externalIPs":["10.99.0.205"]}}"#]);
     assert!(format!("{theft:?}").contains("cluster.load_balancer_pool"), "{theft:?}");
