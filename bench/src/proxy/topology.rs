@@ -34,5 +34,8 @@ pub(crate) fn create() -> Result<()> {
     hosts::run_on("client", || std::fs::write("/proc/sys/net/ipv4/ip_local_port_range", "30000 65535"))??;
     hosts::run_on("client", || std::fs::write("/proc/sys/net/ipv4/tcp_tw_reuse", "1"))??;
     hosts::run_on("node", || std::fs::write("/proc/sys/net/ipv4/ip_local_port_range", "10240 65535"))??;
+    // Several paths reach the server from the node's address, each with other TCP timestamps. A socket that one
+    // leaves in TIME_WAIT would reject the SYN of the next.
+    hosts::run_on("server", || std::fs::write("/proc/sys/net/ipv4/tcp_max_tw_buckets", "0"))??;
     Ok(())
 }
