@@ -1,12 +1,19 @@
 //! Judges a cluster by the status of its masters, for `cluster status` and `why cluster`.
 
-use anyhow::Result;
-use futures::future::BoxFuture;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use futures::future::{BoxFuture, select_ok};
+use tokio::time::timeout;
+use xebec_client::{Channel, Client, Server};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, MasterStatus};
 use xebec_why::Explanation;
 
 use crate::Session;
+
+/// How long a dead master delays the status of a cluster without a majority.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How well a cluster is, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,14 +47,39 @@ pub struct ClusterDiagnosis {
     pub explanation: Explanation,
 }
 
-/// Asks any master for the members of the cluster.
+/// Asks a master for the members of the cluster. One that sees no majority may only be cut off, so the answer of
+/// another that sees one goes first.
 pub fn fetch_status(session: &Session) -> BoxFuture<'_, Result<ClusterStatusResponse>> {
     Box::pin(async move {
-        let status = session.client.call_service(true, |channel| async move {
-            Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
-        });
-        Ok(status.await?)
+        let client = &session.client;
+        let status = client.call_service(true, request_status).await?;
+        let servers = client.servers();
+        if has_leader_and_majority(&status) || servers.len() < 2 {
+            return Ok(status);
+        }
+        let answers = servers.into_iter().map(|server| Box::pin(ask_for_majority(client, server)));
+        Ok(select_ok(answers).await.map_or(status, |(of_majority, _)| of_majority))
     })
+}
+
+/// Fails unless this master sees a leader and a majority.
+async fn ask_for_majority(client: &Client, server: Server) -> Result<ClusterStatusResponse> {
+    let client = client.patient(Some(server));
+    let channel = timeout(CONNECT_TIMEOUT, client.channel()).await??;
+    let status = timeout(client.settings().attempt_timeout, request_status(channel)).await??;
+    ensure!(has_leader_and_majority(&status), "master {} sees no majority", status.answered_by);
+    Ok(status)
+}
+
+async fn request_status(channel: Channel) -> Result<ClusterStatusResponse, tonic::Status> {
+    Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
+}
+
+/// A follower still names its last leader for a moment after that has died, so the name alone says too little.
+fn has_leader_and_majority(status: &ClusterStatusResponse) -> bool {
+    let voters = status.masters.iter().filter(|master| master.voter);
+    let reachable = voters.clone().filter(|master| master.reachable).count();
+    !status.leader.is_empty() && reachable > voters.count() / 2
 }
 
 /// What is wrong with a master. A master of an earlier release says only whether it is reachable.
@@ -59,7 +91,6 @@ pub fn problem(master: &MasterStatus) -> Option<&str> {
 /// Judges the masters by their status.
 pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
     let voters = status.masters.iter().filter(|master| master.voter);
-    let reachable = voters.clone().filter(|master| master.reachable).count();
     let all = voters.clone().count();
     let healthy = voters.filter(|master| problem(master).is_none()).count();
     let problems = status
@@ -70,10 +101,8 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
     let because = if problems.is_empty() { String::new() } else { format!(", because {problems}") };
     let repair = "Check the log and the disk of each such master, and replace a lost one with \
                   `xctl cluster remove-master`.";
-    // A follower still names its last leader for a moment after that has died.
-    let lacks_leader = status.leader.is_empty();
-    let (condition, reason, fix) = if lacks_leader || reachable <= all / 2 {
-        let lack = if lacks_leader { "leader" } else { "majority" };
+    let (condition, reason, fix) = if !has_leader_and_majority(status) {
+        let lack = if status.leader.is_empty() { "leader" } else { "majority" };
         let fix = "Start a majority of the masters; if those are lost for good, run `xebec recover` on the last one.";
         (
             ClusterCondition::CannotWrite,

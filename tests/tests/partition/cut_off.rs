@@ -1,10 +1,11 @@
 //! A follower that no longer hears the leader, while clients still reach it.
 
 use anyhow::ensure;
-use xebec_client::{Client, Reason, WatchParams};
+use xebec_client::{Client, Kubeconfig, Reason, WatchParams};
 use xebec_model::{endpoint_slice, endpoints, secret};
 use xebec_tests::curl::curl;
 use xebec_tests::masters::Masters;
+use xebec_tests::xctl::Xctl;
 
 pub(crate) fn follower_sends_its_clients_away_and_refuses_nobody(masters: &Masters) {
     let leader = masters.wait_for_leader();
@@ -45,8 +46,23 @@ pub(crate) fn follower_sends_its_clients_away_and_refuses_nobody(masters: &Maste
     let end = std::iter::repeat_with(|| runtime.block_on(watch.next())).take(3).find_map(Result::err);
     assert_eq!(end.map(|error| error.reason), Some(Reason::ServiceUnavailable));
     wait_for_service(false);
+    expect_status_of_the_majority(masters, &follower, &leader);
 
     masters.hosts().heal();
     masters.eventually("the token to be accepted", call_with_token);
     wait_for_service(true);
+}
+
+/// The master that xctl asks first sees no majority, and would have it advise `xebec recover`.
+fn expect_status_of_the_majority(masters: &Masters, cut_off: &str, other: &str) {
+    let mut config = Kubeconfig::read(&masters.kubeconfig()).expect("a kubeconfig");
+    config.servers =
+        [cut_off, other].map(|name| masters.client_address(name).parse().expect("an address")).into();
+    let path = masters.dir().join("cut-off-first.kubeconfig");
+    config.write(&path).expect("the file is written");
+    masters.eventually("the status of the majority", || {
+        let status = Xctl::new(&path).json(&["cluster", "status"])?;
+        ensure!(status["exitCode"] == 2, "{status}");
+        Ok(())
+    });
 }
