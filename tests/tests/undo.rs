@@ -71,7 +71,12 @@ fn empty_arguments_widen_no_command(masters: &Masters) {
     let file = masters.dir().join("bystander.json");
     std::fs::write(&file, &manifest).expect("the file is written");
     xctl(masters, &format!("delete -l app=other -f {}", file.display()));
+    for query in ["--all", "-lapp!=other"] {
+        let refusal = masters.xctl().expect_failure(&["delete", "secrets", "-A", query, "--field-selector="]);
+        assert!(refusal.contains("--field-selector is empty"), "{refusal}");
+    }
     assert_eq!(xctl(masters, "get secret/bystander -n kube-public -o json"), manifest);
+    xctl(masters, "delete secret/bystander -n kube-public --field-selector=");
     let refusal = masters.xctl().expect_failure(&["undo", "configmap", "", "--to", "1s", "--yes"]);
     assert!(refusal.contains("an argument is empty"), "{refusal}");
 }

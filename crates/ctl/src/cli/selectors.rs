@@ -11,9 +11,8 @@ pub(crate) fn parse_labels(text: &str) -> Result<String> {
     Ok(text.to_owned())
 }
 
-/// A field selector with at least one requirement.
+/// A field selector, or `""`.
 pub(crate) fn parse_fields(text: &str) -> Result<String> {
-    ensure!(!text.is_empty(), "the selector is blank: write one such as status.phase=Failed");
     FieldSelector::parse(text)?;
     Ok(text.to_owned())
 }
@@ -41,7 +40,10 @@ mod tests {
             "xctl image push a.tar -l",
         ] {
             assert_eq!(refusal(command, "a=b"), None, "{command}");
-            for selector in ["", ",", " ", " , "] {
+            if !command.ends_with("--field-selector") {
+                assert_eq!(refusal(command, ""), Some(ErrorKind::ValueValidation), "{command}");
+            }
+            for selector in [",", " ", " , "] {
                 assert_eq!(
                     refusal(command, selector),
                     Some(ErrorKind::ValueValidation),

@@ -34,7 +34,11 @@ pub(crate) struct ObjectSelector {
 impl ObjectSelector {
     /// Returns whether objects are selected by a query and not by name.
     fn has_query(&self) -> bool {
-        self.all || self.selector.is_some() || self.field_selector.is_some()
+        self.all || self.selector.is_some() || !self.fields().is_empty()
+    }
+
+    fn fields(&self) -> &str {
+        self.field_selector.as_deref().unwrap_or_default()
     }
 }
 
@@ -96,7 +100,7 @@ async fn select_objects(
     object_selector: &ObjectSelector,
 ) -> Result<Vec<Result<SelectedObject, String>>> {
     if !object_selector.files.is_empty() {
-        if object_selector.field_selector.is_some() {
+        if !object_selector.fields().is_empty() {
             bail!("-f cannot be combined with --field-selector: use -l, or name a kind");
         }
         let labels = LabelSelector::parse(object_selector.selector.as_deref().unwrap_or_default())?;
@@ -106,6 +110,10 @@ async fn select_objects(
         let mut documents = manifest::read_documents(session, &object_selector.files).await?;
         documents.retain(|document| document.as_ref().ok().is_none_or(|(_, object)| labels.matches(object)));
         return Ok(documents.into_iter().map(|document| document.map(named)).collect());
+    }
+    // An empty shell variable must not widen a query. Beside names or files, it has nothing to widen.
+    if object_selector.has_query() && object_selector.field_selector.as_deref() == Some("") {
+        bail!("--field-selector is empty: write one such as status.phase=Failed, or leave the option out");
     }
     if object_selector.all_namespaces && !object_selector.has_query() {
         bail!("-A requires -l, --field-selector or --all: a name is only unique within a namespace");
@@ -153,7 +161,7 @@ async fn list_matching(
     let namespace = if object_selector.all_namespaces { "" } else { session.namespace_for(resource) };
     let params = ListParams {
         label_selector: object_selector.selector.clone().unwrap_or_default(),
-        field_selector: object_selector.field_selector.clone().unwrap_or_default(),
+        field_selector: object_selector.fields().to_owned(),
         ..ListParams::default()
     };
     Ok(session.client.list(resource, namespace, &params).await?.items)
