@@ -47,32 +47,38 @@ pub struct ClusterDiagnosis {
     pub explanation: Explanation,
 }
 
-/// Asks a master for the members of the cluster. One that sees no majority may only be cut off, so the answer of
-/// another that sees one goes first.
+/// Asks a master for the members of the cluster. One that is unwell or sees no majority may have an outdated view,
+/// so the answer of a sound one goes first.
 pub fn fetch_status(session: &Session) -> BoxFuture<'_, Result<ClusterStatusResponse>> {
     Box::pin(async move {
         let client = &session.client;
         let status = client.call_service(true, request_status).await?;
         let servers = client.servers();
-        if has_leader_and_majority(&status) || servers.len() < 2 {
+        if is_from_sound_master(&status) || servers.len() < 2 {
             return Ok(status);
         }
-        let answers = servers.into_iter().map(|server| Box::pin(ask_for_majority(client, server)));
-        Ok(select_ok(answers).await.map_or(status, |(of_majority, _)| of_majority))
+        // The client does not say which address has answered, so that one is asked again.
+        let answers = servers.into_iter().map(|server| Box::pin(ask_sound_master(client, server)));
+        Ok(select_ok(answers).await.map_or(status, |(sound, _)| sound))
     })
 }
 
-/// Fails unless this master sees a leader and a majority.
-async fn ask_for_majority(client: &Client, server: Server) -> Result<ClusterStatusResponse> {
+/// Fails unless this master is well, and sees a leader and a majority.
+async fn ask_sound_master(client: &Client, server: Server) -> Result<ClusterStatusResponse> {
     let client = client.patient(Some(server));
     let channel = timeout(CONNECT_TIMEOUT, client.channel()).await??;
     let status = timeout(client.settings().attempt_timeout, request_status(channel)).await??;
-    ensure!(has_leader_and_majority(&status), "master {} sees no majority", status.answered_by);
+    ensure!(is_from_sound_master(&status), "master {} may have an outdated view", status.answered_by);
     Ok(status)
 }
 
 async fn request_status(channel: Channel) -> Result<ClusterStatusResponse, tonic::Status> {
     Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
+}
+
+fn is_from_sound_master(status: &ClusterStatusResponse) -> bool {
+    let answering = status.masters.iter().find(|master| master.name == status.answered_by);
+    has_leader_and_majority(status) && answering.and_then(problem).is_none()
 }
 
 /// A follower still names its last leader for a moment after that has died, so the name alone says too little.
@@ -152,6 +158,25 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn master_with_a_problem_is_not_the_last_word() {
+        let master = |name: &str, problem: &str| MasterStatus {
+            name: name.to_owned(),
+            problem: problem.to_owned(),
+            voter: true,
+            reachable: true,
+            ..MasterStatus::default()
+        };
+        let answer_of = |name: &str| ClusterStatusResponse {
+            masters: vec![master("m1", "cannot write to its disk"), master("m2", ""), master("m3", "")],
+            leader: name.to_owned(),
+            answered_by: name.to_owned(),
+            ..ClusterStatusResponse::default()
+        };
+        assert!(!is_from_sound_master(&answer_of("m1")));
+        assert!(is_from_sound_master(&answer_of("m2")));
+    }
 
     #[test]
     fn each_condition_has_its_sentence_and_exit_code() {
