@@ -1,10 +1,12 @@
 //! The external volumes that need no driver: `local`, `hostPath` and `nfs`.
 
 use std::fs;
-use std::io;
 use std::os::unix::fs::FileTypeExt;
 use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 use xebec_model::Volume;
 use xebec_model::persistent_volume::{SPEC, spec};
 
@@ -14,6 +16,9 @@ use super::records::{VolumeBackend, VolumeRecord};
 use super::request::VolumeRequest;
 use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::{host_path, unsupported};
+
+/// How long a volume on a share that hangs delays the adoption of the next one. Its own goes on.
+const ADOPTION_PATIENCE: Duration = Duration::from_secs(2);
 
 /// What a volume is on this host.
 enum HostSource<'a> {
@@ -64,27 +69,29 @@ impl ExternalVolumes {
 
     /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.
     pub(crate) async fn remember_volumes_in_use(self: Arc<Self>) {
-        // A path may be on a share that hangs.
-        let adopted = tokio::task::spawn_blocking(move || self.adopt_recorded_volumes()).await;
-        if let Err(error) = adopted.unwrap_or_else(|failure| Err(io::Error::other(failure).into())) {
-            tracing::warn!(%error, "failed to remember the volumes of running pods");
-        }
-    }
-
-    fn adopt_recorded_volumes(&self) -> Result<(), VolumeError> {
-        for record in self.records.list()? {
-            if record.backend == VolumeBackend::HostPath {
-                self.uses.adopt(&record.volume_uid, &record.path)?;
+        let records = self.records.list().unwrap_or_else(|error| {
+            tracing::warn!(%error, "failed to list the volumes of running pods");
+            Vec::new()
+        });
+        for record in records.into_iter().filter(|record| record.backend == VolumeBackend::HostPath) {
+            let uses = self.uses.clone();
+            let path = record.path.clone();
+            let adoption = spawn_blocking(move || {
+                if let Err(error) = uses.adopt(&record.volume_uid, &record.path) {
+                    tracing::warn!(%error, "failed to remember the volume of a running pod");
+                }
+            });
+            if timeout(ADOPTION_PATIENCE, adoption).await.is_err() {
+                tracing::warn!(path = %path.display(), "the volume of a running pod does not answer");
             }
         }
-        Ok(())
     }
 
     fn find_source<'a>(&self, request: &'a VolumeRequest) -> Result<HostSource<'a>, VolumeError> {
         let volume = &request.volume;
 
         if let Some(path) = spec::local::PATH.find(volume) {
-            self.local_path.provide(volume)?;
+            self.local_path.provide(volume, &self.uses)?;
             self.uses.begin_use(volume, path.as_ref())?;
             return path_source(request, path, spec::local::FS_TYPE.find(volume).unwrap_or("auto"));
         }

@@ -30,16 +30,11 @@ pub(super) struct LocalPathRoot {
     root: PathBuf,
     /// Has a file for each folder that was created. It is outside the root, which may be a disk that is missing.
     marks: PathBuf,
-    uses: UseMarks,
 }
 
 impl LocalPathRoot {
     pub(super) fn new(data_dir: &DataDir) -> Self {
-        Self {
-            root: data_dir.local_path_root(),
-            marks: data_dir.local_path_marks(),
-            uses: UseMarks::new(data_dir),
-        }
+        Self { root: data_dir.local_path_root(), marks: data_dir.local_path_marks() }
     }
 
     /// The folder of a volume, if the provisioner has put it below this root.
@@ -52,9 +47,9 @@ impl LocalPathRoot {
     }
 
     /// Creates the folder of a local-path volume, but only once: a database must not take a loss for a first start.
-    pub(super) fn provide(&self, volume: &Object) -> Result<(), VolumeError> {
+    pub(super) fn provide(&self, volume: &Object, uses: &UseMarks) -> Result<(), VolumeError> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
-        self.uses.check_disk(volume, &self.root, "root")?;
+        uses.check_disk(volume, &self.root, "root")?;
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
         if !folder.exists() && (mark.exists() || self.is_older_than_marks(volume).map_err(&describe)?) {
