@@ -46,6 +46,8 @@ const ROUNDS: usize = 2;
 const AVOID_TIME: Duration = Duration::from_secs(5);
 /// How long a resolver may be silent before a probe finds out whether the resolver is at fault, or only the name.
 const PROBE_DELAY: Duration = Duration::from_millis(500);
+/// The time between two probes of a resolver. The next one does not wait for the last, which may be lost.
+const PROBE_SPACING: Duration = Duration::from_millis(200);
 
 /// A query as sent to upstream resolvers, which is also the cache key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -80,7 +82,7 @@ struct UpstreamResolver {
     /// Until when other resolvers are preferred.
     avoided_until: Mutex<Option<Instant>>,
     responded_at: Mutex<Option<Instant>>,
-    /// Held during a probe. Its response counts for all queries that wait.
+    /// Held for `PROBE_SPACING` after a probe is sent. Its response counts for all queries that wait.
     probe_turn: tokio::sync::Mutex<()>,
 }
 
@@ -239,22 +241,34 @@ impl UpstreamResolver {
         has_alternative: bool,
     ) -> Result<UpstreamResponse, ExchangeError> {
         let asked_at = Instant::now();
-        let is_silent = || lock(&self.responded_at).is_none_or(|time| time < asked_at);
         let probe = async {
             sleep(PROBE_DELAY).await;
-            let turn = self.probe_turn.lock().await;
-            if is_silent() {
-                let _ = Box::pin(self.ask(&UpstreamQuery::probe())).await;
-            }
-            drop(turn);
+            Box::pin(self.probe_if_silent_since(asked_at)).await;
             std::future::pending::<Infallible>().await
         };
         let outcome = tokio::select! {
             outcome = self.ask(question) => outcome,
             never = probe, if has_alternative => match never {},
         };
-        *lock(&self.avoided_until) = is_silent().then(|| Instant::now() + AVOID_TIME);
+        *lock(&self.avoided_until) = self.is_silent_since(asked_at).then(|| Instant::now() + AVOID_TIME);
         outcome
+    }
+
+    fn is_silent_since(&self, since: Instant) -> bool {
+        lock(&self.responded_at).is_none_or(|time| time < since)
+    }
+
+    async fn probe_if_silent_since(&self, since: Instant) {
+        let turn = self.probe_turn.lock().await;
+        if !self.is_silent_since(since) {
+            return;
+        }
+        let probe = UpstreamQuery::probe();
+        let pass_turn = async move {
+            sleep(PROBE_SPACING).await;
+            drop(turn);
+        };
+        let _ = tokio::join!(self.ask(&probe), pass_turn);
     }
 
     async fn ask(&self, question: &UpstreamQuery) -> Result<UpstreamResponse, ExchangeError> {

@@ -37,12 +37,15 @@ enum UpstreamBehavior {
     LosesEveryOtherQuery,
     /// Ignores queries for `dead.test`.
     IgnoresOneName,
+    /// Ignores the first probe, and queries for all names below `dead.test`.
+    LosesFirstProbe,
 }
 
-/// A resolver on loopback that counts its UDP queries, except probes.
+/// A resolver on loopback that counts its UDP queries, and apart from them its probes.
 struct TestUpstream {
     address: SocketAddr,
     query_count: Arc<AtomicUsize>,
+    probe_count: Arc<AtomicUsize>,
     _tasks: JoinSet<()>,
 }
 
@@ -51,15 +54,23 @@ impl TestUpstream {
         let (udp, tcp) = bind_udp_and_tcp().await;
         let address = udp.local_addr().expect("bound");
         let query_count = Arc::new(AtomicUsize::new(0));
-        let counter = Arc::clone(&query_count);
+        let queries = Arc::clone(&query_count);
+        let probe_count = Arc::new(AtomicUsize::new(0));
+        let probes = Arc::clone(&probe_count);
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             let mut buffer = [0; 2048];
             while let Ok((length, peer)) = udp.recv_from(&mut buffer).await {
                 let query = Message::from_vec(&buffer[..length]).expect("a query");
                 let is_probe = query.queries[0].name().is_root();
-                let before = counter.fetch_add(usize::from(!is_probe), Ordering::Relaxed);
-                if matches!(behavior, UpstreamBehavior::LosesEveryOtherQuery) && before.is_multiple_of(2) {
+                let counter = if is_probe { &probes } else { &queries };
+                let before = counter.fetch_add(1, Ordering::Relaxed);
+                let is_lost = match behavior {
+                    UpstreamBehavior::LosesEveryOtherQuery => before.is_multiple_of(2),
+                    UpstreamBehavior::LosesFirstProbe => is_probe && before == 0,
+                    _ => false,
+                };
+                if is_lost {
                     continue;
                 }
                 for answer in answers(behavior, &buffer[..length]) {
@@ -79,7 +90,7 @@ impl TestUpstream {
                 stream.write_all(&answer).await.expect("sent");
             }
         });
-        Self { address, query_count, _tasks: tasks }
+        Self { address, query_count, probe_count, _tasks: tasks }
     }
 
     fn query_count(&self) -> usize {
@@ -125,7 +136,9 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
         }
         UpstreamBehavior::SendsHugeDatagrams => drop(answer.add_answers((0..500).map(|_| address(2)))),
         UpstreamBehavior::IgnoresOneName if name.to_string() == "dead.test." => return Vec::new(),
+        UpstreamBehavior::LosesFirstProbe if name.to_string().ends_with(".dead.test.") => return Vec::new(),
         UpstreamBehavior::Answers
+        | UpstreamBehavior::LosesFirstProbe
         | UpstreamBehavior::LosesEveryOtherQuery
         | UpstreamBehavior::IgnoresOneName => drop(answer.add_answer(address(1))),
         UpstreamBehavior::SendsForgedResponses => {
@@ -245,6 +258,23 @@ async fn a_dead_name_sends_no_other_name_to_the_second_resolver() {
     let text = ask(&resolver, "A wiki.test.").await;
     assert!(text.contains("192.0.2.1"), "{text}");
     assert_eq!(public.query_count(), 1);
+}
+
+#[tokio::test]
+async fn many_dead_names_cause_few_probes_and_one_may_get_lost() {
+    let company = TestUpstream::start(UpstreamBehavior::LosesFirstProbe).await;
+    let public = TestUpstream::start(UpstreamBehavior::AnswersNxDomain).await;
+    let resolver = resolver(vec![company.address, public.address]);
+    let mut clients = JoinSet::new();
+    for number in 0..50 {
+        let resolver = Arc::clone(&resolver);
+        clients.spawn(async move { ask(&resolver, &format!("A {number}.dead.test.")).await });
+    }
+    clients.join_all().await;
+    let text = ask(&resolver, "A wiki.test.").await;
+    assert!(text.contains("192.0.2.1"), "{text}");
+    let probes = company.probe_count.load(Ordering::Relaxed);
+    assert!((2..10).contains(&probes), "{probes}");
 }
 
 /// With a single resolver, as on most hosts, one lost datagram must not make the name fail.
