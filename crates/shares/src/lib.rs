@@ -161,7 +161,7 @@ impl SharePermit {
     /// If it would grow beyond the tenant's share. It then stays as it was, and the refusal is logged.
     pub fn try_resize(&mut self, amount: usize) -> Result<(), ShareExceeded> {
         let mut ledger = self.limit.ledger();
-        if amount <= self.amount {
+        if amount < self.amount {
             ledger.subtract(&self.tenant, self.amount - amount);
             self.limit.0.released.notify_waiters();
         } else {
