@@ -26,7 +26,7 @@ use crate::handshake::{ConnectionKey, HeldHandshake, HeldHandshakes};
 use crate::health_check;
 use crate::pipe_pool::PipePool;
 use crate::raw_packets::RawSender;
-use crate::relay::{BothDirections, UnsentBytes, dead_peer, relay};
+use crate::relay::{BothDirections, UnsentBytes, dead_peer, relay, socket_state};
 use crate::routes::{Backend, BackendConnection, BackendState, ClientOrigin, Route, Routes};
 use crate::tenants::{ClientTenant, ConnectionShares};
 
@@ -159,7 +159,7 @@ impl Forwarder {
             let probed = match backend.state() {
                 BackendState::Listed => None,
                 // A pod that has closed its side left all its bytes here, and a slow client still gets them.
-                _ if dead_peer::has_closed(upstream) => None,
+                _ if socket_state::has_closed(upstream) => None,
                 BackendState::Terminating | BackendState::Unlisted => {
                     upstream.as_fd().try_clone_to_owned().ok()
                 }

@@ -6,6 +6,7 @@
 
 mod batching;
 pub(crate) mod dead_peer;
+pub(crate) mod socket_state;
 mod unsent_bytes;
 
 use std::io::{self, ErrorKind};
@@ -99,8 +100,8 @@ async fn dismiss_if_abandoned(
         tokio::time::sleep(ABANDONED_AFTER).await;
         // A client is also quiet while a slow endpoint holds its upload back.
         if is_room_needed()
-            && dead_peer::time_without_data(client)? >= ABANDONED_AFTER
-            && dead_peer::has_taken_all(endpoint)?
+            && socket_state::time_without_data(client)? >= ABANDONED_AFTER
+            && socket_state::has_taken_all(endpoint)?
         {
             tracing::debug!("ending a half-closed connection to make room");
             reset(endpoint);
