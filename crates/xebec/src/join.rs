@@ -101,7 +101,8 @@ async fn join<R: HostRole>(args: &JoinArgs, stop: &CancellationToken) -> Result<
     let config = file.parse(R::PARSER)?;
     ensure!(
         config.may_join(earlier.as_ref(), &args.token).await?,
-        "this host is already a {role} of a cluster that does not refuse it: to join another one, purge Xebec and install it again"
+        "this host is already a {role} of a cluster that does not refuse it, so it needs no token. Only to move \
+         it to another cluster, purge Xebec and install it again"
     );
     let token_file = config.token_file().with_context(|| format!("{}: set token_file", path.display()))?;
     write_private(token_file, &args.token)?;
