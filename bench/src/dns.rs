@@ -187,23 +187,13 @@ fn start_coredns(dir: &Path) -> Result<ChildProcess> {
         format!("{ZONE}:{port} {{\n    bind {host}\n    file {}\n}}\n", dir.join("zone").display());
     fs::write(dir.join("Corefile"), corefile)?;
     let mut command = Command::new("taskset");
-    command.args(["-c", SERVER_CORE]).arg(ensure_coredns()?).arg("-conf").arg(dir.join("Corefile"));
+    command.args(["-c", SERVER_CORE]).arg(ensure_coredns()).arg("-conf").arg(dir.join("Corefile"));
     ChildProcess::start(command.env("GOMAXPROCS", "1"), &log_path(dir, COREDNS_ADDRESS))
 }
 
 /// Returns the path of CoreDNS, after installing it with Go if it is missing.
-pub(crate) fn ensure_coredns() -> Result<PathBuf> {
-    let home = std::env::var("HOME").context("HOME is not set")?;
-    let dir = std::env::var("GOBIN").map_or_else(|_| PathBuf::from(home).join("go/bin"), PathBuf::from);
-    let program = dir.join("coredns");
-    if !program.exists() {
-        let go = Command::new("go").args(["install", COREDNS_MODULE]).env("GOBIN", &dir).status();
-        ensure!(
-            go.context("cannot run go: install the package golang")?.success(),
-            "go install {COREDNS_MODULE} failed"
-        );
-    }
-    Ok(program)
+pub(crate) fn ensure_coredns() -> PathBuf {
+    xebec_tests::go::install(COREDNS_MODULE)
 }
 
 fn log_path(dir: &Path, server: &str) -> PathBuf {

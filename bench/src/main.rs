@@ -167,7 +167,7 @@ impl BenchOptions {
 fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
     let subjects = options.chosen_subjects();
     if subjects.contains(&Subject::Dns) {
-        dns::ensure_coredns()?;
+        dns::ensure_coredns();
     }
     if subjects.contains(&Subject::Ingress) {
         // The sandbox has no network.
