@@ -19,6 +19,7 @@ HOST_CASES=(
     reboot_stops_pods_gracefully_and_brings_them_back
     second_master_joins_and_leaves
     removal_keeps_only_the_data
+    node_joins_again_after_a_restore_of_old_keys
     purge_leaves_nothing
     archive_upgrades_release_0_1
     stored_workloads_come_to_life
@@ -224,6 +225,22 @@ removal_keeps_only_the_data() {
     assert_nothing_runs 1
     on 1 'dpkg -i xebec.deb; systemctl enable --now xebec'
     await_all_answers
+}
+
+node_joins_again_after_a_restore_of_old_keys() {
+    local certificate=/var/lib/xebec/node/pki/node.crt
+    local backup='old-keys.backup --passphrase-file /etc/xebec/backup.passphrase'
+    local before
+    before=$(web_server_pids 2)
+    # With its first token, which is still valid, the node would join again by itself.
+    on 2 "cp $certificate old.crt; rm /etc/xebec/node.token"
+    on 1 "xctl cluster backup $backup; xebec rotate-keys --overlap=0s"
+    await "the node has a new certificate" on 2 "! cmp $certificate old.crt"
+    on 1 "systemctl stop xebec; rm -r /var/lib/xebec/master; xctl cluster restore $backup; systemctl start xebec"
+    await "the restored master answers" on 1 xctl get nodes
+    on 2 "$(on 1 xctl token create --print-join-command)"
+    await_all_answers
+    grep -qFx "$before" <(web_server_pids 2) || die "the node kept none of its containers"
 }
 
 purge_leaves_nothing() {
