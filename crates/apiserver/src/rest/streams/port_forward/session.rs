@@ -125,16 +125,22 @@ impl PortForwardSession {
             return self.send(spdy::rst_stream(stream, REFUSED_STREAM)).await;
         }
         let request = headers.get("requestid").to_owned();
-        match (headers.get("streamtype"), headers.get("port").parse::<u16>()) {
-            ("error", _) => {
+        match (headers.get("streamtype"), headers.get("port").parse::<u16>(), self.error_stream(&request)) {
+            ("error", ..) => {
+                self.accept(stream).await?;
                 self.streams.insert(stream, SessionStream::Error { request });
             }
-            ("data", Ok(port)) => match self.error_stream(&request) {
-                Some(errors) => self.connect(stream, errors, port, fin),
-                None => return self.send(spdy::rst_stream(stream, PROTOCOL_ERROR)).await,
-            },
-            _ => return self.send(spdy::rst_stream(stream, PROTOCOL_ERROR)).await,
+            ("data", Ok(port), Some(errors)) => {
+                // Go's client drops what arrives on a stream before the reply, even its end.
+                self.accept(stream).await?;
+                self.connect(stream, errors, port, fin);
+            }
+            _ => self.send(spdy::rst_stream(stream, PROTOCOL_ERROR)).await?,
         }
+        Ok(())
+    }
+
+    async fn accept(&mut self, stream: u32) -> Result<(), SessionError> {
         let block = spdy::empty_headers(!std::mem::replace(&mut self.replied, true));
         self.send(spdy::syn_reply(stream, &block)).await
     }
