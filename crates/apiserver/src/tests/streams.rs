@@ -1,6 +1,7 @@
 //! Pod streams: authorization, the selected node, and the responses. The test process serves the
 //! node.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures::StreamExt;
@@ -26,6 +27,8 @@ type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 pub(super) struct FakeAgent {
     requests: Arc<Mutex<Vec<String>>>,
     uids: Arc<Mutex<Vec<String>>>,
+    /// What all commands have read.
+    pub(super) stdin_bytes: Arc<AtomicUsize>,
     /// If set, requests for logs fail with this reason.
     logs_failure: Arc<Mutex<Option<Reason>>>,
 }
@@ -92,11 +95,13 @@ impl Node for FakeAgent {
             ));
             self.record_uid(start.pod_uid);
         }
-        let bytes = requests.scan((), |(), request| {
+        let stdin_bytes = self.stdin_bytes.clone();
+        let bytes = requests.scan((), move |(), request| {
             let bytes = match request.ok().and_then(|request| request.message) {
                 Some(exec_request::Message::Stdin(bytes)) => Some(bytes),
                 _ => None,
             };
+            stdin_bytes.fetch_add(bytes.as_ref().map_or(0, bytes::Bytes::len), Ordering::SeqCst);
             std::future::ready(bytes)
         });
         Ok(Response::new(echo(bytes)))

@@ -27,8 +27,9 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         return Err(bad_request("logs require the GET method"));
     }
     let logs = pod_streams::logs(server, &stream.context, options(&stream)?).await?;
-    if socket::requests(&stream.request, "websocket") {
-        let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await?;
+    if socket::requests(&stream.request, socket::WEBSOCKET) {
+        let buffers = server.open_requests().begin_buffer(&stream.context.user);
+        let upgrade = socket::upgrade(stream.request, &PROTOCOLS, buffers)?;
         return Ok(upgrade.open(|incoming, outgoing| send_messages(logs, incoming, outgoing).boxed()));
     }
     let body = Body::from_stream(logs.flat_map(body_chunks));

@@ -18,7 +18,7 @@ use super::StreamRequest;
 use super::socket::{self, StreamProtocols};
 use crate::{ApiServer, pod_streams};
 
-const SPDY_IN_WEBSOCKET: &str = "SPDY/3.1+portforward.k8s.io";
+pub(super) const SPDY_IN_WEBSOCKET: &str = "SPDY/3.1+portforward.k8s.io";
 const PROTOCOLS: StreamProtocols = StreamProtocols {
     websocket: &[SPDY_IN_WEBSOCKET, "v4.channel.k8s.io", "v4.base64.channel.k8s.io"],
     spdy: &["portforward.k8s.io"],
@@ -27,7 +27,7 @@ const PROTOCOLS: StreamProtocols = StreamProtocols {
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     let ctx = &stream.context;
     let target = &stream.target;
-    let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await;
+    let upgrade = socket::upgrade(stream.request, &PROTOCOLS, server.open_requests().begin_buffer(&ctx.user));
     let ports = pod_streams::forward_ports(server, ctx, &target.namespace, &target.name, "").await?;
     let upgrade = upgrade?;
     if upgrade.is_spdy() || upgrade.protocol == SPDY_IN_WEBSOCKET {

@@ -1,6 +1,7 @@
 //! `exec` and `attach`, with one channel for each standard stream.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::response::Response;
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
 use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS, STDERR, STDOUT};
-use super::socket::{self, INPUT_CAPACITY, SocketReader};
+use super::socket::{self, FINISH_TIMEOUT, INPUT_CAPACITY, LAST_INPUT_TIMEOUT, PIECE_BYTES, SocketReader};
 use super::{StreamRequest, spdy_channels};
 use crate::pod_streams::{self, ProcessOutputStream};
 use crate::rest::{Query, reply};
@@ -38,6 +39,18 @@ impl StreamSelection {
         Ok(selection)
     }
 
+    /// How long the process runs on after the client has left. Before version 5, a WebSocket can end a command's
+    /// input only by closing. On a terminal, closing means to hang up.
+    fn time_to_finish(self, is_exec_by_websocket: bool) -> Duration {
+        if !self.stdin {
+            Duration::ZERO
+        } else if is_exec_by_websocket && !self.tty {
+            FINISH_TIMEOUT
+        } else {
+            LAST_INPUT_TIMEOUT
+        }
+    }
+
     /// The number of streams that a SPDY client opens. One is for errors.
     fn spdy_streams(self, version: ChannelVersion) -> usize {
         let optional = [self.stdin, self.stdout, self.stderr, self.tty && version.has_resize_stream()];
@@ -54,7 +67,8 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
     let explained = |error| async move {
         pod_streams::check_stream(server, ctx, target, container).await.err().unwrap_or(error)
     };
-    let upgrade = match socket::upgrade(stream.request, &PROTOCOLS).await {
+    let buffers = server.open_requests().begin_buffer(&ctx.user);
+    let upgrade = match socket::upgrade(stream.request, &PROTOCOLS, buffers) {
         Ok(upgrade) => upgrade,
         Err(error) => return Err(explained(error).await),
     };
@@ -66,13 +80,18 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         }
         outputs => outputs?,
     };
-    let version = ChannelVersion::from_protocol(upgrade.protocol);
-    let sends_exit_code = target.subresource == "exec";
+    let version = ChannelVersion::from_protocol(&upgrade.protocol);
+    let is_exec = target.subresource == "exec";
+    let time_to_finish = selection.time_to_finish(is_exec && !upgrade.is_spdy());
     let session = move |incoming, outgoing| {
+        let client_left = async move {
+            forward_input(selection, incoming, sender).await;
+            tokio::time::sleep(time_to_finish).await;
+        };
         let forwarding = async move {
             tokio::select! {
-                () = forward_input(selection, incoming, sender) => {}
-                _ = forward_output(selection, version, sends_exit_code, outputs, outgoing) => {}
+                () = client_left => {}
+                () = forward_output(selection, version, is_exec, outputs, outgoing) => {}
             }
         };
         forwarding.boxed()
@@ -123,7 +142,7 @@ fn attach_message(input: ClientInput) -> attach_request::Message {
     }
 }
 
-/// Forwards the client's input until the client disconnects, which also ends the process.
+/// Forwards the client's input until the client disconnects. That ends the process's stdin.
 async fn forward_input(
     selection: StreamSelection,
     mut incoming: SocketReader,
@@ -132,9 +151,9 @@ async fn forward_input(
     while let Some(message) = incoming.recv().await {
         let Some(decoded) = channels::decode(message) else { continue };
         let is_enabled = selection.stdin || matches!(decoded, ClientInput::Resize(_));
-        if is_enabled && input.send(decoded).await.is_err() {
-            // The process is ending, and its last output must still be sent.
-            std::future::pending::<()>().await;
+        if is_enabled {
+            // If the process is ending, its last output must still be sent.
+            let _ = input.send(decoded).await;
         }
     }
 }
@@ -147,23 +166,29 @@ async fn forward_output(
     sends_exit_code: bool,
     mut outputs: ProcessOutputStream,
     outgoing: mpsc::Sender<Bytes>,
-) -> Option<()> {
+) {
     use exec_response::Message::{ExitCode, Stderr, Stdout};
-    outgoing.send(channels::opened(selection.stdout, selection.stderr)).await.ok()?;
+    // Without a client the output is discarded, so that a full pipe does not keep the process from finishing.
+    let send = |message| outgoing.send(message).map(drop);
+    send(channels::opened(selection.stdout, selection.stderr)).await;
     let mut code = None;
     let status = loop {
-        match outputs.next().await {
-            Some(Ok(Stdout(bytes))) if selection.stdout => {
-                outgoing.send(channels::message(STDOUT, &bytes)).await.ok()?
+        let (channel, data) = match outputs.next().await {
+            Some(Ok(Stdout(data))) if selection.stdout => (STDOUT, data),
+            Some(Ok(Stderr(data))) if selection.stderr => (STDERR, data),
+            Some(Ok(ExitCode(exit))) if sends_exit_code => {
+                code = Some(exit);
+                continue;
             }
-            Some(Ok(Stderr(bytes))) if selection.stderr => {
-                outgoing.send(channels::message(STDERR, &bytes)).await.ok()?
-            }
-            Some(Ok(ExitCode(exit))) if sends_exit_code => code = Some(exit),
-            Some(Ok(_)) => {}
+            Some(Ok(_)) => continue,
             Some(Err(error)) => break reply::status(&error),
             None => break channels::exit_status(code),
+        };
+        for piece in data.chunks(PIECE_BYTES) {
+            send(channels::message(channel, piece)).await;
         }
     };
-    outgoing.send(version.outcome(&status)?).await.ok()
+    if let Some(outcome) = version.outcome(&status) {
+        send(outcome).await;
+    }
 }

@@ -1,8 +1,11 @@
 //! Pod streams over SPDY and over the older WebSocket protocols. The test spells out the bytes itself.
 
+use std::sync::atomic::Ordering;
+
 use futures::SinkExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::streams::{EXEC, connect, open, rest};
@@ -46,6 +49,58 @@ async fn early_websocket_protocols_report_failures_as_text() {
         assert_eq!(output[..2], ["1", "1dGV4dA=="].map(Message::text));
         assert!(output[2].to_string().starts_with(outcome), "{output:?}");
     }
+}
+
+/// Skips to the close frame.
+async fn close_code(mut socket: WebSocketStream<TcpStream>) -> u16 {
+    loop {
+        if let Message::Close(frame) = socket.next().await.expect("a close frame").expect("a message") {
+            return frame.map_or(1005, |frame| frame.code.into());
+        }
+    }
+}
+
+#[tokio::test]
+async fn all_input_has_arrived_when_a_close_is_answered() {
+    for bytes in [5, 5 << 20] {
+        let (api, agent) = crate::tests::streams::cluster().await;
+        let rest = RestFixture { router: router(api.0.clone()), api };
+        let mut socket = open(&rest, EXEC, "v4.channel.k8s.io").await;
+        socket.feed(Message::binary(vec![0; 1 + bytes])).await.expect("sent");
+        socket.close(None).await.expect("sent");
+        assert_eq!(close_code(socket).await, 1005);
+        assert_eq!(agent.stdin_bytes.load(Ordering::SeqCst), bytes);
+    }
+}
+
+#[tokio::test]
+async fn a_message_above_32_mib_is_refused_with_its_close_code() {
+    let mut socket = open(&rest().await, EXEC, "v4.channel.k8s.io").await;
+    socket.send(Message::binary(vec![0; (32 << 20) + 1])).await.expect("sent");
+    assert_eq!(close_code(socket).await, 1009);
+}
+
+#[tokio::test]
+async fn a_large_message_counts_against_the_share_of_its_sender() {
+    let rest = rest().await;
+    let admin = crate::User { name: "admin".into(), ..Default::default() };
+    let mut held = rest.api.0.open_requests().begin_buffer(&admin);
+    held.try_resize(rest.api.0.settings().max_unread_bytes / 4).expect("within the share");
+    let mut socket = open(&rest, EXEC, "v4.channel.k8s.io").await;
+    socket.send(Message::binary(vec![0; 1 << 20])).await.expect("sent");
+    assert_eq!(close_code(socket).await, 1013);
+}
+
+#[tokio::test]
+async fn a_port_gets_the_data_that_precede_a_close() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let path = format!("{POD}/portforward?ports={}", listener.local_addr().expect("bound").port());
+    let rest = rest().await;
+    let mut socket = open(&rest, &path, "v4.channel.k8s.io").await;
+    socket.feed(Message::binary("\0last")).await.expect("sent");
+    socket.close(None).await.expect("sent");
+    let (mut stream, _) = listener.accept().await.expect("a connection");
+    assert_eq!(&stream.read_u32().await.expect("data").to_be_bytes(), b"last");
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 //! A port has a data channel and then an error channel. The first message on each is the port's number.
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use futures::future::join_all;
 use tokio::sync::mpsc;
 use xebec_api::error::{ApiError, bad_request};
@@ -26,7 +27,7 @@ pub(super) fn requested_ports(query: &Query) -> Result<Vec<u16>, ApiError> {
     ports.ok_or_else(|| bad_request(format!("ports: must list 1 to {MAX_PORTS} numbers from 1 to 65535")))
 }
 
-/// Runs until all connections have ended, or the client disconnects.
+/// Runs until all connections have ended. When the client leaves, the pod gets the rest of its data and then their end.
 pub(super) async fn run(
     pod: PodPorts,
     ports: Vec<u16>,
@@ -47,7 +48,7 @@ pub(super) async fn run(
     }
     tokio::select! {
         _ = join_all(connections) => {}
-        () = forward_input(incoming, inputs) => {}
+        () = forward_input(incoming, inputs).then(|()| std::future::pending()) => {}
     }
 }
 
@@ -74,4 +75,5 @@ async fn forward_input(mut incoming: SocketReader, inputs: Vec<mpsc::Sender<Mess
             let _ = input.send(Message::Data(message.slice(1..))).await;
         }
     }
+    join_all(inputs.iter().map(|input| input.send(Message::Closed(true)))).await;
 }

@@ -9,6 +9,7 @@ use xebec_api::error::ApiError;
 use xebec_rpc::v1::port_forward_request::Message as Outgoing;
 use xebec_rpc::v1::port_forward_response::Message as PortResponse;
 
+use super::super::socket::PIECE_BYTES;
 use super::super::spdy;
 use crate::pod_streams::PodPorts;
 
@@ -41,14 +42,16 @@ pub(super) async fn relay(
     let mut responses =
         ports.connect(port.into(), ReceiverStream::new(input).boxed()).await.map_err(failure)?;
     while let Some(response) = responses.next().await {
-        let frame = match response.map_err(failure)? {
-            PortResponse::Data(bytes) => encode(&bytes),
+        let data = match response.map_err(failure)? {
+            PortResponse::Data(bytes) => bytes,
             // Clients treat the end of the data as the end of the connection.
             PortResponse::Closed(_) => return Ok(()),
             PortResponse::Connected(_) => continue,
         };
-        if outgoing.send(frame).await.is_err() {
-            return Ok(());
+        for piece in data.chunks(PIECE_BYTES) {
+            if outgoing.send(encode(piece)).await.is_err() {
+                return Ok(());
+            }
         }
     }
     Ok(())
