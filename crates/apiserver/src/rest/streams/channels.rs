@@ -5,7 +5,7 @@
 
 use bytes::{Bytes, BytesMut};
 use serde_json::json;
-use xebec_api::json_tree;
+use xebec_api::json_tree::JsonTree;
 use xebec_model::{Status, status};
 use xebec_rpc::v1::TerminalSize;
 
@@ -77,13 +77,20 @@ pub(super) fn decode(mut message: Bytes) -> Option<ClientInput> {
     match message[0] {
         STDIN => Some(ClientInput::Stdin(body)),
         CLOSE if body.first() == Some(&STDIN) => Some(ClientInput::StdinClosed),
-        RESIZE => {
-            let size = json_tree::parse(&body).ok()?;
-            let number = |name: &str| size[name].as_u64().and_then(|number| u32::try_from(number).ok());
-            Some(ClientInput::Resize(TerminalSize { columns: number("Width")?, rows: number("Height")? }))
-        }
+        RESIZE => last_terminal_size(&body).map(ClientInput::Resize),
         _ => None,
     }
+}
+
+/// Reads sizes as Go's decoder does: one value after the other, with keys in any case, and zero for a missing one.
+fn last_terminal_size(json: &[u8]) -> Option<TerminalSize> {
+    let size =
+        serde_json::Deserializer::from_slice(json).into_iter::<JsonTree>().map_while(Result::ok).last()?;
+    let number = |name: &str| match size.as_object()?.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)) {
+        Some((_, value)) => u32::try_from(value.as_u64()?).ok(),
+        None => Some(0),
+    };
+    Some(TerminalSize { columns: number("width")?, rows: number("height")? })
 }
 
 /// The first message, which tells the client that the streams are open.
@@ -133,7 +140,7 @@ mod tests {
         let size = TerminalSize { columns: 80, rows: 24 };
         assert_eq!(parse(b"\x04{\"Width\":80,\"Height\":24}"), Some(ClientInput::Resize(size)));
         for ignored in
-            [&b""[..], b"\xff", b"\xff\x01", b"\x04{}", b"\x04{\"Width\":-1,\"Height\":2}", b"\x01x"]
+            [&b""[..], b"\xff", b"\xff\x01", b"\x04{", b"\x04{\"Width\":-1,\"Height\":2}", b"\x01x"]
         {
             assert_eq!(parse(ignored), None, "{ignored:?}");
         }
@@ -146,7 +153,7 @@ mod tests {
         let text = |message: Bytes| String::from_utf8(message.to_vec()).expect("text");
         assert_eq!(text(ended(Some(0))), "\u{3}{\"metadata\":{},\"status\":\"Success\"}");
         assert_eq!(text(ended(None)), text(ended(Some(0))));
-        let status = json_tree::parse(&ended(Some(3))[1..]).expect("JSON");
+        let status = xebec_api::json_tree::parse(&ended(Some(3))[1..]).expect("JSON");
         assert_eq!(status["details"]["causes"][0], json!({"reason": "ExitCode", "message": "3"}));
         assert_eq!((&status["status"], &status["reason"]), (&json!("Failure"), &json!("NonZeroExitCode")));
         assert_eq!([opened(true, true)[0], opened(false, true)[0], opened(false, false)[0]], [1, 2, 3]);
@@ -160,5 +167,13 @@ mod tests {
             let found = decode(Bytes::from(bytes));
             prop_assert_eq!(is_stdin, found == Some(ClientInput::Stdin(rest)));
         }
+    }
+
+    #[test]
+    fn sizes_are_read_as_go_reads_them() {
+        let size = |json: &str| last_terminal_size(json.as_bytes()).map(|size| [size.columns, size.rows]);
+        assert_eq!(size(r#"{"width":80,"HEIGHT":24}"#), Some([80, 24]));
+        assert_eq!(size("{\"Width\":1,\"Height\":1}\n{\"Width\":2}\n"), Some([2, 0]));
+        assert_eq!(size(r#"{"Width":"80","Height":24}"#), None);
     }
 }
