@@ -17,6 +17,7 @@ use xebec_cel::string_formats::parse_go_duration;
 
 use super::query::Query;
 use super::request_info::RequestInfo;
+use super::streams::WatchSocket;
 use super::{Reply, RestApi, websocket_token};
 use crate::audit::AuditTrail;
 use crate::authentication::request_identity;
@@ -51,7 +52,7 @@ pub(super) async fn admit(State(api): State<Arc<RestApi>>, request: Request, nex
     headers.extend(audit_id.map(|id| (HeaderName::from_static("audit-id"), id)));
     headers.extend(flow.into_iter().flatten());
     headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache, private"));
-    audit.finish(response)
+    WatchSocket::switch_protocols(audit.finish(response))
 }
 
 async fn serve(

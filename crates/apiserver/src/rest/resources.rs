@@ -18,7 +18,7 @@ use super::list_body::ListBody;
 use super::path::{self, ResourcePath};
 use super::proxy::{self, ProxyPath};
 use super::represent::Representation;
-use super::streams::{self, StreamRequest};
+use super::streams::{self, StreamRequest, WatchSocket};
 use super::table_response::IncludeObject;
 use super::watch::EventEncoder;
 use super::{Query, Reply, RestApi, aggregated_api, negotiate, options, reply};
@@ -105,7 +105,7 @@ async fn dispatch(
     match verb {
         Verb::Get => call.get().await,
         Verb::List => call.list().await,
-        Verb::Watch => call.watch().await,
+        Verb::Watch => call.watch(request).await,
         Verb::Create => call.create(request).await,
         Verb::Update => call.update(request).await,
         Verb::Patch if body::media_type(request.headers()) == APPLY_TYPE => call.apply(request).await,
@@ -154,11 +154,16 @@ impl ResourceRequest {
         Ok(self.reply.send_list(ListBody::new(self.target, self.representation, page)))
     }
 
-    async fn watch(self) -> Result<Response, ApiError> {
+    async fn watch(self, request: Request) -> Result<Response, ApiError> {
         let options = options::watch(&self.query)?;
+        let is_protobuf = self.reply.is_protobuf();
+        let mut socket = None;
+        if WatchSocket::is_requested(&request) {
+            let buffers = self.server.open_requests().begin_buffer(&self.ctx.user);
+            socket = Some(WatchSocket::new(&request, is_protobuf, buffers)?);
+        }
         let opened = self.server.watch_stored(&self.ctx, &self.target, &options, None).await;
-        EventEncoder::new(self.server, self.target, self.representation, self.reply.is_protobuf())
-            .respond(opened)
+        EventEncoder::new(self.server, self.target, self.representation, is_protobuf).respond(opened, socket)
     }
 
     async fn create(self, request: Request) -> Result<Response, ApiError> {

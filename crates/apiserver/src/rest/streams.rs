@@ -1,5 +1,5 @@
 //! Pod streams over REST: `log` is a plain response or a WebSocket; `exec`, `attach` and `portforward`
-//! are WebSockets or SPDY.
+//! are WebSockets or SPDY. Watches borrow the WebSocket.
 //!
 //! [`crate::pod_streams`] authorizes the user and finds the node. The stream is opened before the
 //! response is sent, so that a refusal has an HTTP code and a `Status`.
@@ -12,6 +12,7 @@ mod process;
 mod socket;
 mod spdy;
 mod spdy_channels;
+mod watch_socket;
 
 use std::sync::Arc;
 
@@ -22,6 +23,7 @@ use xebec_api::error::ApiError;
 
 #[cfg(feature = "fuzz")]
 pub use self::spdy::fuzz::check_spdy;
+pub(super) use self::watch_socket::WatchSocket;
 use super::Query;
 use crate::{ApiServer, RequestContext, Target};
 

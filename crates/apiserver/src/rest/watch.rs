@@ -1,5 +1,5 @@
-//! Serves watches: one line of JSON or one protobuf frame for each event. An error after the response has
-//! started is sent as the last event.
+//! Serves watches: one line of JSON, one protobuf frame or one WebSocket message for each event. An error after
+//! the response has started is sent as the last event.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use axum::Extension;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures::{StreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
@@ -18,6 +18,7 @@ use xebec_schema::protobuf;
 use super::negotiate::{self, ObjectForm};
 use super::reply;
 use super::represent::Representation;
+use super::streams::WatchSocket;
 use crate::open_requests::LazyAnswer;
 use crate::store::stored_json::MAX_ADDED_BYTES;
 use crate::watch_hub::shared_results::SharedResults;
@@ -47,35 +48,48 @@ impl EventEncoder {
 
     /// The response to a watch. An expired revision is reported as an event in the stream, where clients
     /// expect it.
-    pub(super) fn respond(self, opened: Result<EventBatches, ApiError>) -> Result<Response, ApiError> {
+    pub(super) fn respond(
+        self,
+        opened: Result<EventBatches, ApiError>,
+        socket: Option<WatchSocket>,
+    ) -> Result<Response, ApiError> {
         let media_type = if self.is_protobuf { protobuf::WATCH_MEDIA_TYPE } else { "application/json" };
-        let body = match opened {
-            Ok(batches) => self.into_body(batches),
-            Err(error) if error.reason == Reason::Expired => Body::from(self.error_frame(&error)),
+        let length_bytes = if self.is_protobuf { size_of::<u32>() } else { 0 };
+        let batches = match opened {
+            Ok(batches) => batches,
+            Err(error) if error.reason == Reason::Expired => stream::iter([Err(error)]).boxed(),
             Err(error) => return Err(error),
         };
-        Ok(([(CONTENT_TYPE, HeaderValue::from_static(media_type))], Extension(LazyAnswer::Stream), body)
-            .into_response())
+        let chunks = if socket.is_some() {
+            // A message has a length of its own.
+            self.into_chunks(one_by_one(batches))
+                .map(move |frame| frame.slice(length_bytes.min(frame.len())..))
+                .boxed()
+        } else {
+            self.into_chunks(batches).boxed()
+        };
+        let body = Body::from_stream(chunks.map(Ok::<_, Infallible>));
+        let headers = [(CONTENT_TYPE, HeaderValue::from_static(media_type))];
+        Ok((headers, Extension(LazyAnswer::Stream), socket.map(Extension), body).into_response())
     }
 
-    fn into_body(self, batches: EventBatches) -> Body {
-        let chunks = stream::unfold(Some((self, batches)), |open| async move {
+    /// A batch is one chunk, so that it takes one write to the socket.
+    fn into_chunks(self, batches: EventBatches) -> impl Stream<Item = Bytes> {
+        stream::unfold(Some((self, batches)), |open| async move {
             let (mut encoder, mut batches) = open?;
             Some(match batches.next().await?.and_then(|batch| encoder.chunk(&batch)) {
                 Ok(chunk) => (chunk, Some((encoder, batches))),
                 Err(error) => (encoder.error_frame(&error), None),
             })
-        });
-        Body::from_stream(chunks.map(Ok::<_, Infallible>))
+        })
     }
 
-    /// A batch is one chunk, so that it takes one write to the socket.
     fn chunk(&mut self, batch: &[StoredEvent]) -> Result<Bytes, ApiError> {
-        if let [event] = batch {
-            return self.next_frame(event);
+        if let [only] = batch {
+            return self.next_frame(only);
         }
-        let frames = batch.iter().map(|event| self.next_frame(event)).collect::<Result<Vec<_>, _>>()?;
-        Ok(frames.concat().into())
+        let frames: Result<Vec<_>, _> = batch.iter().map(|event| self.next_frame(event)).collect();
+        Ok(frames?.concat().into())
     }
 
     fn next_frame(&mut self, event: &StoredEvent) -> Result<Bytes, ApiError> {
@@ -114,4 +128,9 @@ impl EventEncoder {
 
 fn protobuf_frame(event_type: &str, object: &Value) -> Option<Bytes> {
     protobuf::watch_frame(event_type, object.as_object()?).map(Bytes::from)
+}
+
+/// The same events, each in a batch of its own.
+fn one_by_one(batches: EventBatches) -> EventBatches {
+    batches.map_ok(|batch| stream::iter(batch).map(|event| Ok(vec![event]))).try_flatten().boxed()
 }

@@ -6,17 +6,16 @@ use axum::Extension;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures::{FutureExt, Stream, StreamExt, stream};
+use futures::{Stream, StreamExt, stream};
 use http::header::CONTENT_TYPE;
-use tokio::sync::mpsc;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1;
 
 use super::StreamRequest;
-use super::socket::{self, SocketReader, StreamProtocols};
+use super::socket::{self, StreamProtocols};
 use crate::ApiServer;
 use crate::open_requests::LazyAnswer;
-use crate::pod_streams::{self, LogStream};
+use crate::pod_streams;
 use crate::request::option_parsing::invalid;
 
 const PROTOCOLS: StreamProtocols =
@@ -30,24 +29,12 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
     if socket::requests(&stream.request, socket::WEBSOCKET) {
         let buffers = server.open_requests().begin_buffer(&stream.context.user);
         let upgrade = socket::upgrade(stream.request, &PROTOCOLS, buffers)?;
-        return Ok(upgrade.open(|incoming, outgoing| send_messages(logs, incoming, outgoing).boxed()));
+        // An empty message says that the log is open.
+        let messages = stream::iter([Ok(Bytes::new())]).chain(logs.flat_map(body_chunks));
+        return Ok(upgrade.open_for_output(messages));
     }
     let body = Body::from_stream(logs.flat_map(body_chunks));
     Ok(([(CONTENT_TYPE, "text/plain")], Extension(LazyAnswer::Stream), body).into_response())
-}
-
-/// Sends the log until it ends or the client disconnects. An empty message says that it is open.
-async fn send_messages(logs: LogStream, mut incoming: SocketReader, outgoing: mpsc::Sender<Bytes>) {
-    let mut chunks = stream::iter([Ok(Bytes::new())]).chain(logs.flat_map(body_chunks)).boxed();
-    let sending = async {
-        while let Some(Ok(chunk)) = chunks.next().await
-            && outgoing.send(chunk).await.is_ok()
-        {}
-    };
-    tokio::select! {
-        () = sending => {}
-        () = async { while incoming.recv().await.is_some() {} } => {}
-    }
 }
 
 /// An error after the response has started truncates the body. A refusal is sent as the last line.

@@ -3,13 +3,14 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
 use super::port_forward::SPDY_IN_WEBSOCKET;
 use super::socket::PIECE_BYTES;
 
 #[derive(Clone, Copy)]
 pub(super) enum MessageEncoding {
+    Text,
     Binary,
     /// The channel as a byte, then the data.
     BinaryChannels,
@@ -31,6 +32,9 @@ impl MessageEncoding {
 
     pub(super) fn encode(self, bytes: Bytes) -> Message {
         match (self, bytes.split_first()) {
+            (Self::Text, _) => {
+                Utf8Bytes::try_from(bytes.clone()).map_or(Message::Binary(bytes), Message::Text)
+            }
             (Self::Binary | Self::BinaryChannels, _) => Message::Binary(bytes),
             (Self::Base64Channels, Some((channel, data))) => {
                 Message::text(format!("{}{}", char::from(channel.wrapping_add(b'0')), STANDARD.encode(data)))
@@ -52,7 +56,7 @@ impl MessageEncoding {
     fn split_channel(self, message: Bytes) -> Option<(Option<u8>, Bytes)> {
         let first = *message.first()?;
         Some(match self {
-            Self::Binary => (None, message),
+            Self::Text | Self::Binary => (None, message),
             Self::BinaryChannels => (Some(first), message.slice(1..)),
             Self::Base64 => (None, STANDARD.decode(message).ok()?.into()),
             Self::Base64Channels => {

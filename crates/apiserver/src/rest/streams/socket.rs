@@ -11,8 +11,8 @@ use std::time::Duration;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::{BoxFuture, Either};
+use futures::{FutureExt, Stream, StreamExt};
 use http::header::{SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
 use http::{HeaderMap, HeaderName, Method, StatusCode};
 use hyper::upgrade::{OnUpgrade, Upgraded};
@@ -155,6 +155,23 @@ impl StreamUpgrade {
         let response = self.response();
         tokio::spawn(self.run(session(incoming, outgoing), SessionChannels { input, output }));
         response
+    }
+
+    /// Like [`Self::open`], for a session that sends messages until they end or fail, or the client disconnects.
+    pub(super) fn open_for_output<E: Send>(
+        self,
+        messages: impl Stream<Item = Result<Bytes, E>> + Send + 'static,
+    ) -> Response {
+        self.open(|mut incoming, outgoing| {
+            let sending = async move {
+                let mut messages = pin!(messages);
+                while let Some(Ok(message)) = messages.next().await
+                    && outgoing.send(message).await.is_ok()
+                {}
+            };
+            let disconnected = async move { while incoming.recv().await.is_some() {} };
+            futures::future::select(sending.boxed(), disconnected.boxed()).map(drop).boxed()
+        })
     }
 
     fn response(&self) -> Response {

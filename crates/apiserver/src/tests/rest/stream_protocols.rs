@@ -104,6 +104,26 @@ async fn a_port_gets_the_data_that_precede_a_close() {
 }
 
 #[tokio::test]
+async fn a_watch_sends_a_text_message_for_each_event() {
+    let rest = rest().await;
+    let path = "/api/v1/namespaces/default/configmaps";
+    let create =
+        async |name: &str| rest.send("POST", path, &serde_json::json!({"metadata": {"name": name}})).await;
+    create("a").await;
+    create("b").await;
+    // The protocol of Headlamp, which expects no base64.
+    let mut socket = open(&rest, &format!("{path}?watch=1"), "base64.binary.k8s.io").await;
+    create("c").await;
+    for name in ["a", "b", "c"] {
+        let Some(Ok(Message::Text(text))) = socket.next().await else { panic!("no text for {name}") };
+        let event: Value = serde_json::from_str(&text).expect("one event");
+        assert_eq!([&event["type"], &event["object"]["metadata"]["name"]], ["ADDED", name]);
+    }
+    socket.close(None).await.expect("sent");
+    assert_eq!(close_code(socket).await, 1005);
+}
+
+#[tokio::test]
 async fn logs_arrive_over_a_websocket() {
     let path = format!("{POD}/log?container=a&follow=true");
     for (protocol, expected) in [
