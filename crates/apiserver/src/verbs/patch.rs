@@ -92,7 +92,10 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
             // As for custom resources in Kubernetes: the merge keys of their lists are unknown.
             let facts =
                 facts.ok_or_else(|| ApiError::new(Reason::UnsupportedMediaType, NO_STRATEGIC_MERGE))?;
-            let patched = strategic_merge::apply(facts, map, patch);
+            // Kubernetes ignores the type in such a patch. Ansible sends a Deployment's to its `scale`.
+            let mut patch = patch.clone();
+            patch.retain(|key, _| key != object::API_VERSION.name() && key != object::KIND.name());
+            let patched = strategic_merge::apply(facts, map, &patch);
             value = Value::Object(
                 patched.map_err(|error| bad_request(format!("the patch cannot be applied: {error}")))?,
             );
@@ -173,5 +176,14 @@ mod tests {
             let error = apply(base(), &patch, "").expect_err("refused");
             assert!(error.message.starts_with(expected), "{}", error.message);
         }
+    }
+
+    #[test]
+    fn a_strategic_patch_keeps_the_type() {
+        let scale = |replicas| serde_json::json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": replicas}});
+        let patch = Patch::Strategic(
+            serde_json::json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}}),
+        );
+        assert_eq!(apply(Object::from_typed(&scale(1)), &patch, "1").map(Object::into_value), Ok(scale(3)));
     }
 }
