@@ -68,6 +68,7 @@ pub(crate) fn refresh_kubeconfig(
     let Some(old) = read_kubeconfig(&path, keys) else { return Ok(()) };
     let mut file = old.clone();
     file.set_cluster(&config.kubeconfig_servers(servers), &keys.client_bundle());
+    file.convert_key();
     if file.certificate().is_some_and(|pem| needs_new_certificate(&pem, keys, state, now)) {
         let (key, certificate) = keys.published_authority().issue(&certificate_purpose(), now)?;
         file.set_user(&certificate, &key);

@@ -7,11 +7,14 @@ use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use p256::pkcs8::DecodePrivateKey as _;
+use pem::{EncodeConfig, LineEnding, Pem};
 use serde_json::{Value, json};
 use xebec_schema::text_format::yaml;
 
 const CA: &str = "certificate-authority-data";
 const CERTIFICATE: &str = "client-certificate-data";
+const KEY: &str = "client-key-data";
 const SERVERS_EXTENSION: &str = "xebec.dev/servers";
 
 /// A kubeconfig with entries for this cluster and its admin. Changes keep all else in it.
@@ -79,8 +82,25 @@ impl AdminKubeconfig {
         let Some(position) = self.user else { return };
         let user = &mut self.content["users"][position]["user"];
         user[CERTIFICATE] = STANDARD.encode(certificate).into();
-        user["client-key-data"] = STANDARD.encode(key).into();
+        user[KEY] = STANDARD.encode(key).into();
+        self.convert_key();
     }
+
+    /// Writes the admin's key as an `EC PRIVATE KEY`. Java's fabric8 client takes any `PRIVATE KEY` for RSA.
+    pub(super) fn convert_key(&mut self) {
+        let Some(position) = self.user else { return };
+        let user = &mut self.content["users"][position]["user"];
+        if let Some(converted) = decode(&user[KEY]).as_deref().and_then(sec1_from_pkcs8) {
+            user[KEY] = STANDARD.encode(converted).into();
+        }
+    }
+}
+
+/// `None` unless the key is one of P-256 in PKCS #8.
+fn sec1_from_pkcs8(key: &str) -> Option<String> {
+    let secret = p256::SecretKey::from_pkcs8_der(pem::parse(key).ok()?.contents()).ok()?;
+    let block = Pem::new("EC PRIVATE KEY", secret.to_sec1_der().ok()?.as_slice());
+    Some(pem::encode_config(&block, EncodeConfig::new().set_line_ending(LineEnding::LF)))
 }
 
 fn decode(field: &Value) -> Option<String> {
@@ -118,5 +138,16 @@ mod tests {
         for other in ["clusters: []", r#"{"clusters": [{"cluster": 1}], "users": [{"user": {}}]}"#] {
             assert!(parse(other).is_none(), "{other}");
         }
+    }
+
+    #[test]
+    fn the_key_is_labeled_with_its_type_and_fits_its_certificate() {
+        let pair = rcgen::generate_simple_self_signed([]).expect("a certificate");
+        let config = AdminKubeconfig::new(&[], "", &pair.cert.pem(), &pair.signing_key.serialize_pem());
+        let key = decode(&config.content["users"][0]["user"][KEY]).expect("a key");
+        assert!(key.starts_with("-----BEGIN EC PRIVATE KEY-----\n"), "{key}");
+        let key = xebec_files::pem::key(key.as_bytes()).expect("PEM");
+        let provider = rustls::crypto::ring::default_provider();
+        rustls::sign::CertifiedKey::from_der(vec![pair.cert.der().clone()], key, &provider).expect("a pair");
     }
 }
