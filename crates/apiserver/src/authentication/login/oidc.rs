@@ -7,13 +7,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use jsonwebtoken::Validation;
 use serde::Deserialize;
 use serde_json::Value;
-use xebec_api::json_tree::JsonTree;
 
 use super::provider_keys::ProviderKeys;
 use super::read_optional_file;
+use super::signed_token::SignedToken;
 use crate::User;
 use crate::clock::Clock;
 
@@ -72,27 +71,24 @@ impl OidcProvider {
     }
 
     pub(super) async fn authenticate(&self, clock: &Arc<dyn Clock>, token: &str) -> Result<User, String> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| "it is not a signed JWT")?;
-        // The library refuses an algorithm that does not fit the key, and all keys are asymmetric.
-        let mut validation = Validation::new(header.alg);
-        validation.set_required_spec_claims(&["iss", "aud"]);
-        validation.set_issuer(&[self.issuer()]);
-        validation.set_audience(&[&self.config.client_id]);
-        // Expiry is checked below, with the injected clock.
-        validation.validate_exp = false;
-        let mut refusal = "the provider has no such key, or cannot be reached".to_owned();
-        for key in self.keys.find(clock, header.kid.as_deref()).await {
-            match jsonwebtoken::decode::<JsonTree>(token, &key, &validation) {
-                Ok(verified) => return self.config.user(&verified.claims, clock.now()),
-                Err(error) => refusal = format!("it is not valid: {error}"),
-            }
+        let token = SignedToken::parse(token).ok_or("it is not a signed JWT")?;
+        let keys = self.keys.find(clock, token.key_id()).await;
+        if keys.is_empty() {
+            return Err("the provider has no such key, or cannot be reached".into());
         }
-        Err(refusal)
+        let claims = keys.iter().find_map(|key| token.verified_claims(key));
+        self.config.user(&claims.ok_or("its signature is not valid")?, clock.now())
     }
 }
 
 impl OidcConfig {
     fn user(&self, claims: &Value, now: Timestamp) -> Result<User, String> {
+        if claims["iss"] != self.issuer_url {
+            return Err("it is from another issuer".into());
+        }
+        if !one_or_many(&claims["aud"]).iter().any(|audience| *audience == self.client_id) {
+            return Err("it is for another audience: log in with the cluster's client ID".into());
+        }
         let now = now.as_duration().as_secs_f64();
         if claims["exp"].as_f64().is_none_or(|expiry| expiry <= now) {
             return Err("it has expired: log in again".into());
@@ -123,12 +119,17 @@ impl OidcConfig {
 
     fn groups(&self, claims: &Value) -> Result<Vec<String>, String> {
         let Some(claim) = &self.groups_claim else { return Ok(Vec::new()) };
-        let groups = match &claims[claim] {
-            Value::Null => &[],
-            Value::Array(groups) => groups.as_slice(),
-            group => std::slice::from_ref(group),
-        };
+        let groups = one_or_many(&claims[claim]);
         let names = groups.iter().map(|group| Some(format!("{}{}", self.groups_prefix, group.as_str()?)));
         names.collect::<Option<_>>().ok_or_else(|| format!("its claim {claim:?} must contain only strings"))
+    }
+}
+
+/// The values of a claim that may be a list.
+fn one_or_many(claim: &Value) -> &[Value] {
+    match claim {
+        Value::Null => &[],
+        Value::Array(values) => values,
+        value => std::slice::from_ref(value),
     }
 }

@@ -8,14 +8,12 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use jsonwebtoken::DecodingKey;
-use jsonwebtoken::jwk::Jwk;
-use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use xebec_api::json_tree;
 
 use super::CALL_TIMEOUT;
+use super::signed_token::PublicKey;
 use crate::authentication::service_account::DISCOVERY_PATH;
 use crate::clock::Clock;
 use crate::outbound::{ClientCredentials, WebhookClient};
@@ -44,11 +42,11 @@ struct KeySet {
 #[derive(Clone)]
 struct ProviderKey {
     id: Option<String>,
-    key: DecodingKey,
+    key: PublicKey,
 }
 
 impl KeySet {
-    fn select(&self, id: Option<&str>) -> Vec<DecodingKey> {
+    fn select(&self, id: Option<&str>) -> Vec<PublicKey> {
         let keys = self.keys.iter().filter(|known| id.is_none() || known.id.as_deref() == id);
         keys.map(|known| known.key.clone()).collect()
     }
@@ -67,7 +65,7 @@ impl ProviderKeys {
     }
 
     /// The keys with this ID, or all keys for a token that names none.
-    pub(super) async fn find(self: &Arc<Self>, clock: &Arc<dyn Clock>, id: Option<&str>) -> Vec<DecodingKey> {
+    pub(super) async fn find(self: &Arc<Self>, clock: &Arc<dyn Clock>, id: Option<&str>) -> Vec<PublicKey> {
         let age = || clock.now().as_second().abs_diff(self.cached.load().fetched_at);
         let known = self.cached.load().select(id);
         // A known key never waits for the fetch of another request.
@@ -103,13 +101,8 @@ impl ProviderKeys {
     }
 }
 
-/// Skips symmetric keys: whoever reads a published one could sign with it.
 fn parse_key(key: &Value) -> Option<ProviderKey> {
-    if key["kty"] == "oct" || key["use"] == "enc" {
-        return None;
-    }
-    let jwk = Jwk::deserialize(key).ok()?;
-    Some(ProviderKey { id: jwk.common.key_id.clone(), key: DecodingKey::from_jwk(&jwk).ok()? })
+    Some(ProviderKey { id: key["kid"].as_str().map(str::to_owned), key: PublicKey::from_jwk(key)? })
 }
 
 fn client(url: &str, ca_pem: &str) -> Result<WebhookClient, String> {

@@ -114,8 +114,8 @@ async fn id_tokens_log_in_across_a_key_rotation() {
     let jane = r#"{"groups":["dev","system:authenticated"],"username":"jane@a.io"}"#;
     assert_eq!(log_in(&rest, &first).await, jane);
     for (claim, value, expected) in [
-        ("aud", json!("other"), "InvalidAudience"),
-        ("aud", json!(null), "Missing required claim: aud"),
+        ("aud", json!("other"), "another audience"),
+        ("aud", json!(null), "another audience"),
         ("exp", json!(1), "it has expired"),
         ("nbf", json!(3_000_000_000_u64), "not valid yet"),
         ("hd", json!("b.io"), "required value"),
