@@ -10,6 +10,7 @@
 mod client_tls;
 mod connection_pool;
 mod destination;
+mod http_proxy;
 mod service_endpoints;
 mod webhook_client;
 

@@ -10,12 +10,13 @@ use axum::body::Body;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
+use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::client_tls::ClientTls;
-use super::{ClientCredentials, Destination, Outbound, OutboundError, ServerTrust};
+use super::{ClientCredentials, Destination, Outbound, OutboundError, ServerTrust, http_proxy};
 
 /// The maximum number of connections of a pool. An upgraded one counts as a client's connection instead.
 /// It exceeds the slots of all tenants, so that the master's own calls find room.
@@ -30,6 +31,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Sends requests over new or reused connections.
 pub(crate) struct ConnectionPool {
     tls: Option<ClientTls>,
+    pub(super) proxy: Option<Intercept>,
     idle: Arc<IdleConnections>,
     permits: Arc<Semaphore>,
     expiry: Once,
@@ -49,7 +51,7 @@ impl ConnectionPool {
     /// A pool of connections without TLS.
     pub(crate) fn plain() -> Self {
         let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-        Self { tls: None, idle: Arc::default(), permits, expiry: Once::new() }
+        Self { tls: None, proxy: None, idle: Arc::default(), permits, expiry: Once::new() }
     }
 
     /// A pool of connections to servers with a certificate for `host`.
@@ -97,7 +99,10 @@ impl ConnectionPool {
             OutboundError(format!("all {MAX_CONNECTIONS} connections are in use: try again later"))
         })?;
         let opening = Box::pin(async {
-            let stream = destination.connect(outbound).await?;
+            let stream = match &self.proxy {
+                Some(proxy) => http_proxy::connect(proxy, destination).await?,
+                None => destination.connect(outbound).await?,
+            };
             match &self.tls {
                 Some(tls) => tls.secure(stream).await,
                 None => Ok(stream),

@@ -10,6 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Uri, request};
+use hyper_util::client::proxy::matcher::Intercept;
 use xebec_model::webhook_client_config::{CA_BUNDLE, SERVICE, URL};
 use xebec_model::{WebhookClientConfig, service_reference};
 
@@ -63,6 +64,18 @@ impl WebhookClient {
         credentials: &ClientCredentials,
     ) -> Result<Self, OutboundError> {
         let endpoint = WebhookEndpoint::from_url(url, ServerTrust::from_pem(ca_pem)?, credentials)?;
+        Ok(Self(Ok(Arc::new(endpoint))))
+    }
+
+    /// Like [`Self::from_url`] without credentials, for a URL that may be behind a proxy.
+    pub(crate) fn from_public_url(
+        url: &str,
+        ca_pem: &[u8],
+        proxy: Option<Intercept>,
+    ) -> Result<Self, OutboundError> {
+        let mut endpoint =
+            WebhookEndpoint::from_url(url, ServerTrust::from_pem(ca_pem)?, &ClientCredentials::default())?;
+        endpoint.pool.proxy = proxy;
         Ok(Self(Ok(Arc::new(endpoint))))
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use hyper_util::client::proxy::matcher::Matcher;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
@@ -59,7 +60,7 @@ impl OidcProvider {
             return Err("oidc.client_id: set it to the client ID that the provider gave this cluster".into());
         }
         let ca_pem = read_optional_file("oidc.ca_file", config.ca_file.as_ref())?;
-        let keys = ProviderKeys::new(&config.issuer_url, ca_pem).map(Arc::new);
+        let keys = ProviderKeys::new(&config.issuer_url, ca_pem, Matcher::from_env()).map(Arc::new);
         Ok(Self {
             config: config.clone(),
             keys: keys.map_err(|why| format!("oidc.issuer_url or oidc.ca_file: {why}"))?,

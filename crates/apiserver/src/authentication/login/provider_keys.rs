@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use serde_json::Value;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use xebec_api::json_tree;
@@ -16,7 +17,7 @@ use super::CALL_TIMEOUT;
 use super::signed_token::PublicKey;
 use crate::authentication::service_account::DISCOVERY_PATH;
 use crate::clock::Clock;
-use crate::outbound::{ClientCredentials, WebhookClient};
+use crate::outbound::WebhookClient;
 
 const MIN_FETCH_DISTANCE_SECONDS: u64 = 10;
 /// After this time the keys are fetched again, so that a withdrawn key stops working.
@@ -27,7 +28,8 @@ const MAX_KEYS: usize = 64;
 pub(super) struct ProviderKeys {
     issuer: String,
     ca_pem: String,
-    discovery: WebhookClient,
+    discovery_url: String,
+    proxies: Matcher,
     cached: ArcSwap<KeySet>,
     fetching: Arc<Mutex<()>>,
 }
@@ -53,12 +55,15 @@ impl KeySet {
 }
 
 impl ProviderKeys {
-    pub(super) fn new(issuer: &str, ca_pem: String) -> Result<Self, String> {
-        let discovery = client(&format!("{}{DISCOVERY_PATH}", issuer.trim_end_matches('/')), &ca_pem)?;
+    pub(super) fn new(issuer: &str, ca_pem: String, proxies: Matcher) -> Result<Self, String> {
+        let discovery_url = format!("{}{DISCOVERY_PATH}", issuer.trim_end_matches('/'));
+        WebhookClient::from_public_url(&discovery_url, ca_pem.as_bytes(), None)
+            .map_err(|error| error.to_string())?;
         Ok(Self {
             issuer: issuer.to_owned(),
             ca_pem,
-            discovery,
+            discovery_url,
+            proxies,
             cached: ArcSwap::default(),
             fetching: Arc::default(),
         })
@@ -90,14 +95,36 @@ impl ProviderKeys {
     }
 
     async fn fetch(&self) -> Result<Vec<ProviderKey>, String> {
-        let configuration = get_json(&self.discovery).await?;
+        let configuration = self.get_json(&self.discovery_url).await?;
         if configuration["issuer"] != self.issuer {
             return Err(format!("it calls itself {}: set oidc.issuer_url to that", configuration["issuer"]));
         }
         let url = configuration["jwks_uri"].as_str().ok_or("its configuration has no jwks_uri")?;
-        let key_set = get_json(&client(url, &self.ca_pem)?).await?;
+        let key_set = self.get_json(url).await?;
         let keys = key_set["keys"].as_array().ok_or("its key set has no keys")?;
         Ok(keys.iter().filter_map(parse_key).take(MAX_KEYS).collect())
+    }
+
+    /// If the host's proxy fails, tries without it: it may be meant only for images, and not reach an internal provider.
+    async fn get_json(&self, url: &str) -> Result<Value, String> {
+        let Some(proxy) = url.parse().ok().and_then(|uri| self.proxies.intercept(&uri)) else {
+            return self.get_through(url, None).await;
+        };
+        match self.get_through(url, Some(proxy)).await {
+            Ok(document) => Ok(document),
+            Err(first) => self
+                .get_through(url, None)
+                .await
+                .map_err(|second| format!("{first}; without the proxy: {second}")),
+        }
+    }
+
+    async fn get_through(&self, url: &str, proxy: Option<Intercept>) -> Result<Value, String> {
+        let answer = async {
+            WebhookClient::from_public_url(url, self.ca_pem.as_bytes(), proxy)?.get(CALL_TIMEOUT).await
+        };
+        let body = answer.await.map_err(|error| error.to_string())?;
+        json_tree::parse(&body).map_err(|error| format!("its answer is not JSON: {error}"))
     }
 }
 
@@ -105,12 +132,38 @@ fn parse_key(key: &Value) -> Option<ProviderKey> {
     Some(ProviderKey { id: key["kid"].as_str().map(str::to_owned), key: PublicKey::from_jwk(key)? })
 }
 
-fn client(url: &str, ca_pem: &str) -> Result<WebhookClient, String> {
-    WebhookClient::from_url(url, ca_pem.as_bytes(), &ClientCredentials::default())
-        .map_err(|error| error.to_string())
-}
+#[cfg(test)]
+mod tests {
+    use axum::Router;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::{TcpListener, TcpStream};
 
-async fn get_json(client: &WebhookClient) -> Result<Value, String> {
-    let body = client.get(CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
-    json_tree::parse(&body).map_err(|error| format!("its answer is not JSON: {error}"))
+    use super::*;
+    use crate::tests::tls_server::TlsServer;
+
+    #[tokio::test]
+    async fn documents_come_through_the_proxy_or_else_directly() {
+        let provider = TlsServer::start(Router::new().fallback(async || "7")).await;
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let proxies =
+            Matcher::builder().https(format!("http://a:b@{}", listener.local_addr().expect("bound"))).build();
+        let port = provider.port();
+        let proxy = tokio::spawn(async move {
+            let (mut client, _) = listener.accept().await.expect("a connection");
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") {
+                head.push(client.read_u8().await.expect("a request").into());
+            }
+            let mut server = TcpStream::connect(("127.0.0.1", port)).await.expect("connects");
+            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("sent");
+            let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+            head
+        });
+        let url = provider.url("/");
+        let keys = ProviderKeys::new(&url, provider.ca_pem().to_owned(), proxies).expect("valid");
+        assert_eq!(keys.get_json(&url).await, Ok(7.into()));
+        let head = proxy.await.expect("the proxy ends");
+        assert!(head.starts_with("CONNECT ") && head.contains("Basic YTpi"), "{head}");
+        assert_eq!(keys.get_json(&url).await, Ok(7.into()), "the proxy is gone");
+    }
 }
