@@ -1,6 +1,6 @@
 //! `cargo xtask facts`: regenerates the table of Kubernetes' types and fields from its
 //! published Go modules. It reads the OpenAPI description (fields, types,
-//! defaults, merge keys) and the Go structs (protobuf numbers, zero values, enumerations).
+//! defaults, merge keys) and the Go structs (protobuf numbers, zero values, enumerations, validation).
 //!
 //! The table holds data only, none of Kubernetes' documentation. Its first lines give the grammar.
 
@@ -9,6 +9,7 @@ mod go_types;
 mod openapi;
 mod retired_fields;
 mod table_text;
+mod validation_markers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

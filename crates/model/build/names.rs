@@ -95,9 +95,6 @@ pub(crate) const UNLISTED_VALUES: &[(&str, &str, &str)] = &[
     ("Condition", "status", "False|True|Unknown"),
     ("Container", "restartPolicy", "Always|Never|OnFailure"),
     ("CustomResourceDefinitionSpec", "scope", "Cluster|Namespaced"),
-    ("EndpointSlice", "addressType", "FQDN|IPv4|IPv6"),
-    ("ExactDeviceRequest", "allocationMode", "All|ExactCount"),
-    ("HttpIngressPath", "pathType", "Exact|ImplementationSpecific|Prefix"),
     ("StatefulSetPersistentVolumeClaimRetentionPolicy", "whenDeleted", "Delete|Retain"),
     ("StatefulSetPersistentVolumeClaimRetentionPolicy", "whenScaled", "Delete|Retain"),
 ];

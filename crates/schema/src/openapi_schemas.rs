@@ -104,7 +104,10 @@ fn property(definition: &TypeSchema, field: &FieldSchema) -> Value {
         ("enum", (!values.is_empty() && !is_collection(&field.shape)).then(|| values.into())),
         ("x-kubernetes-patch-merge-key", non_empty(field.merge_key)),
         ("x-kubernetes-patch-strategy", non_empty(field.patch_strategy)),
-        ("x-kubernetes-map-type", field.atomic.then(|| "atomic".into())),
+        (
+            "x-kubernetes-map-type",
+            field.atomic.map(|is_atomic| if is_atomic { "atomic" } else { "granular" }.into()),
+        ),
         ("x-kubernetes-list-type", field.list.map(list_type)),
         ("x-kubernetes-list-map-keys", field.list.map(list_keys).filter(|keys| *keys != json!([]))),
     ] {

@@ -98,12 +98,16 @@ pub struct FieldSchema {
     pub merge_key: &'static str,
     /// How server-side apply treats the list.
     pub list: Option<ListType>,
-    /// Server-side apply replaces the whole value.
-    pub atomic: bool,
+    /// Server-side apply replaces the whole value, or merges it. Without this, its type decides.
+    pub atomic: Option<bool>,
     /// The field is a pointer in Go: zero differs from a missing field.
     pub pointer: bool,
     /// Go does not write the field to JSON if it is empty.
     pub omit_empty: bool,
+    /// Go omits the field even if it is a struct.
+    pub omit_zero: bool,
+    /// The validation that the type declares, such as `required,max-items:32`.
+    pub rules: &'static str,
     /// The allowed values, if known, separated by `|`.
     values: &'static str,
 }
@@ -197,7 +201,7 @@ impl TypeSchema {
 impl FieldSchema {
     /// The allowed values; none if they are not known.
     pub fn values(&self) -> impl Iterator<Item = &'static str> {
-        self.values.split('|').filter(|value| !value.is_empty())
+        self.values.split_terminator('|')
     }
 
     /// Whether a strategic merge patch merges the list instead of replacing it.
@@ -225,7 +229,8 @@ impl Shape {
 
     /// The shape that applies to a value. Some keywords of a custom kind's schema, such as `items`, take
     /// either a schema or something else; all other shapes return themselves.
-    pub(crate) fn for_value(&self, value: &Value) -> &Self {
+    #[must_use]
+    pub fn for_value(&self, value: &Value) -> &Self {
         static SCHEMA: Shape = Shape::Type(JSON_SCHEMA);
         static BOOL: Shape = Shape::Scalar(Scalar::Bool);
         static SCHEMAS: LazyLock<Shape> = LazyLock::new(|| Shape::List(Box::new(SCHEMA.clone())));
@@ -293,13 +298,13 @@ mod tests {
 
     #[test]
     fn fields_match_kubernetes() {
-        expect![[r#"FieldSchema { name: "ports", numbers: [6], shape: List(Type("api.core.v1.ContainerPort")), required: false, default: None, patch_strategy: "merge", merge_key: "containerPort", list: Some(Map("containerPort,protocol")), atomic: false, pointer: false, omit_empty: true, values: "" }"#]]
+        expect![[r#"FieldSchema { name: "ports", numbers: [6], shape: List(Type("api.core.v1.ContainerPort")), required: false, default: None, patch_strategy: "merge", merge_key: "containerPort", list: Some(Map("containerPort,protocol")), atomic: None, pointer: false, omit_empty: true, omit_zero: false, rules: "", values: "" }"#]]
             .assert_eq(&describe_field("api.core.v1.Container", "ports"));
-        expect![[r#"FieldSchema { name: "protocol", numbers: [4], shape: Scalar(String), required: false, default: Some("\"TCP\""), patch_strategy: "", merge_key: "", list: None, atomic: false, pointer: false, omit_empty: true, values: "SCTP|TCP|UDP" }"#]]
+        expect![[r#"FieldSchema { name: "protocol", numbers: [4], shape: Scalar(String), required: false, default: Some("\"TCP\""), patch_strategy: "", merge_key: "", list: None, atomic: None, pointer: false, omit_empty: true, omit_zero: false, rules: "", values: "SCTP|TCP|UDP" }"#]]
             .assert_eq(&describe_field("api.core.v1.ContainerPort", "protocol"));
-        expect![[r#"FieldSchema { name: "configMap", numbers: [2, 19], shape: Type("api.core.v1.ConfigMapVolumeSource"), required: false, default: None, patch_strategy: "", merge_key: "", list: None, atomic: false, pointer: true, omit_empty: true, values: "" }"#]]
+        expect![[r#"FieldSchema { name: "configMap", numbers: [2, 19], shape: Type("api.core.v1.ConfigMapVolumeSource"), required: false, default: None, patch_strategy: "", merge_key: "", list: None, atomic: None, pointer: true, omit_empty: true, omit_zero: false, rules: "", values: "" }"#]]
             .assert_eq(&describe_field("api.core.v1.Volume", "configMap"));
-        expect![[r#"FieldSchema { name: "finalizers", numbers: [14], shape: List(Scalar(String)), required: false, default: None, patch_strategy: "merge", merge_key: "", list: Some(Set), atomic: false, pointer: false, omit_empty: true, values: "" }"#]]
+        expect![[r#"FieldSchema { name: "finalizers", numbers: [14], shape: List(Scalar(String)), required: false, default: None, patch_strategy: "merge", merge_key: "", list: Some(Set), atomic: None, pointer: false, omit_empty: true, omit_zero: false, rules: "", values: "" }"#]]
             .assert_eq(&describe_field("apimachinery.pkg.apis.meta.v1.ObjectMeta", "finalizers"));
     }
 

@@ -1,5 +1,5 @@
 //! Reads from Go sources what OpenAPI lacks: protobuf field numbers, inlined structs, how zero values
-//! are written, and the values of enumerations.
+//! are written, the values of enumerations, and the markers that declare validation.
 //!
 //! The parser relies on gofmt's layout, where a struct field and its tag take one line.
 
@@ -9,6 +9,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use walkdir::WalkDir;
+
+use super::validation_markers;
 
 /// A type: its package (`api.core.v1`) and its name.
 type TypeName = (String, String);
@@ -30,6 +32,8 @@ struct GoField {
     /// A pointer distinguishes an absent field from its zero value.
     pointer: bool,
     omit_empty: bool,
+    omit_zero: bool,
+    rules: Vec<String>,
     /// A list that protobuf wraps in a message, as field 1.
     wrapped: bool,
     type_name: TypeName,
@@ -44,6 +48,10 @@ pub(crate) struct GoFieldFacts {
     pub(crate) pointer: bool,
     /// Whether JSON omits the zero value.
     pub(crate) omit_empty: bool,
+    /// Whether JSON also omits a struct that is zero.
+    pub(crate) omit_zero: bool,
+    /// What the markers above the field demand, see [`validation_markers::rule`].
+    pub(crate) rules: Vec<String>,
     /// The allowed values, if the type is an enumeration.
     pub(crate) values: Vec<String>,
 }
@@ -71,15 +79,20 @@ impl GoTypes {
     fn read_file(&mut self, package: &str, text: &str) {
         let mut file = FileScope { package, imports: BTreeMap::new() };
         let mut current_struct: Option<(TypeName, Vec<GoField>)> = None;
-        let mut has_enum_marker = false;
+        // The markers of the comment above the current line.
+        let mut markers: Vec<&str> = Vec::new();
         for line in text.lines() {
             let words: Vec<&str> = line.split_whitespace().collect();
             match words.as_slice() {
-                ["//", "+enum" | "+k8s:enum", ..] => has_enum_marker = true,
                 // A comment may quote the declaration of a removed field.
-                ["//", ..] => {}
+                ["//", ..] => {
+                    markers.extend(validation_markers::from_comment(line));
+                    continue;
+                }
                 ["type", name, "struct", "{"] => current_struct = Some((file.local(name), Vec::new())),
-                ["type", name, "string", ..] if has_enum_marker => {
+                ["type", name, "string", ..]
+                    if markers.iter().any(|marker| matches!(*marker, "+enum" | "+k8s:enum")) =>
+                {
                     self.enumerations.insert(file.local(name));
                 }
                 ["}"] => self.structs.extend(current_struct.take()),
@@ -87,19 +100,15 @@ impl GoTypes {
                 ["import", alias, path] | [alias, path] if path.starts_with('"') => {
                     file.import(Some(alias), path);
                 }
-                ["const", _, type_name, "=", value, ..] | [_, type_name, "=", value, ..]
-                    if value.starts_with('"') =>
-                {
-                    let values = self.values.entry(file.local(type_name)).or_default();
-                    values.insert(value.trim_matches('"').to_owned());
-                }
                 _ => {
                     if let Some((_, fields)) = &mut current_struct {
-                        fields.extend(file.parse_field(line));
+                        fields.extend(file.parse_field(line, &markers));
+                    } else if let Some((type_name, value)) = string_constant(line) {
+                        self.values.entry(file.local(type_name)).or_default().insert(value.to_owned());
                     }
                 }
             }
-            has_enum_marker &= line.starts_with("//");
+            markers.clear();
         }
     }
 
@@ -132,10 +141,29 @@ impl GoTypes {
             let values = if is_enumeration { self.values.get(&field.type_name) } else { None };
             let values = values.into_iter().flatten().cloned().collect();
             let numbers = if numbered { numbers } else { Vec::new() };
-            let GoField { pointer, omit_empty, .. } = *field;
-            facts.insert(field.json.clone(), GoFieldFacts { numbers, pointer, omit_empty, values });
+            let GoField { pointer, omit_empty, omit_zero, .. } = *field;
+            let rules = field.rules.clone();
+            facts.insert(
+                field.json.clone(),
+                GoFieldFacts { numbers, pointer, omit_empty, omit_zero, rules, values },
+            );
         }
     }
+}
+
+/// The type and the value in `Name Type = "value"` or `Name = Type("value")`.
+fn string_constant(line: &str) -> Option<(&str, &str)> {
+    let (declaration, expression) = line.trim().trim_start_matches("const ").split_once(" = ")?;
+    let (type_name, literal) = match declaration.split_whitespace().nth(1) {
+        Some(type_name) => (type_name, expression),
+        None => expression.split_once('(')?,
+    };
+    let value = match literal.strip_prefix('"') {
+        Some(quoted) => quoted.split_once('"')?.0,
+        // The address types of EndpointSlices refer to constants such as `v1.IPv4Protocol`.
+        None => literal.strip_prefix("v1.")?.strip_suffix("Protocol)")?,
+    };
+    Some((type_name, value))
 }
 
 /// `k8s.io/api/core/v1` as the description spells it: `api.core.v1`.
@@ -170,7 +198,7 @@ impl FileScope<'_> {
     }
 
     /// Parses a field declaration with its tag.
-    fn parse_field(&self, line: &str) -> Option<GoField> {
+    fn parse_field(&self, line: &str, markers: &[&str]) -> Option<GoField> {
         let (declaration, tags) = line.split_once('`')?;
         let go = declaration.split_whitespace().last()?;
         let json = tag(tags, "json")?;
@@ -182,6 +210,8 @@ impl FileScope<'_> {
             json: name.to_owned(),
             inline: name.is_empty(),
             omit_empty: options.contains("omitempty"),
+            omit_zero: options.contains("omitzero"),
+            rules: markers.iter().filter_map(|marker| validation_markers::rule(marker)).collect(),
             number: protobuf.get(1).and_then(|number| number.parse().ok()),
             pointer: go.starts_with('*'),
             wrapped: type_name.1 == "Verbs" && protobuf.get(2) == Some(&"opt"),
@@ -211,7 +241,7 @@ type Mode string
 const (
 	Slow Mode = "Slow"
 	// Fast is better.
-	Fast Mode = "Fast"
+	Fast = Mode("Very fast")
 )
 
 type Source struct {
@@ -237,14 +267,13 @@ type Thing struct {
         );
         let facts = |numbers: &[u32], values: &[&str]| GoFieldFacts {
             numbers: numbers.to_vec(),
-            pointer: false,
-            omit_empty: false,
             values: values.iter().map(|value| (*value).to_owned()).collect(),
+            ..GoFieldFacts::default()
         };
         let expected = [
             ("$schema", facts(&[7], &[])),
             ("kind", facts(&[], &[])),
-            ("modes", facts(&[1], &["Fast", "Slow"])),
+            ("modes", facts(&[1], &["Slow", "Very fast"])),
             ("path", GoFieldFacts { pointer: true, omit_empty: true, ..facts(&[2, 3], &[]) }),
         ];
         let expected: BTreeMap<String, GoFieldFacts> =

@@ -66,8 +66,12 @@ fn field_line(field: &FieldSchema, facts: &GoFieldFacts) -> String {
     let numbers: Vec<String> = facts.numbers.iter().map(u32::to_string).collect();
     let numbers = if numbers.is_empty() { "-".to_owned() } else { numbers.join(".") };
     let mut out = format!("{} {numbers} {}", field.name, render_shape(&field.shape));
-    let flags =
-        [(" required", field.required), (" pointer", facts.pointer), (" omitempty", facts.omit_empty)];
+    let flags = [
+        (" required", field.required),
+        (" pointer", facts.pointer),
+        (" omitempty", facts.omit_empty),
+        (" omitzero", facts.omit_zero),
+    ];
     out.extend(flags.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag)));
     let keys = field.list_map_keys.join(",");
     for (flag, value) in [
@@ -77,6 +81,8 @@ fn field_line(field: &FieldSchema, facts: &GoFieldFacts) -> String {
         ("list", field.list_type.clone()),
         ("keys", (!keys.is_empty()).then_some(keys)),
         ("map", field.map_type.clone()),
+        ("rules", (!facts.rules.is_empty()).then(|| facts.rules.join(","))),
+        // This comes last, because its values may have spaces.
         ("enum", (!facts.values.is_empty()).then(|| facts.values.join("|"))),
     ] {
         if let Some(value) = value {

@@ -54,7 +54,9 @@ impl SchemaBuilder {
         let added = self.add(ValueType::default()).atomic_if(schema.atomic);
         self.named.insert(name, added);
         let fields = schema.fields.iter().map(|field| {
-            (field.name.into(), self.add_shape(&field.shape, item_identity(field)).atomic_if(field.atomic))
+            let mut field_type = self.add_shape(&field.shape, item_identity(field));
+            field_type.is_atomic_map = field.atomic.unwrap_or(field_type.is_atomic_map);
+            (field.name.into(), field_type)
         });
         self.types[added.index].map = Some(MapType { fields: fields.collect(), additional: None });
         added

@@ -43,6 +43,7 @@ fn kind(word: &'static str) -> Option<GroupVersionKind> {
 }
 
 fn field_line(line: &'static str) -> Option<FieldSchema> {
+    let (line, values) = line.split_once(" enum=").unwrap_or((line, ""));
     let mut words = line.split(' ');
     let name = words.next()?;
     let numbers = words.next()?;
@@ -56,10 +57,12 @@ fn field_line(line: &'static str) -> Option<FieldSchema> {
         patch_strategy: "",
         merge_key: "",
         list: None,
-        atomic: false,
+        atomic: None,
         pointer: false,
         omit_empty: false,
-        values: "",
+        omit_zero: false,
+        rules: "",
+        values,
     };
     for word in words {
         let (flag, value) = word.split_once('=').unwrap_or((word, ""));
@@ -72,8 +75,9 @@ fn field_line(line: &'static str) -> Option<FieldSchema> {
             "merge-key" => field.merge_key = value,
             "list" => field.list = Some(list(value)?),
             "keys" => field.list = Some(ListType::Map(value)),
-            "map" => field.atomic = value == "atomic",
-            "enum" => field.values = value,
+            "map" => field.atomic = Some(value == "atomic"),
+            "omitzero" => field.omit_zero = true,
+            "rules" => field.rules = value,
             _ => return None,
         }
     }
