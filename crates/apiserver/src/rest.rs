@@ -16,6 +16,7 @@ mod body;
 mod cache_expiry;
 mod caller;
 mod cell_type;
+mod completion;
 mod compression;
 mod discovery;
 mod forward;
@@ -61,14 +62,19 @@ use crate::ApiServer;
 pub(crate) struct RestApi {
     pub(crate) server: Arc<ApiServer>,
     proxy_pools: proxy::ProxyPools,
+    completions: Arc<completion::CompletionCache>,
     openapi: Arc<tokio::sync::Mutex<openapi::DocumentCache>>,
 }
 
 /// The REST API of a server. As for gRPC, requests must have the client certificate of their connection
 /// in their extensions.
 pub fn router(server: Arc<ApiServer>) -> Router {
-    let api =
-        Arc::new(RestApi { server, proxy_pools: proxy::ProxyPools::default(), openapi: Arc::default() });
+    let api = Arc::new(RestApi {
+        server,
+        proxy_pools: proxy::ProxyPools::default(),
+        completions: Arc::default(),
+        openapi: Arc::default(),
+    });
     tokio::spawn(cache_expiry::run(Arc::downgrade(&api)));
     Router::new()
         .route("/version", get(version::serve))

@@ -14,3 +14,4 @@ pub mod schema_table;
 pub mod strategic_merge;
 pub mod strict_decoding;
 pub mod text_format;
+pub mod written_fields;

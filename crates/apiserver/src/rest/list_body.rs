@@ -1,14 +1,18 @@
 //! Writes a list while the client reads it. The items share their bytes with the state, and at most one of
 //! them is a tree at a time.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde_json::{Map, Value};
 use xebec_api::object::Object;
 use xebec_schema::protobuf::ListEncoder;
 use xebec_schema::text_format::yaml;
+use xebec_schema::written_fields::WrittenFields;
 use xebec_state::ObjectEntry;
 
-use super::negotiate::MediaType;
+use super::completion::CompletionCache;
+use super::negotiate::{MediaType, ObjectForm};
 use super::represent::Representation;
 use crate::{Page, Target, long_work};
 
@@ -25,6 +29,9 @@ pub(super) struct ListBody {
     head: Map<String, Value>,
     items_key: &'static str,
     page: Page<ObjectEntry>,
+    /// The fields that the items get, if they are whole objects of a built-in kind.
+    written_fields: Option<&'static WrittenFields>,
+    completions: Arc<CompletionCache>,
 }
 
 /// The chunks of an encoded list.
@@ -43,9 +50,28 @@ enum ListFormat {
 }
 
 impl ListBody {
-    pub(super) fn new(target: Target, representation: Representation, page: Page<ObjectEntry>) -> Self {
+    pub(super) fn new(
+        target: Target,
+        representation: Representation,
+        page: Page<ObjectEntry>,
+        completions: Arc<CompletionCache>,
+    ) -> Self {
         let (head, items_key) = representation.list_head(&target, &page);
-        Self { target, representation, head, items_key, page }
+        let schema = if representation.form == ObjectForm::Whole { target.row.schema() } else { None };
+        Self {
+            target,
+            representation,
+            head,
+            items_key,
+            page,
+            written_fields: schema.map(WrittenFields::of),
+            completions,
+        }
+    }
+
+    /// Leaves the items as they are stored, for protobuf, which has no use for zero values.
+    pub(super) fn omit_zero_values(&mut self) {
+        self.written_fields = None;
     }
 
     /// The size of the items as they are stored.
@@ -81,9 +107,16 @@ impl ListBody {
         ListChunks { list: self, format, next_item: 0, start: Some(start) }
     }
 
+    fn write_item(&self, out: &mut Vec<u8>, entry: &ObjectEntry) {
+        match self.written_fields {
+            Some(fields) => self.completions.write_item(out, fields, entry),
+            None => self.representation.write_item(out, &self.target, entry),
+        }
+    }
+
     fn item_tree(&self, entry: &ObjectEntry) -> Object {
         let mut json = Vec::new();
-        self.representation.write_item(&mut json, &self.target, entry);
+        self.write_item(&mut json, entry);
         Object::from_json_lossy(&json)
     }
 }
@@ -122,7 +155,7 @@ impl ListChunks {
             match &self.format {
                 ListFormat::Json => {
                     chunk.extend((self.next_item > 0).then_some(b','));
-                    list.representation.write_item(&mut chunk, &list.target, entry);
+                    list.write_item(&mut chunk, entry);
                 }
                 ListFormat::Yaml => {
                     let sequence = Value::Array(vec![list.item_tree(entry).into_value()]);

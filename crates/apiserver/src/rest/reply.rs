@@ -13,18 +13,19 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
+use xebec_kinds::resource::Resource;
 use xebec_model::{Status, status};
 use xebec_schema::protobuf;
 use xebec_schema::text_format::yaml;
 use xebec_state::ObjectEntry;
 
-use super::compression;
 use super::list_body::ListBody;
 use super::negotiate::{self, MediaType};
 use super::query::Query;
+use super::{completion, compression};
 use crate::Warnings;
 use crate::open_requests::LazyAnswer;
-use crate::store::stored_json::{self, MAX_ADDED_BYTES, TypeFields};
+use crate::store::stored_json::MAX_ADDED_BYTES;
 
 /// The `Retry-After` of errors that do not specify one.
 const RETRY_SECONDS: u64 = 1;
@@ -88,9 +89,9 @@ impl Reply {
     }
 
     /// The response with a stored object, as compact JSON.
-    pub(super) fn send_stored(&self, entry: &ObjectEntry) -> Response {
+    pub(super) fn send_stored(&self, row: &Resource, entry: &ObjectEntry) -> Response {
         let mut json = Vec::with_capacity(entry.value.len() + MAX_ADDED_BYTES + 1);
-        stored_json::write_object(&mut json, entry, TypeFields::Keep);
+        completion::write_object(&mut json, row, entry);
         json.push(b'\n');
         self.bytes_response(StatusCode::OK, "application/json", json)
     }
@@ -127,7 +128,10 @@ impl Reply {
     }
 
     /// The response with a list. A large one is sent while it is written.
-    pub(super) fn send_list(&self, list: ListBody) -> Response {
+    pub(super) fn send_list(&self, mut list: ListBody) -> Response {
+        if self.is_protobuf() {
+            list.omit_zero_values();
+        }
         if !self.is_compact_json() && list.bytes() <= MAX_TREE_LIST_BYTES {
             return self.send(StatusCode::OK, &list.into_value());
         }

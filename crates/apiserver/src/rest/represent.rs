@@ -5,8 +5,10 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_model::{ListMeta, list_meta, object};
+use xebec_schema::written_fields::completed;
 use xebec_state::ObjectEntry;
 
+use super::completion;
 use super::negotiate::ObjectForm;
 use super::table_response::{self, IncludeObject, Table};
 use crate::store::codec;
@@ -27,10 +29,10 @@ impl Representation {
     /// always complete.
     pub(super) fn object(&self, target: &Target, object: Object) -> Value {
         if object.kind() != target.row.kind() {
-            return object.into_value();
+            return completed(object);
         }
         match self.form {
-            ObjectForm::Whole => object.into_value(),
+            ObjectForm::Whole => completed(object),
             ObjectForm::Metadata(version) => metadata_only(&object, version),
             ObjectForm::Table(version) => {
                 let mut table = Table::new(&target.row, version, object.resource_version(), true);
@@ -49,7 +51,7 @@ impl Representation {
         is_first: bool,
     ) {
         match self.form {
-            ObjectForm::Whole => stored_json::write_object(out, &event.entry, TypeFields::Keep),
+            ObjectForm::Whole => completion::write_object(out, &target.row, &event.entry),
             ObjectForm::Metadata(version) => stored_json::write_partial_object(out, &event.entry, version),
             ObjectForm::Table(version) => {
                 let object = codec::decode_lossy(&event.entry);
@@ -86,7 +88,7 @@ impl Representation {
         (head, items_key)
     }
 
-    /// Appends an item of a list.
+    /// Appends an item of a list. A whole one has only its stored fields.
     pub(super) fn write_item(&self, out: &mut Vec<u8>, target: &Target, entry: &ObjectEntry) {
         match self.form {
             ObjectForm::Whole => {

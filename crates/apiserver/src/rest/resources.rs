@@ -12,8 +12,10 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::status_details;
+use xebec_state::ObjectEntry;
 
 use super::body::{self, RawBody, unsupported};
+use super::completion::CompletionCache;
 use super::list_body::ListBody;
 use super::path::{self, ResourcePath};
 use super::proxy::{self, ProxyPath};
@@ -25,7 +27,7 @@ use super::{Query, Reply, RestApi, aggregated_api, negotiate, options, reply};
 use crate::pipeline::received_body::{MAX_SHORT_BODY_BYTES, max_body_bytes};
 use crate::pipeline::{ReceivedBody, decode};
 use crate::request::option_parsing;
-use crate::{ApiServer, DeleteOptions, FieldValidation, Patch, RequestContext, Target, Verb};
+use crate::{ApiServer, DeleteOptions, FieldValidation, Page, Patch, RequestContext, Target, Verb};
 
 /// Kinds whose delete returns the object even if it is deleted at once.
 const DELETE_RETURNS_OBJECT: [&str; 7] = [
@@ -44,6 +46,7 @@ const APPLY_TYPE: &str = "application/apply-patch+yaml";
 /// A request for a resource. The body is received after the verb has authorized the request.
 struct ResourceRequest {
     server: Arc<ApiServer>,
+    completions: Arc<CompletionCache>,
     ctx: RequestContext,
     target: Target,
     query: Query,
@@ -96,6 +99,7 @@ async fn dispatch(
     let representation = Representation { form, include: IncludeObject::from_query(&query)?, now };
     let call = ResourceRequest {
         server: api.server.clone(),
+        completions: api.completions.clone(),
         ctx,
         target,
         query,
@@ -143,7 +147,7 @@ impl ResourceRequest {
         if is_whole && self.reply.is_compact_json() {
             let entry = self.server.get_stored(&self.ctx, &self.target).await?;
             self.ctx.audit.record_stored_response(&entry);
-            return Ok(self.reply.send_stored(&entry));
+            return Ok(self.reply.send_stored(&self.target.row, &entry));
         }
         let object = self.server.get(&self.ctx, &self.target).await?;
         Ok(self.send(StatusCode::OK, object))
@@ -151,7 +155,7 @@ impl ResourceRequest {
 
     async fn list(self) -> Result<Response, ApiError> {
         let page = self.server.list_stored(&self.ctx, &self.target, &options::list(&self.query)?).await?;
-        Ok(self.reply.send_list(ListBody::new(self.target, self.representation, page)))
+        Ok(self.send_list(page))
     }
 
     async fn watch(self, request: Request) -> Result<Response, ApiError> {
@@ -253,7 +257,7 @@ impl ResourceRequest {
         self.query.remove("resourceVersion");
         let requested = self.delete_options(request);
         let page = self.server.delete_collection(&self.ctx, &self.target, &selection, requested).await?;
-        Ok(self.reply.send_list(ListBody::new(self.target, self.representation, page)))
+        Ok(self.send_list(page))
     }
 
     async fn receive(&self, request: Request) -> Result<RawBody, ApiError> {
@@ -265,6 +269,11 @@ impl ResourceRequest {
         let body = body::receive(request, MAX_SHORT_BODY_BYTES, self.ctx.timeout).await?;
         let sent = if body.is_empty() { None } else { Some(body.object(None)?.0) };
         options::delete(&self.query, sent)
+    }
+
+    fn send_list(self, page: Page<ObjectEntry>) -> Response {
+        self.completions.limit_to(self.server.state().object_count());
+        self.reply.send_list(ListBody::new(self.target, self.representation, page, self.completions))
     }
 
     fn send(&self, code: StatusCode, object: Object) -> Response {

@@ -82,7 +82,7 @@ pub(super) fn table_row(
     let object = match include {
         IncludeObject::None => Value::Null,
         IncludeObject::Metadata => metadata_only(&object, api_version),
-        IncludeObject::Object => object.into_value(),
+        IncludeObject::Object => xebec_schema::written_fields::completed(object),
     };
     Value::from_iter([("cells", cells), ("object", object)])
 }

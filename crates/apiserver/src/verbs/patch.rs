@@ -14,7 +14,7 @@ use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::object;
-use xebec_schema::{schema_table, strategic_merge};
+use xebec_schema::{schema_table, strategic_merge, written_fields};
 
 use super::{read_converted, scale, stored_form, update};
 use crate::object_rules::managed_fields::FieldOwners;
@@ -80,7 +80,9 @@ impl ApiServer {
 /// version of `base` is not a precondition.
 fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError> {
     let facts = schema_table::for_kind(base.api_version(), base.kind());
-    let mut value = base.into_value();
+    // The paths of a JSON patch refer to the object as clients see it.
+    let mut value =
+        if matches!(patch, Patch::Json(_)) { written_fields::completed(base) } else { base.into_value() };
     match patch {
         Patch::Merge(patch) if patch.is_object() => json_patch::merge(&mut value, patch),
         Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object")),

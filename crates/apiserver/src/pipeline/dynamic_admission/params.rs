@@ -4,6 +4,7 @@
 use serde_json::Value;
 use xebec_admission::{ParamReference, Policy, PolicyBinding};
 use xebec_api::object::Object;
+use xebec_schema::written_fields;
 use xebec_state::State;
 
 use super::DynamicAdmission;
@@ -60,7 +61,7 @@ impl DynamicAdmission<'_> {
             return Err(format!("paramRef.selector matches more than {MAX_PARAMS} objects: narrow it"));
         }
         let converted = kinds.convert(&row, found).await.map_err(|error| error.message)?;
-        Ok(converted.into_iter().map(Object::into_value).collect())
+        Ok(converted.into_iter().map(written_fields::completed).collect())
     }
 }
 

@@ -12,6 +12,7 @@ use xebec_apply::MergeSchema;
 use xebec_model::field::{Field, Json};
 use xebec_model::object::metadata::{CREATION_TIMESTAMP, GENERATION, RESOURCE_VERSION, UID};
 use xebec_model::object::{API_VERSION, KIND};
+use xebec_schema::{normal_form, schema_table, written_fields};
 
 use super::DynamicAdmission;
 use crate::object_rules::{managed_fields, metadata};
@@ -105,6 +106,10 @@ impl<'a> RequestObjects<'a> {
             metadata::on_mutation(&dynamic.admission, &mut patched, before);
             defaulting::run(&dynamic.admission, &mut patched);
         }
+        if let Some(schema) = schema_table::for_kind(before.api_version(), before.kind()) {
+            // The zero values that the view has added are no change.
+            normal_form::keep_unchanged(schema, patched.as_map_mut(), before.as_map());
+        }
         Ok(self.replace(patched))
     }
 }
@@ -125,7 +130,7 @@ impl DynamicAdmission<'_> {
         if self.needs_conversion(version) && self.is_versioned(&object) {
             object = self.admission.kinds.convert_one(&self.rows[version], object).await?;
         }
-        Ok(object.into_value())
+        Ok(written_fields::completed(object))
     }
 
     async fn convert_back(&self, mut object: Object, version: usize) -> Result<Object, ApiError> {

@@ -230,7 +230,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn documents_of_a_deleted_kind_expire_without_a_request() {
         let server = FakeApiServer::new().await.server;
-        let api = Arc::new(RestApi { server, proxy_pools: Default::default(), openapi: Arc::default() });
+        let api = Arc::new(RestApi {
+            completions: Default::default(),
+            server,
+            proxy_pools: Default::default(),
+            openapi: Arc::default(),
+        });
         let expiry = tokio::spawn(cache_expiry::run(Arc::downgrade(&api)));
         let later_paths = async || {
             tokio::time::sleep(cache_expiry::EXPIRY_INTERVAL * 2).await;
