@@ -30,6 +30,8 @@ enum LabelOperator {
     NotIn(Vec<String>),
     Exists,
     DoesNotExist,
+    GreaterThan(i64),
+    LessThan(i64),
 }
 
 /// The error for an invalid selector.
@@ -41,7 +43,7 @@ pub struct SelectorError {
 }
 
 impl LabelSelector {
-    /// Parses `a=b,c!=d,e in (f,g),h notin (i),j,!k`.
+    /// Parses `a=b,c!=d,e in (f,g),h notin (i),j,!k,l>1,m<2`.
     ///
     /// # Errors
     /// [`SelectorError`] with the reason.
@@ -100,6 +102,7 @@ impl LabelSelector {
     pub fn matches_lookup<'a>(&self, find: impl Fn(&str) -> Option<&'a str>) -> bool {
         self.requirements.iter().all(|requirement| {
             let found = find(&requirement.key);
+            let number = || found.and_then(|found| found.parse::<i64>().ok());
             match &requirement.operator {
                 LabelOperator::In(values) => {
                     found.is_some_and(|found| values.iter().any(|value| value == found))
@@ -109,6 +112,8 @@ impl LabelSelector {
                 }
                 LabelOperator::Exists => found.is_some(),
                 LabelOperator::DoesNotExist => found.is_none(),
+                LabelOperator::GreaterThan(bound) => number().is_some_and(|number| number > *bound),
+                LabelOperator::LessThan(bound) => number().is_some_and(|number| number < *bound),
             }
         })
     }
@@ -147,6 +152,8 @@ impl fmt::Display for LabelSelector {
                 LabelOperator::NotIn(values) => write!(f, "{key} notin ({})", values.join(","))?,
                 LabelOperator::Exists => f.write_str(key)?,
                 LabelOperator::DoesNotExist => write!(f, "!{key}")?,
+                LabelOperator::GreaterThan(bound) => write!(f, "{key}>{bound}")?,
+                LabelOperator::LessThan(bound) => write!(f, "{key}<{bound}")?,
             }
         }
         Ok(())
@@ -188,9 +195,13 @@ fn parse_clause(clause: &str) -> Result<LabelRequirement, String> {
         (key, LabelOperator::NotIn(vec![parse_value(value)?]))
     } else if let Some((key, value)) = clause.split_once("==").or_else(|| clause.split_once('=')) {
         (key, LabelOperator::In(vec![parse_value(value)?]))
-    } else if let Some((key, values)) = clause.split_once(" notin ") {
+    } else if let Some((key, bound)) = clause.split_once('>') {
+        (key, LabelOperator::GreaterThan(parse_bound(bound)?))
+    } else if let Some((key, bound)) = clause.split_once('<') {
+        (key, LabelOperator::LessThan(parse_bound(bound)?))
+    } else if let Some((key, values)) = split_at_word(clause, "notin") {
         (key, LabelOperator::NotIn(parse_values(values)?))
-    } else if let Some((key, values)) = clause.split_once(" in ") {
+    } else if let Some((key, values)) = split_at_word(clause, "in") {
         (key, LabelOperator::In(parse_values(values)?))
     } else {
         (clause, LabelOperator::Exists)
@@ -201,6 +212,16 @@ fn parse_clause(clause: &str) -> Result<LabelRequirement, String> {
     }
     name::qualified(key).map_err(|why| format!("key {key:?}: {why}"))?;
     Ok(LabelRequirement { key: key.to_owned(), operator })
+}
+
+/// The key and what follows the operator, if the clause's second word is this one.
+fn split_at_word<'a>(clause: &'a str, operator: &str) -> Option<(&'a str, &'a str)> {
+    let (key, rest) = clause.split_once(SPACES)?;
+    Some((key, rest.trim_start_matches(SPACES).strip_prefix(operator)?))
+}
+
+fn parse_bound(bound: &str) -> Result<i64, String> {
+    parse_value(bound)?.parse().map_err(|_| format!("value {bound:?}: must be an integer after > and <"))
 }
 
 fn parse_value(value: &str) -> Result<String, String> {
@@ -271,6 +292,24 @@ mod tests {
         #[test]
         fn parsing_never_panics(text in ".{0,40}") {
             let _ = LabelSelector::parse(&text);
+        }
+    }
+
+    #[test]
+    fn numbers_compare_and_lists_need_no_space() {
+        for (selector, expected) in [
+            ("n>9", true),
+            ("n > 10", false),
+            ("n<11", true),
+            ("w<1", false),
+            ("x<1", false),
+            ("n in(10)", true),
+            ("n\tnotin(10)", false),
+        ] {
+            assert_eq!(matches(selector, &[("n", "10"), ("w", "word")]), expected, "{selector}");
+        }
+        for selector in ["n>x", "n>", "n>=1", ">1", "n into(1)"] {
+            LabelSelector::parse(selector).expect_err(selector);
         }
     }
 }
