@@ -170,7 +170,6 @@ mod tests {
             (json!([1]), "[0]: invalid type: integer `1`, expected Container"),
             (json!([{}, "a"]), "[1]: invalid type: string \"a\", expected Container"),
             (json!([[]]), "[0]: invalid type: sequence, expected Container"),
-            (json!([null]), "[0]: invalid type: unit value, expected Container"),
         ] {
             assert_eq!(containers(value), format!("refused: spec.template.spec.containers{expected}"));
         }
@@ -200,7 +199,7 @@ mod tests {
         let spec = json!({"selector": null, "template": {"spec": {"nodeSelector": {"gpu": null}, "containers": [container]}}});
         expect![[r#"
 
-            {"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"a"},"spec":{"template":{"spec":{"containers":[{"args":["x",""],"name":"a","resources":{"limits":{}}}],"nodeSelector":{"gpu":""}}}}}"#]]
+            {"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"a"},"spec":{"template":{"spec":{"containers":[{"args":["x",""],"name":"a","resources":{"limits":{"cpu":"0"}}}],"nodeSelector":{"gpu":""}}}}}"#]]
         .assert_eq(&decoded(deployment(spec)));
     }
 

@@ -1,8 +1,8 @@
 //! Strict decoding: checks a value against its type in the schema table, finds unknown fields and suggests
 //! the intended names, and canonicalizes quantities and bytes.
 //!
-//! It resolves `null` as Go does. A field that is `null` is not set. A `null` among strings is an empty
-//! string: the key `app.conf:` of a ConfigMap without a value is an empty file. Embedded JSON stays as it is.
+//! It resolves `null` as Go does. A field that is `null` is not set. In a list or a map it is the zero value: the key
+//! `app.conf:` of a ConfigMap without a value is an empty file. Embedded JSON stays as it is.
 
 mod bytes;
 mod leaf_values;
@@ -48,6 +48,9 @@ impl StrictDecoder {
         path: &FieldPath<'_>,
     ) -> Result<(), FieldError> {
         let at_path = |message: String| FieldError::new("FieldValueTypeInvalid", path.to_text(), message);
+        if value.is_null() {
+            *value = zero_item(shape);
+        }
         match (shape.for_value(value), value) {
             (Shape::Scalar(scalar), value) => leaf_values::decode_scalar(*scalar, value).map_err(at_path),
             (Shape::List(item), Value::Array(items)) => {
@@ -56,9 +59,7 @@ impl StrictDecoder {
                 })
             }
             (Shape::Map(item), Value::Object(map)) => {
-                if !matches!(**item, Shape::Scalar(Scalar::String | Scalar::Bytes)) {
-                    map.retain(|_, value| !value.is_null());
-                }
+                map.retain(|_, value| !value.is_null() || !zero_item(item).is_null());
                 map.iter_mut().try_for_each(|(key, value)| {
                     self.decode_value(item, value, &path.child(PathSegment::Key(key)))
                 })
@@ -105,6 +106,19 @@ impl StrictDecoder {
             None => "unknown field".to_owned(),
         };
         self.unknown.push(FieldError::invalid(parent.child(PathSegment::Field(name)).to_text(), message));
+    }
+}
+
+/// What a `null` in a list or a map stands for. Without such a value it stays `null`.
+fn zero_item(shape: &Shape) -> Value {
+    match shape {
+        Shape::Scalar(Scalar::String | Scalar::Bytes) => "".into(),
+        Shape::Scalar(Scalar::Int32 | Scalar::Int64) => 0.into(),
+        Shape::Type(schema_table::QUANTITY) => "0".into(),
+        // An empty rule or port allows all traffic. A stray `-` in a manifest must not do that.
+        Shape::Type(name) if name.starts_with("api.networking.v1.NetworkPolicy") => Value::Null,
+        _ if shape.struct_type().is_some() => Map::new().into(),
+        _ => Value::Null,
     }
 }
 
@@ -169,5 +183,16 @@ mod tests {
     fn released_fields_outlive_their_removal_from_kubernetes() {
         let spec = json!({"workloadRef": {"name": "a", "podGroup": "b"}});
         assert_eq!(decoded("api.core.v1.PodSpec", spec.clone()), spec.to_string());
+    }
+
+    #[test]
+    fn nulls_in_lists_and_maps_are_zero_values() {
+        let spec = json!({"overhead": {"cpu": null}, "imagePullSecrets": [null]});
+        assert_eq!(
+            decoded("api.core.v1.PodSpec", spec),
+            r#"{"imagePullSecrets":[{}],"overhead":{"cpu":"0"}}"#
+        );
+        let refusal = decoded("api.networking.v1.NetworkPolicySpec", json!({"ingress": [null]}));
+        assert!(refusal.starts_with("ingress[0]: invalid type"), "{refusal}");
     }
 }

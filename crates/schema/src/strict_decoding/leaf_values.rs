@@ -15,7 +15,6 @@ pub const NOT_BASE64: &str = "not base64: encode it, or for a Secret write plain
 
 pub(super) fn decode_scalar(scalar: Scalar, value: &mut Value) -> Result<(), String> {
     match (scalar, &*value) {
-        (Scalar::String | Scalar::Bytes, Value::Null) => *value = "".into(),
         (Scalar::Bytes, Value::String(text)) => *value = bytes::canonical(text).ok_or(NOT_BASE64)?.into(),
         (Scalar::Int32 | Scalar::Int64, Value::Number(number)) if !number.is_f64() => {
             let fits = |number| scalar == Scalar::Int64 || i32::try_from(number).is_ok();
