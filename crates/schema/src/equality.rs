@@ -5,7 +5,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::normal_form::canonical_time;
+use crate::normal_form::{canonical_time, rounded_amount};
 use crate::schema_table::{self, FieldSchema, Scalar, Shape, TypeSchema};
 
 type JsonMap = Map<String, Value>;
@@ -52,8 +52,12 @@ fn is_same_value(shape: &Shape, one: &Value, other: &Value) -> bool {
             ones.len() == others.len() && ones.iter().zip(others).all(|(a, b)| is_same_value(item, a, b))
         }
         (Shape::Map(item), Value::Object(ones), Value::Object(others)) => {
+            let is_same = |a, b| match **item {
+                Shape::Type(schema_table::QUANTITY) => rounded_amount(a) == rounded_amount(b),
+                _ => is_same_value(item, a, b),
+            };
             ones.len() == others.len()
-                && ones.iter().all(|(key, a)| others.get(key).is_some_and(|b| is_same_value(item, a, b)))
+                && ones.iter().all(|(key, a)| others.get(key).is_some_and(|b| is_same(a, b)))
         }
         (shape, Value::Object(one), Value::Object(other)) => {
             shape.struct_type().map_or_else(|| one == other, |schema| is_equivalent(schema, one, other))

@@ -1,15 +1,16 @@
 //! The normal form, in which objects are stored: without the zero values that a Go client drops when it
-//! writes an object back, and with times as Go prints them.
+//! writes an object back, with times as Go prints them, and with resources in whole thousandths.
 //!
 //! Stored objects may predate it. They are never rewritten for their form alone.
 
 use std::borrow::Cow;
 
 use serde_json::{Map, Value};
+use xebec_api::quantity::Quantity;
 use xebec_api::time;
 
 use crate::equality::{is_same_field, is_zero};
-use crate::schema_table::{FieldSchema, MICRO_TIME, Shape, TIME, TypeSchema};
+use crate::schema_table::{FieldSchema, MICRO_TIME, QUANTITY, Shape, TIME, TypeSchema};
 
 type JsonMap = Map<String, Value>;
 
@@ -29,6 +30,13 @@ pub fn normalize(schema: &TypeSchema, map: &mut JsonMap) {
 fn normalize_value(shape: &Shape, value: &mut Value) {
     match (shape.for_value(value), value) {
         (Shape::List(item), Value::Array(items)) => items.iter_mut().for_each(|it| normalize_value(item, it)),
+        (Shape::Map(item), Value::Object(amounts)) if **item == Shape::Type(QUANTITY) => {
+            for amount in amounts.values_mut() {
+                if let Cow::Owned(rounded) = rounded_amount(amount) {
+                    *amount = rounded;
+                }
+            }
+        }
         (Shape::Map(item), Value::Object(map)) => map.values_mut().for_each(|it| normalize_value(item, it)),
         (shape, Value::Object(map)) => {
             if let Some(schema) = shape.struct_type() {
@@ -48,6 +56,15 @@ fn normalize_value(shape: &Shape, value: &mut Value) {
 pub(crate) fn is_omitted(field: &FieldSchema, value: &Value) -> bool {
     let is_struct = matches!(field.shape, Shape::Type(_)) && value.is_object();
     value.is_null() || (field.omit_empty && !is_struct && is_zero(Some(field), value))
+}
+
+/// An amount in a map of resources, rounded up to a thousandth.
+pub(crate) fn rounded_amount(amount: &Value) -> Cow<'_, Value> {
+    let finer = amount.as_str().filter(|text| text.ends_with(['u', 'n']));
+    match finer.and_then(|text| i64::try_from(Quantity::parse(text).ok()?.millis()).ok()) {
+        Some(millis) => Cow::Owned(Quantity::from_millis(millis).to_string().into()),
+        None => Cow::Borrowed(amount),
+    }
 }
 
 /// A time in UTC with the precision of its type. Returns values of other types unchanged.
@@ -150,5 +167,15 @@ mod tests {
         scaled["spec"]["replicas"] = 2.into();
         keep_unchanged(replica_set(), &mut scaled, &verbose());
         assert_eq!(scaled["spec"], json!({"replicas": 2, "template": verbose()["spec"]["template"]}));
+    }
+
+    #[test]
+    fn resources_are_rounded_unless_they_are_stored_finer() {
+        let with_cpu = |cpu: &str| map(json!({"spec": {"template": {"spec": {"overhead": {"cpu": cpu}}}}}));
+        let mut written = with_cpu("100u");
+        normalize(replica_set(), &mut written);
+        assert_eq!(written, with_cpu("1m"));
+        keep_unchanged(replica_set(), &mut written, &with_cpu("100u"));
+        assert_eq!(written, with_cpu("100u"));
     }
 }
