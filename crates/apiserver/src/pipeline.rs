@@ -187,7 +187,7 @@ impl ApiServer {
             ctx.audit.record_target(&attributes, target.row.version());
             self.access_control().check_access(ctx, &attributes).await?;
             if let Some(detail) = deprecated_version(&target.row)
-                && ctx.wants_warnings()
+                && ctx.is_from_client()
             {
                 ctx.warnings.add(detail);
             }

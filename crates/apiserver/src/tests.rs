@@ -26,6 +26,7 @@ mod runtime_class;
 mod samples;
 mod scheduling_gates;
 mod signing_requests;
+mod stored_mistakes;
 mod stream_permissions;
 mod streams;
 pub(crate) mod tls_server;

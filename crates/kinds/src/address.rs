@@ -24,6 +24,19 @@ pub(crate) fn parse_range(text: &str) -> Option<IpNet> {
     IpNet::new(address.parse().ok()?, length.parse().ok()?).ok()
 }
 
+/// A range in its one unambiguous spelling.
+///
+/// # Errors
+/// What is wrong with the text.
+pub(crate) fn network(text: &str) -> RuleResult {
+    let range = if text.contains('+') { None } else { parse_range(text) };
+    let range = range.ok_or("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")?;
+    if range != range.trunc() {
+        return Err(format!("must not have bits set beyond the prefix length: write {}", range.trunc()));
+    }
+    Ok(())
+}
+
 /// An address that means the same machine everywhere: not unspecified, loopback or link-local.
 /// Otherwise an EndpointSlice could expose services that listen on a node's loopback.
 ///

@@ -191,6 +191,11 @@ impl<'a, T> FieldRef<'a, T> {
         FieldError::not_supported(self.path.clone(), self.text(), supported)
     }
 
+    /// The error for a reference to something that does not exist.
+    pub(crate) fn not_found(&self) -> FieldError {
+        FieldError::new("FieldValueNotFound", self.path.clone(), format!("Not found: {}", self.quoted()))
+    }
+
     pub(crate) fn too_long(&self, max_bytes: usize) -> FieldError {
         let message = format!("Too long: may not be more than {max_bytes} bytes");
         FieldError::new("FieldValueTooLong", self.path.clone(), message)
@@ -245,6 +250,13 @@ impl<'a, T> FieldRef<'a, T> {
         }
     }
 
+    /// Rejects any value.
+    pub(crate) fn forbid(&self, detail: &str, errors: &mut Vec<FieldError>) {
+        if self.is_set() {
+            errors.push(self.forbidden(detail));
+        }
+    }
+
     /// Rejects a negative number.
     pub(crate) fn validate_not_negative(&self, errors: &mut Vec<FieldError>) {
         self.validate_at_least(0, errors);
@@ -271,9 +283,9 @@ impl<'a, T> FieldRef<'a, T> {
         }
     }
 
-    /// Rejects a list with more than `max` items.
+    /// Rejects a list or a map with more than `max` items.
     pub(crate) fn validate_max_items(&self, max: usize, errors: &mut Vec<FieldError>) {
-        let count = self.value.as_array().map_or(0, Vec::len);
+        let count = self.value.as_array().map(Vec::len).or(self.map().map(serde_json::Map::len)).unwrap_or(0);
         if count > max {
             let message = format!("Too many: {count}: must have at most {max} items");
             errors.push(FieldError::new("FieldValueTooMany", self.path.clone(), message));

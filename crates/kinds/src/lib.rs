@@ -30,5 +30,6 @@ pub mod role_aggregation;
 pub mod scale;
 mod strategy;
 pub mod table_view;
+pub mod type_rules;
 pub mod unsupported;
 pub mod warnings;

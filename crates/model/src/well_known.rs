@@ -77,3 +77,6 @@ pub const TOKEN_SECONDS: i64 = 3607;
 pub const HEADLESS_SERVICE: &str = "service.kubernetes.io/headless";
 /// The label of a Service that another proxy serves.
 pub const SERVICE_PROXY_NAME: &str = "service.kubernetes.io/service-proxy-name";
+
+/// The annotation that came before `loadBalancerSourceRanges`: ranges with commas between them.
+pub const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";

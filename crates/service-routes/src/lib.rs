@@ -25,4 +25,3 @@ pub use pod_addresses::{NamespacesByAddress, PodAddresses};
 pub use proxy_node::{NodeNetwork, ProxyNode};
 pub use route_table::{HealthReport, ServicePort, build_route_table};
 pub use service_pods::ZONE_LABEL;
-pub use source_ranges::SOURCE_RANGES_ANNOTATION;

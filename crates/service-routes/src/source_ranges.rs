@@ -4,14 +4,12 @@ use ipnet::IpNet;
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::service::spec;
-
-/// The older form of `spec.loadBalancerSourceRanges`, with commas. The field comes first.
-pub const SOURCE_RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
+use xebec_model::well_known::SOURCE_RANGES;
 
 /// The ranges as they are written.
 pub(crate) fn written_ranges(service: &Object) -> Vec<&str> {
     let field: Vec<&str> = spec::LOAD_BALANCER_SOURCE_RANGES.get(service).collect();
-    match service.annotation(SOURCE_RANGES_ANNOTATION) {
+    match service.annotation(SOURCE_RANGES) {
         Some(text) if field.is_empty() && !text.trim().is_empty() => text.split(',').collect(),
         _ => field,
     }
@@ -39,7 +37,7 @@ mod tests {
         let ranges = |field: Value, annotation: &str| {
             let mut service = Object::default();
             service.set(&["spec", "loadBalancerSourceRanges"], field);
-            service.set(&["metadata", "annotations", SOURCE_RANGES_ANNOTATION], annotation);
+            service.set(&["metadata", "annotations", SOURCE_RANGES], annotation);
             format!("{:?}", source_ranges(&service, IpFamily::V4))
         };
         assert_eq!(ranges(json!([]), " "), "[]");

@@ -7,17 +7,16 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::built_in_ingress::{AUTH_NAMESPACES, is_ingress_service};
 use xebec_model::field::{Field, Map, Parent as _, Text};
-use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::well_known::{SERVICE_NAME, SOURCE_RANGES};
 use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, object, object_meta, service};
 
 use crate::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES};
-use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
 
 /// The part of a Service that the proxy and the ingress read.
 #[must_use]
 pub fn trim_service(mut service: Object) -> Object {
     let is_read = |(key, _): &(&str, &str)| {
-        [SOURCE_RANGES_ANNOTATION, AUTH_NAMESPACES].contains(key) || is_ingress_service(&service)
+        [SOURCE_RANGES, AUTH_NAMESPACES].contains(key) || is_ingress_service(&service)
     };
     let annotations = to_map(service.annotations().filter(is_read));
     let conditions: Vec<_> = [SERVED_BY_NODES, ADDRESS_FROM_POOL]
@@ -83,7 +82,7 @@ mod tests {
     #[test]
     fn trimmed_objects_are_small_and_give_the_same_routes() {
         let metadata = json!({"namespace": "a", "name": "web", "labels": {SERVICE_NAME: "web"},
-            "annotations": {SOURCE_RANGES_ANNOTATION: "192.0.2.0/24"}});
+            "annotations": {SOURCE_RANGES: "192.0.2.0/24"}});
         let ports = json!([{"port": 80, "nodePort": 30080}]);
         let service = stuffed(&json!({"metadata": metadata,
             "spec": {"type": "LoadBalancer", "clusterIP": "10.43.0.7", "ports": ports},

@@ -3,13 +3,13 @@
 //! The response lists all violations at once. An update may keep violations that the stored object
 //! already has.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
-use xebec_kinds::metadata;
 use xebec_kinds::object_part::ObjectPart;
+use xebec_kinds::{metadata, type_rules};
 
 use super::AdmissionContext;
 use super::plugins::{routing_size, signer_access, signing_request};
@@ -48,6 +48,10 @@ pub(crate) fn check_subresource(
         causes.extend(row.strategy.validate_status(new, old));
         causes.extend(certificate_fields::check_status(row, new, old, admission.now));
     }
+    if admission.ctx.is_from_client() {
+        let by_type = added_violations(new, Some(old), |object| type_rules::validate_status(row, object));
+        add_for_other_fields(&mut causes, by_type);
+    }
     if causes.is_empty() {
         return Ok(());
     }
@@ -64,29 +68,26 @@ pub(crate) fn run(
         None => metadata::validate(row, new),
         Some(old) => metadata::validate_update(new, old),
     };
-    let mut own = row.strategy.validate(new);
-    if let Some(old) = old
-        && !own.is_empty()
-    {
-        // Violations in the stored object may stay. Otherwise its status could not be updated, and
-        // it could not be deleted.
-        let known: HashSet<_> = row.strategy.validate(old).into_iter().collect();
-        own.retain(|cause| !known.contains(cause));
+    // The stored object may predate a default or the normal form. Neither is a change.
+    let mut defaulted = old.cloned();
+    if let Some(old) = &mut defaulted {
+        super::defaulting::run(admission, old);
     }
-    causes.extend(own);
+    causes.extend(added_violations(new, defaulted.as_ref(), |object| row.strategy.validate(object)));
     if row.storage_name() == DEFINITIONS {
         causes.extend(schema_rules::check(new, old));
     }
     causes.extend(certificate_fields::check(row, new, old));
-    causes.extend(match old {
+    causes.extend(match &defaulted {
         None => row.strategy.validate_create(new),
         Some(old) => {
-            // The stored object may predate a default or the normal form. Neither is a change.
-            let mut old = old.clone();
-            super::defaulting::run(admission, &mut old);
-            row.strategy.validate_part_update(admission.target.part().unwrap_or(ObjectPart::Whole), new, &old)
+            row.strategy.validate_part_update(admission.target.part().unwrap_or(ObjectPart::Whole), new, old)
         }
     });
+    if admission.ctx.is_from_client() {
+        let by_type = added_violations(new, defaulted.as_ref(), |object| type_rules::validate(row, object));
+        add_for_other_fields(&mut causes, by_type);
+    }
     if !causes.is_empty() {
         return Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes));
     }
@@ -95,4 +96,46 @@ pub(crate) fn run(
     routing_size::check(admission, new, old)?;
     namespace_limits::check(admission, new, old)?;
     escalation::check(admission, new, old)
+}
+
+/// The violations that `new` has beyond those of the stored object. An item keeps its violations when it moves within
+/// its list. Otherwise an object that an earlier release has accepted could not be changed, nor lose its finalizers.
+fn added_violations(
+    new: &Object,
+    old: Option<&Object>,
+    validate: impl Fn(&Object) -> Vec<FieldError>,
+) -> Vec<FieldError> {
+    let mut causes = validate(new);
+    if let Some(old) = old
+        && !causes.is_empty()
+    {
+        let mut known = HashMap::<_, usize>::new();
+        for cause in validate(old) {
+            *known.entry(without_positions(&cause)).or_default() += 1;
+        }
+        causes.retain(|cause| match known.get_mut(&without_positions(cause)) {
+            Some(count @ 1..) => {
+                *count -= 1;
+                false
+            }
+            _ => true,
+        });
+    }
+    causes
+}
+
+fn without_positions(cause: &FieldError) -> FieldError {
+    let parts = cause.field.split(['[', ']']).filter(|part| part.parse::<usize>().is_err());
+    FieldError { field: parts.collect(), ..cause.clone() }
+}
+
+/// Adds causes, except for fields that already have one, or that are below such a field.
+fn add_for_other_fields(causes: &mut Vec<FieldError>, more: Vec<FieldError>) {
+    let mut named: HashSet<_> = causes.iter().map(|cause| cause.field.clone()).collect();
+    for cause in more {
+        let mut parents = cause.field.match_indices(['.', '[']).map(|(end, _)| &cause.field[..end]);
+        if !parents.any(|parent| named.contains(parent)) && named.insert(cause.field.clone()) {
+            causes.push(cause);
+        }
+    }
 }

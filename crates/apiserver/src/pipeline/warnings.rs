@@ -12,7 +12,7 @@ pub(super) fn find_without_effect(
     new: &Object,
     old: Option<&Object>,
 ) -> Vec<String> {
-    if admission.ctx.wants_warnings() {
+    if admission.ctx.is_from_client() {
         unsupported::warnings(&admission.target.row, new, old)
     } else {
         Vec::new()
@@ -30,7 +30,7 @@ pub(super) fn add(
     let row = &admission.target.row;
     // As in Kubernetes, updates of labels and of pods do not repeat the warnings.
     let is_needed = old.is_none_or(|old| row.kind() != "Pod" && row.has_new_content(new, old));
-    if ctx.wants_warnings() && is_needed {
+    if ctx.is_from_client() && is_needed {
         warnings::warnings(row, new, old.is_none()).into_iter().for_each(|text| ctx.warnings.add(text));
     }
     without_effect.into_iter().for_each(|text| ctx.warnings.add(text));

@@ -210,9 +210,10 @@ impl RequestContext {
         context
     }
 
-    /// Whether the sender reads the warnings. The leader's loops and node agents do not.
+    /// Whether neither a built-in controller nor a node sent the request. Those read no warnings, and only pass on what
+    /// is stored, so they could correct no mistake.
     #[must_use]
-    pub fn wants_warnings(&self) -> bool {
+    pub fn is_from_client(&self) -> bool {
         self.fence.is_none() && self.user.node().is_none()
     }
 }

@@ -35,7 +35,8 @@ async fn only_confining_app_armor_annotations_are_admitted() {
     enforce(&api, "restricted").await;
     for profile in ["unconfined", "Unconfined", " unconfined"] {
         let refused = create("d", profile).await.expect_err(profile);
-        assert!(refused.message.contains("forbidden AppArmor profile"), "{refused}");
+        let expected = if profile == "unconfined" { "forbidden AppArmor profile" } else { "Invalid value" };
+        assert!(refused.message.contains(expected), "{refused}");
     }
 }
 

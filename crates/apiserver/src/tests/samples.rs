@@ -143,6 +143,10 @@ fn body(row: &Resource) -> Value {
         }
         "DeviceTaintRule" => json!({"spec": {"taint": {"key": "a", "effect": "None"}}}),
         "StorageVersionMigration" => json!({"spec": {"resource": {"resource": "pods"}}}),
+        "IPAddress" => json!({"spec": {"parentRef": {"resource": "things", "name": "a"}}}),
+        "ResourceSlice" => {
+            json!({"spec": {"driver": "a", "allNodes": true, "pool": {"name": "a", "generation": 1, "resourceSliceCount": 1}}})
+        }
         "RuntimeClass" => json!({"handler": "h"}),
         _ => json!({}),
     }
@@ -150,22 +154,30 @@ fn body(row: &Resource) -> Value {
 
 /// A valid status for the kind.
 pub(super) fn status(row: &Resource, name: &str) -> Value {
-    if row.kind() == "PodCertificateRequest" {
-        return json!({"conditions": [{"type": "Failed", "status": "True"}]});
+    let conditions = json!([{"type": "Failed", "status": "True", "reason": "R", "message": "m",
+        "lastTransitionTime": "2026-11-24T10:00:00Z"}]);
+    if matches!(
+        row.kind(),
+        "DeviceTaintRule"
+            | "Namespace"
+            | "PodCertificateRequest"
+            | "Service"
+            | "ServiceCIDR"
+            | "StorageVersionMigration"
+    ) {
+        return json!({"conditions": conditions});
     }
     let candidates = [
         json!({"observedGeneration": 7}),
         json!({"phase": "Failed"}),
         json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}),
         json!({"conditions": [{"type": "T", "status": "True"}]}),
-        json!({"conditions": [{"type": "T", "status": "True", "reason": "R", "message": "",
-            "lastTransitionTime": "2026-11-24T10:00:00Z"}]}),
         json!({"lastScheduleTime": "2026-11-24T10:00:00Z"}),
         json!({"attached": true}),
         json!({"hard": {"pods": "3"}}),
         json!({"active": 1}),
         json!({"storageHealth": [{"name": "a"}]}),
-        json!({"reservedFor": [{"resource": "pods", "name": "a", "uid": "1"}]}),
+        json!({"allocation": {"devices": {}}}),
     ];
     let fits = |status: &Value| {
         let mut object = sample(row, name);

@@ -149,8 +149,8 @@ async fn admit_progress(
     old: &Object,
     owners: FieldOwners,
 ) -> Result<(), ApiError> {
-    pipeline::admit_subresource(admission, new, old).await?;
     subresource::default_status(&admission.target.row, new);
+    pipeline::admit_subresource(admission, new, old).await?;
     owners.record(admission, new, Some(old)).await;
     Ok(())
 }

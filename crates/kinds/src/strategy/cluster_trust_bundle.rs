@@ -58,7 +58,7 @@ fn validate_name_prefix(object: &Object) -> Option<FieldError> {
 }
 
 /// Unlike a signing request, a bundle may name any signer of `kubernetes.io`.
-pub(super) fn qualified_signer(signer: &str) -> Result<(), String> {
+pub(crate) fn qualified_signer(signer: &str) -> Result<(), String> {
     let (domain, path) = signer
         .split_once('/')
         .filter(|(domain, path)| domain.contains('.') && !path.contains('/'))

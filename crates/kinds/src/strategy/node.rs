@@ -10,7 +10,7 @@ use xebec_model::field::{Field, Text};
 use xebec_model::node::status::node_info as info;
 use xebec_model::{ConditionStatus, condition, node, node_address, node_spec, taint_spec};
 
-use crate::address::parse_range;
+use crate::address;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
@@ -52,7 +52,7 @@ impl Strategy for Node {
             .chain([&spec.at(node_spec::POD_CIDR)])
             .filter(|range| !range.is_empty())
         {
-            range.validate(canonical_cidr, &mut errors);
+            range.validate(address::network, &mut errors);
         }
         errors
     }
@@ -100,16 +100,6 @@ fn gains_family(new: &Value, old: &Value) -> bool {
     let is_ipv6 = |range: &Value| range.as_str().is_some_and(|text| text.contains(':'));
     let [new, old] = [new, old].map(|ranges| ranges.as_array().map(Vec::as_slice));
     matches!((new, old), (Some([kept, added]), Some([first])) if kept == first && is_ipv6(added) != is_ipv6(first))
-}
-
-/// Validates that an IP range is in canonical form.
-fn canonical_cidr(text: &str) -> name::RuleResult {
-    let range = if text.contains('+') { None } else { parse_range(text) };
-    let range = range.ok_or("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")?;
-    if range != range.trunc() {
-        return Err("must not have bits set beyond the prefix length".to_owned());
-    }
-    Ok(())
 }
 
 fn status(node: &Object) -> String {

@@ -30,7 +30,9 @@ use xebec_model::{
 use super::defaults::set_default_if_zero;
 use super::volume_source;
 use crate::admission::pod_resize::CONTAINER_LISTS;
-pub(super) use scheduling::validate_node_requirement;
+pub(crate) use env::validate_resource_ref;
+pub(crate) use resize::validate_policies as validate_resize_policies;
+pub(crate) use scheduling::{validate_node_requirement, validate_toleration};
 pub(super) use validate::{PodOwner, validate};
 
 const PROBES: [Field<Container, Probe>; 3] =

@@ -88,7 +88,7 @@ fn validate_selector(selector: &FieldRef<'_, LabelSelectorSpec>, errors: &mut Ve
 }
 
 /// Validates `{matchLabels, matchExpressions}`.
-pub(super) fn validate_label_selector(
+pub(crate) fn validate_label_selector(
     selector: &FieldRef<'_, LabelSelectorSpec>,
     errors: &mut Vec<FieldError>,
 ) {

@@ -1,12 +1,11 @@
 //! ServiceCIDRs: one range, or one of each family. A range never changes.
 
-use ipnet::IpNet;
 use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_model::service_cidr;
 
 use super::cell_format::cell;
+use crate::address::network;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -39,13 +38,5 @@ impl Strategy for ServiceCidr {
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         vec![Column::new("CIDRS", cell(object, service_cidr::spec::CIDRS))]
-    }
-}
-
-fn network(text: &str) -> RuleResult {
-    match text.parse::<IpNet>() {
-        Ok(range) if range == range.trunc() => Ok(()),
-        Ok(range) => Err(format!("must not have bits set beyond the prefix length: write {}", range.trunc())),
-        Err(_) => Err("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)".to_owned()),
     }
 }

@@ -41,7 +41,7 @@ pub(super) fn default_persistent(object: &mut Object, spec: Field<Object, Persis
 }
 
 /// A path without `..`, which would lead out of its folder.
-pub(super) fn without_parent_steps(path: &str) -> RuleResult {
+pub(crate) fn without_parent_steps(path: &str) -> RuleResult {
     if path.split('/').any(|part| part == "..") { Err("must not contain '..'".into()) } else { Ok(()) }
 }
 

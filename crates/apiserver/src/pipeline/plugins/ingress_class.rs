@@ -36,7 +36,7 @@ pub(crate) fn set_default(
 /// Warns about the annotations that have no effect, if the built-in ingress serves the Ingress.
 pub(crate) fn warn_about_annotations(admission: &AdmissionContext<'_>, new: &Object) -> Result<(), ApiError> {
     let is_ingress = admission.target.row.built_in_kind() == Some("Ingress");
-    if !is_ingress || !admission.target.subresource.is_empty() || !admission.ctx.wants_warnings() {
+    if !is_ingress || !admission.target.subresource.is_empty() || !admission.ctx.is_from_client() {
         return Ok(());
     }
     if let Some(rules) = &admission.settings.ingress_rules

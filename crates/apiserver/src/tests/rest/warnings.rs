@@ -12,12 +12,12 @@ fn headers(response: &TestResponse) -> Vec<String> {
 #[tokio::test]
 async fn complete_manifests_apply_with_warnings() {
     let rest = RestFixture::new().await;
-    let spec = json!({"ports": [{"port": 80}], "trafficDistribution": "PreferSameRack"});
+    let spec = json!({"ports": [{"port": 80, "protocol": "SCTP"}]});
     let path = "/api/v1/namespaces/default/services";
     let created = rest.send("POST", path, &json!({"metadata": {"name": "db"}, "spec": spec})).await;
     assert_eq!(created.code, 201);
-    let reason = "traffic is spread evenly over all endpoints";
-    assert_eq!(headers(&created), [format!(r#"299 - "spec.trafficDistribution has no effect: {reason}""#)]);
+    let reason = "Services forward TCP and UDP only";
+    assert_eq!(headers(&created), [format!(r#"299 - "spec.ports[0].protocol has no effect: {reason}""#)]);
 }
 
 #[tokio::test]

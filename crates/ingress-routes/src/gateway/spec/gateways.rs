@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use xebec_api::json_tree::JsonTree;
 use xebec_api::object::Object;
-use xebec_service_routes::SOURCE_RANGES_ANNOTATION;
+use xebec_model::well_known::SOURCE_RANGES;
 
 use super::{ObjectReference, read_spec};
 
@@ -149,7 +149,7 @@ impl GatewaySpec {
     /// because only a Service of its own enforces those.
     #[must_use]
     pub fn can_share_ports(&self) -> bool {
-        self.requested_addresses().is_empty() && !self.annotations().contains_key(SOURCE_RANGES_ANNOTATION)
+        self.requested_addresses().is_empty() && !self.annotations().contains_key(SOURCE_RANGES)
     }
 
     /// The labels for its Service.

@@ -10,7 +10,7 @@ use xebec_model::{
     security_context, volume, volume_mount,
 };
 
-use super::volumes::{not_found, validate_user};
+use super::volumes::validate_user;
 use super::{PROBES, env, probes, resources, restart};
 use crate::field_ref::FieldRef;
 use crate::strategy::volume_source::without_parent_steps;
@@ -120,7 +120,7 @@ fn validate_mounts(
         if name_field.is_empty() {
             errors.push(name_field.required(""));
         } else if !volumes.contains(name_field.text()) {
-            errors.push(not_found(&name_field));
+            errors.push(name_field.not_found());
         }
         let path = mount.at(volume_mount::MOUNT_PATH);
         if path.is_empty() {

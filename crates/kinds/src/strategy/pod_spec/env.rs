@@ -12,7 +12,6 @@ use xebec_model::{
 };
 
 use super::containers::validate_sub_path;
-use super::volumes::not_found;
 use crate::field_ref::FieldRef;
 
 const SOURCES: [Field<EnvVarSource, Json>; 5] = [
@@ -106,7 +105,7 @@ pub(super) fn validate_file_volumes(
         variables.iter().filter_map(|variable| variable.find(env_var::value_from::file_key_ref::VOLUME_NAME));
     for name in names.filter(|name| !name.is_empty()) {
         match volumes.get(name.text()) {
-            None => errors.push(not_found(&name)),
+            None => errors.push(name.not_found()),
             Some(volume) if volume::EMPTY_DIR.is_set(volume) => {}
             Some(_) => errors.push(name.invalid("referenced volume must be of type emptyDir")),
         }
@@ -123,7 +122,10 @@ fn validate_field_ref(reference: &FieldRef<'_, ObjectFieldSelector>, errors: &mu
     }
 }
 
-fn validate_resource_ref(reference: &FieldRef<'_, ResourceFieldSelector>, errors: &mut Vec<FieldError>) {
+pub(crate) fn validate_resource_ref(
+    reference: &FieldRef<'_, ResourceFieldSelector>,
+    errors: &mut Vec<FieldError>,
+) {
     let resource = reference.at(resource_field_selector::RESOURCE);
     let is_huge_pages = resource.text().contains(".hugepages-");
     if !is_huge_pages {

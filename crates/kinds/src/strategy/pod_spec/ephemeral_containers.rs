@@ -10,7 +10,6 @@ use xebec_model::{Container, container, pod, volume, volume_mount};
 use xebec_schema::equality::without_zeros;
 
 use super::containers::validate_container;
-use super::volumes::not_found;
 use crate::field_ref::FieldRef;
 
 const FORBIDDEN_FIELDS: [Field<Container, Json>; 9] = [
@@ -60,7 +59,7 @@ fn validate_ephemeral(
 ) {
     let target = container.at(container::TARGET_CONTAINER_NAME);
     if !target.is_empty() && !targets.contains(target.text()) {
-        errors.push(not_found(&target));
+        errors.push(target.not_found());
     }
     let mounts = container.items(container::VOLUME_MOUNTS);
     let sub_path_fields = [volume_mount::SUB_PATH.untyped(), volume_mount::SUB_PATH_EXPR.untyped()];

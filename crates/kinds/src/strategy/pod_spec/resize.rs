@@ -114,7 +114,7 @@ fn fixed_amounts<'a>(amounts: &FieldRef<'a, Map<Quantity>>) -> BTreeMap<&'a str,
     fixed.map(|(name, amount)| (name, amount.quantity().map(|amount| amount.millis()))).collect()
 }
 
-fn validate_policies(
+pub(crate) fn validate_policies(
     policies: &[FieldRef<'_, ContainerResizePolicy>],
     pod_policy: Option<RestartPolicy>,
     errors: &mut Vec<FieldError>,

@@ -74,7 +74,7 @@ fn validate_topology_spread(
     }
 }
 
-fn validate_toleration(toleration: &FieldRef<'_, TolerationSpec>, errors: &mut Vec<FieldError>) {
+pub(crate) fn validate_toleration(toleration: &FieldRef<'_, TolerationSpec>, errors: &mut Vec<FieldError>) {
     let key = toleration.at(toleration_spec::KEY);
     let operator = toleration.at(toleration_spec::OPERATOR);
     if key.is_empty() {

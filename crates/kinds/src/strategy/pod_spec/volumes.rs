@@ -191,8 +191,3 @@ fn validate_mode(mode: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>) {
         errors.push(mode.invalid(why));
     }
 }
-
-/// The error for a reference to something that does not exist.
-pub(super) fn not_found(field: &FieldRef<'_, Text>) -> FieldError {
-    FieldError::new("FieldValueNotFound", field.path.clone(), format!("Not found: {}", field.value))
-}

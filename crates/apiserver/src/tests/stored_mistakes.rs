@@ -1,0 +1,39 @@
+//! Objects that an earlier release has accepted, and that break a rule of Kubernetes, go on working.
+
+use serde_json::json;
+
+use super::*;
+
+fn mistaken_pod(name: &str) -> Object {
+    let mut pod = pod(name);
+    pod.set(&["spec", "readinessGates"], json!([{"conditionType": "a b"}]));
+    pod
+}
+
+#[tokio::test]
+async fn only_a_controller_may_create_a_pod_with_the_mistake_of_its_template() {
+    let api = api().await;
+    let pods = target("pods", "");
+    let refusal = api.0.create(&admin(), &pods, mistaken_pod("a")).await.expect_err("invalid");
+    assert_eq!(refusal.causes[0].field, "spec.readinessGates[0].conditionType");
+    api.0.create(&RequestContext::system("replicaset", 1), &pods, mistaken_pod("a")).await.expect("created");
+}
+
+#[tokio::test]
+async fn a_stored_mistake_may_stay_and_move_but_not_multiply() {
+    let api = api().await;
+    let template = object(json!({"metadata": {"name": "a"}, "template": mistaken_pod("a")}));
+    api.0
+        .create(&RequestContext::system("earlier", 1), &target("podtemplates", ""), template)
+        .await
+        .expect("stored");
+    for (first, is_accepted) in [("valid", true), ("a b", false), ("c d", false)] {
+        let gates = json!([{"conditionType": first}, {"conditionType": "a b"}]);
+        let patch = Patch::Merge(json!({"template": {"spec": {"readinessGates": gates}}}));
+        assert_eq!(
+            api.0.patch(&admin(), &target("podtemplates", "a"), &patch).await.is_ok(),
+            is_accepted,
+            "{first}"
+        );
+    }
+}
