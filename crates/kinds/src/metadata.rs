@@ -179,6 +179,12 @@ fn validate_owner_references(
                 errors.push(owner.at(field).invalid(&format!("{noun} must not be empty")));
             }
         }
+        let version = owner.get(owner_reference::API_VERSION);
+        if version.matches('/').count() > 1 || version.ends_with('/') {
+            errors.push(
+                owner.at(owner_reference::API_VERSION).invalid("must be <group>/<version> or <version>"),
+            );
+        }
         if (owner.get(owner_reference::API_VERSION), owner.get(owner_reference::KIND)) == ("v1", "Event") {
             errors.push(owner.invalid("/v1, Kind=Event is disallowed from being an owner"));
         }

@@ -283,6 +283,9 @@ pub trait Strategy: Send + Sync {
     /// [`Strategy::prepare_update`]. No client owns what it sets.
     fn record_change_time(&self, _new: &mut Object, _old: &Object, _now: Timestamp) {}
 
+    /// Completes a write to the subresource `status`. Called before defaulting.
+    fn prepare_status(&self, _new: &mut Object, _old: &Object, _now: Timestamp) {}
+
     /// The path of a field with a default that the object may not have because of the choice in another
     /// field. Server-side apply removes it, unless an applier asks for it.
     fn ruled_out_field(&self, _object: &Object) -> Option<&'static [&'static str]> {

@@ -149,6 +149,7 @@ async fn admit_progress(
     old: &Object,
     owners: FieldOwners,
 ) -> Result<(), ApiError> {
+    admission.target.row.strategy.prepare_status(new, old, admission.now);
     subresource::default_status(&admission.target.row, new);
     pipeline::admit_subresource(admission, new, old).await?;
     owners.record(admission, new, Some(old)).await;

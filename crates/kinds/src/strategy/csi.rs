@@ -9,7 +9,7 @@ use xebec_api::object::Object;
 use xebec_model::csi_driver::spec as driver;
 use xebec_model::storage::ATTRIBUTES_CLASS_PROTECTION;
 use xebec_model::{
-    csi_driver, csi_driver_spec, csi_node, csi_node_driver, csi_storage_capacity, csi_token_request,
+    csi_driver, csi_driver_spec, csi_node, csi_node_driver, csi_storage_capacity, csi_token_request, object,
     volume_attachment, volume_attachment_source, volume_attachment_spec as attachment,
     volume_attributes_class,
 };
@@ -35,6 +35,11 @@ pub(super) fn driver_name(text: &str) -> RuleResult {
 pub(crate) struct CsiDriver;
 
 impl Strategy for CsiDriver {
+    /// As in Kubernetes, it counts from 0.
+    fn prepare_create(&self, object: &mut Object) {
+        object::metadata::GENERATION.remove(object);
+    }
+
     fn default_fields(&self, object: &mut Object) {
         driver::ATTACH_REQUIRED.set_default(object, true);
         driver::FS_GROUP_POLICY.set_default(object, "ReadWriteOnceWithFSType");

@@ -65,6 +65,8 @@ fn validate_rolling_update(rolling: &FieldRef<'_, RollingUpdateDaemonSet>, error
     let surge = rolling.at(rolling_update_daemon_set::MAX_SURGE);
     validate_count_or_percent(&unavailable, errors);
     validate_count_or_percent(&surge, errors);
+    pod_template::validate_at_most_all(&unavailable, errors);
+    pod_template::validate_at_most_all(&surge, errors);
     if is_zero(&unavailable) && is_zero(&surge) {
         errors.push(unavailable.required("cannot be 0 when maxSurge is 0"));
     } else if !is_zero(&unavailable) && !is_zero(&surge) {

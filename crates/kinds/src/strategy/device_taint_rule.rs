@@ -4,7 +4,7 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_model::device_taint_rule::spec::taint;
-use xebec_model::{device_taint, device_taint_rule};
+use xebec_model::{device_taint, device_taint_rule, object};
 
 use super::defaults::set_empty_status;
 use crate::field_ref::FieldRef;
@@ -16,6 +16,9 @@ pub(crate) struct DeviceTaintRule;
 impl Strategy for DeviceTaintRule {
     fn prepare_create(&self, object: &mut Object) {
         set_empty_status(object);
+        if let Some(created) = object::metadata::CREATION_TIMESTAMP.find(object) {
+            taint::TIME_ADDED.set_default(object, created);
+        }
     }
 
     /// Tolerations count from the time at which the taint got its effect.

@@ -33,6 +33,11 @@ const SELECTABLE_FIELDS: [Field<Object, Text>; 10] = [
 pub(crate) struct Event;
 
 impl Strategy for Event {
+    /// Clients derive it from the name of the object, such as the role `system:node`.
+    fn validate_name(&self, name: &str) -> Result<(), String> {
+        name::path_segment(name)
+    }
+
     fn counts_for_generation(&self, _field: &str) -> bool {
         false
     }

@@ -1,6 +1,7 @@
 //! Events of `events.k8s.io`, which are stored as core Events. Some fields have other names.
 
 use xebec_api::error::FieldError;
+use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_model::event_v1::regarding;
 use xebec_model::field::{Field, Json, Text};
@@ -67,6 +68,8 @@ impl Strategy for EventV1 {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
+        FieldRef::in_object(object, object::metadata::NAME)
+            .validate_unless_empty(name::dns_subdomain, &mut errors);
         let time = FieldRef::in_object(object, event_v1::EVENT_TIME);
         time.require_value(&mut errors);
         FieldRef::in_object(object, event_v1::TYPE).require_one_of(&["Normal", "Warning"], &mut errors);
@@ -88,7 +91,7 @@ impl Strategy for EventV1 {
         for field in IMMUTABLE_FIELDS {
             let new = FieldRef::in_object(new, field);
             let old = FieldRef::in_object(old, field);
-            if !(new.is_empty() && old.is_empty()) {
+            if ![&new, &old].iter().all(|field| field.is_empty() || field.int() == Some(0)) {
                 new.validate_immutable(&old, &mut errors);
             }
         }

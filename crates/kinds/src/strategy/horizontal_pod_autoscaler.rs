@@ -9,6 +9,7 @@ use xebec_model::{
     HorizontalPodAutoscalerBehavior, MetricSpec, MetricStatus, horizontal_pod_autoscaler as hpa,
     horizontal_pod_autoscaler_behavior as behavior, horizontal_pod_autoscaler_spec as spec,
     hpa_scaling_rules, metric_spec, metric_status, metric_target, metric_value_status,
+    replication_controller,
 };
 
 use crate::field_ref::FieldRef;
@@ -39,6 +40,12 @@ impl Strategy for HorizontalPodAutoscaler {
         let mut errors = Vec::new();
         spec.at(spec::scale_target_ref::KIND).require_value(&mut errors);
         spec.at(spec::scale_target_ref::NAME).require_value(&mut errors);
+        let version = spec.at(spec::scale_target_ref::API_VERSION);
+        if !version.text().contains('/')
+            && spec.get(spec::scale_target_ref::KIND) != replication_controller::KIND.name
+        {
+            errors.push(version.invalid("apiVersion must specify API group, such as apps/v1"));
+        }
         scaling_rules::validate(&spec, &mut errors);
         let max = spec.at(spec::MAX_REPLICAS);
         if max.int().unwrap_or_default() < 1 {

@@ -1,10 +1,12 @@
 //! IPAddresses, whose name is the address.
 
+use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::ip_address;
 
 use super::cell_format::or_none;
 use crate::address;
+use crate::field_ref::validate_unchanged;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of IPAddresses.
@@ -14,6 +16,10 @@ impl Strategy for IpAddress {
     fn validate_name(&self, name: &str) -> Result<(), String> {
         let canonical = address::parse(name)?.to_string();
         if canonical == name { Ok(()) } else { Err(format!("must be in canonical form (\"{canonical}\")")) }
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        validate_unchanged(new, old, &[ip_address::spec::PARENT_REF])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

@@ -22,7 +22,9 @@ impl Strategy for Namespace {
     }
 
     fn prepare_create(&self, object: &mut Object) {
-        namespace::spec::FINALIZERS.set(object, ["kubernetes"]);
+        if !namespace::spec::FINALIZERS.get(object).contains("kubernetes") {
+            namespace::spec::FINALIZERS.push(object, "kubernetes");
+        }
         namespace::STATUS.set(object, json!({"phase": NamespacePhase::Active}));
     }
 

@@ -11,7 +11,7 @@ use xebec_model::node::status::node_info as info;
 use xebec_model::{ConditionStatus, condition, node, node_address, node_spec, taint_spec};
 
 use crate::address;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
 
@@ -23,6 +23,7 @@ pub(crate) struct Node;
 
 impl Strategy for Node {
     fn default_fields(&self, object: &mut Object) {
+        sync_pod_ranges(object);
         // `allocatable` defaults to the whole capacity.
         if !node::status::ALLOCATABLE.is_set(object)
             && let Some(capacity) = node::status::CAPACITY.json(object).cloned()
@@ -58,7 +59,7 @@ impl Strategy for Node {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
+        let mut errors = validate_unchanged(new, old, &[node::spec::EXTERNAL_ID]);
         for field in [
             node::spec::POD_CIDR.untyped(),
             node::spec::POD_CIDRS.untyped(),
@@ -92,6 +93,15 @@ impl Strategy for Node {
             Column::wide("KERNEL-VERSION", info(info::KERNEL_VERSION)),
             Column::wide("CONTAINER-RUNTIME", info(info::CONTAINER_RUNTIME_VERSION)),
         ]
+    }
+}
+
+/// Keeps `podCIDR` equal to the first of `podCIDRs`. If they differ, `podCIDR` is from a client that knows only that.
+fn sync_pod_ranges(node: &mut Object) {
+    match (node::spec::POD_CIDR.non_empty(node), node::spec::POD_CIDRS.get(node).next()) {
+        (Some(range), first) if first != Some(range) => node::spec::POD_CIDRS.set(node, [range.to_owned()]),
+        (None, Some(first)) => node::spec::POD_CIDR.set(node, first.to_owned()),
+        _ => {}
     }
 }
 

@@ -1,5 +1,6 @@
 //! PersistentVolumes.
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
@@ -15,6 +16,7 @@ use xebec_model::{
 
 use super::cell_format::or_none;
 use super::csi::driver_name;
+use super::defaults::keep_if_omitted;
 use super::persistent_volume_claim::{short_mode, validate_access_modes};
 use super::pod_spec::validate_node_requirement;
 use super::volume_source::{self, without_parent_steps};
@@ -37,7 +39,18 @@ pub(crate) struct PersistentVolume;
 impl Strategy for PersistentVolume {
     fn prepare_create(&self, object: &mut Object) {
         persistent_volume::STATUS.set(object, json!({"phase": VolumePhase::Pending}));
+        if let Some(created) = object::metadata::CREATION_TIMESTAMP.find(object) {
+            status::LAST_PHASE_TRANSITION_TIME.set(object, created);
+        }
         add_finalizer(object, VOLUME_PROTECTION);
+    }
+
+    fn prepare_status(&self, new: &mut Object, old: &Object, now: Timestamp) {
+        let time = status::LAST_PHASE_TRANSITION_TIME;
+        keep_if_omitted(new, old, time);
+        if status::PHASE.json(new) != status::PHASE.json(old) && time.json(new) == time.json(old) {
+            time.set(new, now);
+        }
     }
 
     fn default_fields(&self, object: &mut Object) {

@@ -35,6 +35,12 @@ impl Strategy for PersistentVolumeClaim {
         mirror_data_source(object);
     }
 
+    fn prepare_update(&self, new: &mut Object, old: &Object) {
+        if spec::DATA_SOURCE.is_set(old) && spec::DATA_SOURCE_REF.is_set(old) {
+            mirror_data_source(new);
+        }
+    }
+
     fn default_fields(&self, object: &mut Object) {
         spec::VOLUME_MODE.set_default(object, VolumeMode::Filesystem);
         status::PHASE.set_default(object, ClaimPhase::Pending);

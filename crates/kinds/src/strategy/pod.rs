@@ -5,6 +5,7 @@ mod update;
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
@@ -12,11 +13,12 @@ use xebec_api::quantity::Quantity;
 use xebec_model::pod::{self, spec, status};
 use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
 use xebec_model::well_known::MIRROR_POD;
-use xebec_model::{ConditionStatus, PodPhase, object, owner_reference, stateful_set};
+use xebec_model::{ConditionStatus, PodPhase, object, owner_reference, pod_ip, stateful_set};
 
+use super::defaults::keep_if_omitted;
 use super::pod_spec::{self, PodOwner};
 use crate::admission::pod_security::APP_ARMOR_PREFIX;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::object_part::ObjectPart;
 use crate::resource::{Column, Strategy};
 use crate::unsupported::drop_disabled_fields;
@@ -34,6 +36,7 @@ impl Strategy for Pod {
             let gated = json!({
                 "type": "PodScheduled", "status": ConditionStatus::False, "reason": "SchedulingGated",
                 "message": "Scheduling is blocked due to non-empty scheduling gates",
+                "lastTransitionTime": object::metadata::CREATION_TIMESTAMP.json(object),
             });
             status::CONDITIONS.push(object, gated);
         }
@@ -52,6 +55,7 @@ impl Strategy for Pod {
             spec::TERMINATION_GRACE_PERIOD_SECONDS.set(object, 1);
         }
         default_pod_level_requests(object);
+        sync_addresses(object);
         if !status::PHASE.is_set(object) {
             status::PHASE.set(object, PodPhase::Pending);
         }
@@ -76,8 +80,17 @@ impl Strategy for Pod {
         errors
     }
 
+    fn prepare_status(&self, new: &mut Object, old: &Object, _now: Timestamp) {
+        keep_if_omitted(new, old, status::QOS_CLASS);
+    }
+
     fn validate_status(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_fixed_annotations(new, old)
+        let mut errors = validate_fixed_annotations(new, old);
+        // A node computes the class anew, and an earlier release may have stored another.
+        if !status::QOS_CLASS.is(new, qos_class(new)) {
+            errors.extend(validate_unchanged(new, old, &[status::QOS_CLASS]));
+        }
+        errors
     }
 
     fn validate_part_update(&self, part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -111,7 +124,7 @@ impl Strategy for Pod {
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
         let text = match field {
             "spec.hostNetwork" => return Some(pod::is_host_network(object).to_string()),
-            "spec.nodeName" => spec::NODE_NAME.get(object),
+            "spec.nodeName" | "spec.host" => spec::NODE_NAME.get(object),
             "spec.restartPolicy" => spec::RESTART_POLICY.text(object),
             "spec.schedulerName" => spec::SCHEDULER_NAME.get(object),
             "spec.serviceAccountName" => spec::SERVICE_ACCOUNT_NAME.get(object),
@@ -142,6 +155,18 @@ fn validate_fixed_annotations(new: &Object, old: &Object) -> Vec<FieldError> {
             annotations.key(key).forbidden(&format!("may not add, remove or update {what}"))
         })
         .collect()
+}
+
+/// Keeps `podIP` equal to the first of `podIPs`. If they differ, `podIP` is from a client that knows only that.
+fn sync_addresses(pod: &mut Object) {
+    let first = status::POD_IPS.get(pod).next().map(|entry| pod_ip::IP.get(entry));
+    match (status::POD_IP.non_empty(pod), first) {
+        (Some(address), first) if first != Some(address) => {
+            status::POD_IPS.set(pod, json!([{"ip": address}]))
+        }
+        (None, Some(first)) => status::POD_IP.set(pod, first.to_owned()),
+        _ => {}
+    }
 }
 
 /// Defaults pod-level requests to the containers' total, or else to the pod-level limits.

@@ -1,6 +1,7 @@
 //! PodDisruptionBudgets.
 
 use xebec_api::error::FieldError;
+use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, IntOrText};
 use xebec_model::{
@@ -17,6 +18,10 @@ const AMOUNTS: [Field<PodDisruptionBudgetSpec, IntOrText>; 2] = [spec::MIN_AVAIL
 pub(crate) struct PodDisruptionBudget;
 
 impl Strategy for PodDisruptionBudget {
+    fn validate_name(&self, name: &str) -> Result<(), String> {
+        name::path_segment(name)
+    }
+
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::in_object(object, budget::SPEC);
         let mut errors = Vec::new();

@@ -92,7 +92,21 @@ fn pull_policy(image: &str) -> PullPolicy {
     let (name, digest) = image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
     let tag = name.rsplit('/').next().and_then(|name| name.split_once(':')).map(|(_, tag)| tag);
     let is_latest = tag.map_or(digest.is_none() && !name.is_empty(), |tag| tag == "latest");
-    if is_latest { PullPolicy::Always } else { PullPolicy::IfNotPresent }
+    if is_latest && is_repository(name.trim_end_matches(":latest")) {
+        PullPolicy::Always
+    } else {
+        PullPolicy::IfNotPresent
+    }
+}
+
+/// Kubernetes finds no tag in a name that it cannot parse. 64 hexadecimal digits are an image's ID.
+fn is_repository(name: &str) -> bool {
+    const MAX_BYTES: usize = 255 - "library/".len();
+    let path = name.split_once('/').map_or(name, |(_, path)| path);
+    let is_id = name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+    !is_id
+        && path.len() <= MAX_BYTES
+        && path.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-' | b'/'))
 }
 
 fn default_probe(probe: &mut Probe) {

@@ -22,6 +22,10 @@ impl Strategy for PodTemplate {
     fn default_fields(&self, object: &mut Object) {
         default_fields(object, pod_template::TEMPLATE);
     }
+
+    fn validate(&self, object: &Object) -> Vec<FieldError> {
+        validate(&FieldRef::in_object(object, pod_template::TEMPLATE), PodOwner::Template)
+    }
 }
 
 /// Sets the defaults of a template, if the parent has it.

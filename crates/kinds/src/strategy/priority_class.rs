@@ -17,6 +17,10 @@ const SYSTEM_PREFIX: &str = "system-";
 pub(crate) struct PriorityClass;
 
 impl Strategy for PriorityClass {
+    fn counts_for_generation(&self, _field: &str) -> bool {
+        false
+    }
+
     fn default_fields(&self, object: &mut Object) {
         // A missing value is zero.
         priority_class::VALUE.set_default(object, 0);

@@ -96,6 +96,10 @@ const SLICE_FIELDS: [Field<Object, Text>; 3] = [slice::NODE_NAME, slice::DRIVER,
 pub(crate) struct ResourceSlice;
 
 impl Strategy for ResourceSlice {
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        validate_unchanged(new, old, &SLICE_FIELDS)
+    }
+
     fn selectable_field(&self, slice: &Object, field: &str) -> Option<String> {
         selected_text(slice, field, &SLICE_FIELDS)
     }

@@ -1,5 +1,6 @@
 //! Secrets. Columns show only the number of keys, never the data.
 
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
@@ -30,6 +31,7 @@ impl Strategy for Secret {
         let mut errors = validate(object, &[secret::DATA.untyped()], |_, value| decoded_len(value));
 
         validate_required_keys(object, &mut errors);
+        errors.extend(invalid_credentials(object));
         errors
     }
 
@@ -67,4 +69,24 @@ fn validate_required_keys(object: &Object, errors: &mut Vec<FieldError>) {
     if secret::TYPE.get(object) == ACCOUNT_TOKEN_SECRET && lacks_account() {
         errors.push(FieldError::required(format!("metadata.annotations[{ACCOUNT_NAME}]"), "Required value"));
     }
+}
+
+/// Checks the data of the types for logins. No error quotes them.
+fn invalid_credentials(object: &Object) -> Option<FieldError> {
+    let data = secret::DATA.get(object);
+    let key = match secret::TYPE.get(object) {
+        "kubernetes.io/dockerconfigjson" => ".dockerconfigjson",
+        "kubernetes.io/dockercfg" => ".dockercfg",
+        "kubernetes.io/basic-auth" if !data.contains_key("username") && !data.contains_key("password") => {
+            return Some(FieldError::required(
+                "data[username]",
+                "Required value: set username, password or both",
+            ));
+        }
+        _ => return None,
+    };
+    let text = data.get(key)?;
+    let json = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+    let error = serde_json::from_slice::<IgnoredAny>(json).err()?;
+    Some(FieldError::invalid(format!("data[{key}]"), format!("Invalid value: must be JSON: {error}")))
 }

@@ -1,7 +1,7 @@
 //! ServiceAccounts.
 
 use xebec_api::object::Object;
-use xebec_model::service_account;
+use xebec_model::{object_reference, service_account};
 
 use crate::resource::{Column, Strategy};
 
@@ -9,6 +9,14 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct ServiceAccount;
 
 impl Strategy for ServiceAccount {
+    /// Only the names of its Secrets mean something.
+    fn default_fields(&self, object: &mut Object) {
+        for secret in service_account::SECRETS.items_mut(object) {
+            let given = std::mem::take(secret);
+            object_reference::NAME.copy(&given, secret);
+        }
+    }
+
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         vec![Column::new("SECRETS", service_account::SECRETS.get(object).len().to_string())]
     }

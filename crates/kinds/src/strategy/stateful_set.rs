@@ -127,8 +127,8 @@ fn validate_update_strategy(set: &Object, errors: &mut Vec<FieldError>) {
 
 /// Sets the defaults of a claim template, as for a PersistentVolumeClaim.
 fn default_claim(claim: &mut PersistentVolumeClaimTemplate) {
-    claim_template::API_VERSION.set_default(claim, "v1");
-    claim_template::KIND.set_default(claim, "PersistentVolumeClaim");
+    claim_template::API_VERSION.set(claim, "v1");
+    claim_template::KIND.set(claim, "PersistentVolumeClaim");
     claim_template::spec::VOLUME_MODE.set_default(claim, VolumeMode::Filesystem);
     claim_template::status::PHASE.set_default(claim, ClaimPhase::Pending);
 }

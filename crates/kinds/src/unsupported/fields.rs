@@ -12,6 +12,13 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "spec",
         unsupported: &[],
     },
+    TypeSupport { types: "coordination.v1.Lease", supported: "", partial: "spec", unsupported: &[] },
+    TypeSupport {
+        types: "coordination.v1.LeaseSpec",
+        supported: "acquireTime holderIdentity leaseDurationSeconds leaseTransitions renewTime",
+        partial: "",
+        unsupported: &[dropped("preferredHolder strategy", "the candidates elect their leader themselves")],
+    },
     TypeSupport { types: "core.v1.PodTemplate", supported: "", partial: "template", unsupported: &[] },
     TypeSupport {
         types: "apps.v1.DaemonSetSpec",

@@ -18,4 +18,4 @@ pub(super) const SUPPORTED: &str = "\
     APIService Binding Eviction";
 
 /// Kinds that only need to be stored, as in Kubernetes.
-pub(super) const PLAIN_DATA: &str = "ControllerRevision Event Lease";
+pub(super) const PLAIN_DATA: &str = "ControllerRevision Event";

@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_files::pem;
 use xebec_model::certificate_signing_request::spec;
 use xebec_model::certificate_signing_request::status::{CERTIFICATE, CONDITIONS};
-use xebec_model::{Condition, ConditionStatus, condition};
+use xebec_model::{ConditionStatus, condition};
 
 use crate::certificate_request::{CertificateRequest, SIGNERS, decode_field};
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -49,7 +49,7 @@ pub(crate) fn check(
     Err(forbidden(&admission.target.row, new.name(), &detail))
 }
 
-/// Checks a write to `approval` or `status`, and dates new verdicts.
+/// Checks a write to `approval` or `status`, and dates new conditions.
 pub(crate) fn admit_status(
     admission: &AdmissionContext<'_>,
     new: &mut Object,
@@ -64,13 +64,9 @@ pub(crate) fn admit_status(
     check_certificate(new, old).map_err(|why| {
         invalid(new, FieldError::forbidden(CERTIFICATE.to_string(), format!("Forbidden: {why}")))
     })?;
-    let is_verdict = |entry: &&mut Condition| VERDICTS.contains(&condition::TYPE.get(entry));
-    for verdict in CONDITIONS.items_mut(new).filter(is_verdict) {
-        for field in [condition::LAST_UPDATE_TIME, condition::LAST_TRANSITION_TIME] {
-            if !field.is_set(verdict) {
-                field.set(verdict, admission.now);
-            }
-        }
+    for entry in CONDITIONS.items_mut(new) {
+        condition::LAST_UPDATE_TIME.set_default(entry, admission.now);
+        condition::LAST_TRANSITION_TIME.set_default(entry, admission.now);
     }
     Ok(())
 }

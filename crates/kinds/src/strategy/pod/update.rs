@@ -52,8 +52,12 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     }
     let fixes_negative_grace = old.get(pod_spec::TERMINATION_GRACE_PERIOD_SECONDS) < 0
         && new.get(pod_spec::TERMINATION_GRACE_PERIOD_SECONDS) == 1;
+    let changes_image = CONTAINER_LISTS
+        .into_iter()
+        .flat_map(|list| new.get(list).zip(old.get(list)))
+        .any(|(new, old)| container::IMAGE.get(new) != container::IMAGE.get(old));
     let immutable_part = |spec: &PodSpec| {
-        let mut spec = immutable_part(spec);
+        let mut spec = immutable_part(spec, changes_image);
         if is_gated {
             gated::remove(&mut spec);
         }
@@ -110,7 +114,7 @@ fn validate_gates(new: &FieldRef<'_, PodSpec>, old: &FieldRef<'_, PodSpec>, erro
 }
 
 /// The immutable part of the spec.
-fn immutable_part(spec: &PodSpec) -> PodSpec {
+fn immutable_part(spec: &PodSpec, changes_image: bool) -> PodSpec {
     let mut spec = spec.clone();
     pod_spec::ACTIVE_DEADLINE_SECONDS.remove(&mut spec);
     pod_spec::SCHEDULING_GATES.remove(&mut spec);
@@ -119,7 +123,9 @@ fn immutable_part(spec: &PodSpec) -> PodSpec {
         for container in list.items_mut(&mut spec) {
             container::IMAGE.remove(container);
             // The pull policy defaults from the image's tag.
-            container::IMAGE_PULL_POLICY.remove(container);
+            if changes_image {
+                container::IMAGE_PULL_POLICY.remove(container);
+            }
         }
     }
     spec

@@ -58,7 +58,7 @@ pub(super) fn validate_container<'a>(
     if !name_field.text().is_empty() && !names.insert(name_field.text()) {
         errors.push(name_field.duplicate());
     }
-    validate_image(&container.at(container::IMAGE), errors);
+    container.at(container::IMAGE).require_value(errors);
     container.at(container::IMAGE_PULL_POLICY).validate_choice(errors);
     container
         .at(container::TERMINATION_MESSAGE_POLICY)
@@ -80,12 +80,11 @@ fn validate_security_context(context: &FieldRef<'_, SecurityContext>, errors: &m
     }
 }
 
-fn validate_image(image: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
-    let text = image.text();
-    if text.is_empty() {
-        errors.push(image.required(""));
-    } else if text != text.trim() {
-        errors.push(image.invalid("must not have leading or trailing whitespace"));
+/// A template may have a placeholder such as `" "`, which a webhook replaces.
+pub(super) fn validate_image_of_pod(container: &FieldRef<'_, Container>, errors: &mut Vec<FieldError>) {
+    let image = container.get(container::IMAGE);
+    if image != image.trim() {
+        errors.push(container.at(container::IMAGE).invalid("must not have leading or trailing whitespace"));
     }
 }
 

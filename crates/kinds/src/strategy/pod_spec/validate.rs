@@ -16,6 +16,8 @@ use crate::field_ref::FieldRef;
 pub(in crate::strategy) enum PodOwner {
     /// A pod.
     Pod,
+    /// A PodTemplate.
+    Template,
     /// A workload whose pods run indefinitely.
     LongRunning,
     /// A workload whose pods run to completion.
@@ -27,6 +29,13 @@ pub(in crate::strategy) fn validate(spec: &FieldRef<'_, PodSpec>, owner: PodOwne
     let mut errors = Vec::new();
     let volume_names = volumes::validate(spec, &mut errors);
     containers::validate(spec, &volume_names, &mut errors);
+    if matches!(owner, PodOwner::Pod) {
+        for list in [pod_spec::INIT_CONTAINERS, pod_spec::CONTAINERS, pod_spec::EPHEMERAL_CONTAINERS] {
+            spec.items(list)
+                .iter()
+                .for_each(|container| containers::validate_image_of_pod(container, &mut errors));
+        }
+    }
     network::validate_host_network(spec, owner, &mut errors);
     validate_restart_policy(&spec.at(pod_spec::RESTART_POLICY), owner, &mut errors);
     let dns = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
@@ -54,7 +63,7 @@ fn validate_restart_policy(
     errors: &mut Vec<FieldError>,
 ) {
     let supported: &[&str] = match owner {
-        PodOwner::Pod => &["Always", "OnFailure", "Never"],
+        PodOwner::Pod | PodOwner::Template => &["Always", "OnFailure", "Never"],
         PodOwner::LongRunning => &["Always"],
         PodOwner::Job => &["OnFailure", "Never"],
     };

@@ -10,7 +10,7 @@ use xebec_model::service::spec;
 use xebec_model::{ServicePort, ServiceType, service_port};
 
 use super::{has_node_ports, is_externally_accessible};
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::strategy::defaults::keep_if_omitted;
 
 /// The addresses of a Service, and the fields that describe them.
@@ -100,7 +100,7 @@ fn node_ports(service: &Object) -> HashSet<i64> {
     spec::PORTS.get(service).filter_map(|port| service_port::NODE_PORT.find(port)).collect()
 }
 
-/// The ClusterIP is immutable while the Service has one.
+/// The ClusterIP is immutable while the Service has one, and so is the class of a load balancer.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let new_ip = FieldRef::in_object(new, spec::CLUSTER_IP);
@@ -112,6 +112,9 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
             <FieldRef>::new(format!("{}[0]", spec::CLUSTER_IPS), Some(&reported))
                 .invalid("may not change once set"),
         );
+    }
+    if [new, old].into_iter().all(|service| spec::TYPE.is(service, ServiceType::LoadBalancer)) {
+        errors.extend(validate_unchanged(new, old, &[spec::LOAD_BALANCER_CLASS]));
     }
     errors
 }

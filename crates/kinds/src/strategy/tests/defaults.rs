@@ -265,7 +265,7 @@ fn gated_pods_start_with_a_condition() {
             "spec": {"schedulingGates": gates, "containers": [{"name": "a", "image": "web"}]}}))
     };
     let gated = json!([{"type": "PodScheduled", "status": "False", "reason": "SchedulingGated",
-        "message": "Scheduling is blocked due to non-empty scheduling gates"}]);
+        "message": "Scheduling is blocked due to non-empty scheduling gates", "lastTransitionTime": null}]);
     assert_eq!(pod(json!([{"name": "example.com/quota"}])).get(&["status", "conditions"]), Some(&gated));
     assert_eq!(pod(json!([])).get(&["status", "conditions"]), None);
 }

@@ -16,6 +16,7 @@ fn horizontal_pod_autoscalers() {
     );
     expect![[r#"
         spec.scaleTargetRef.name: Required value
+        spec.scaleTargetRef.apiVersion: Invalid value: "": apiVersion must specify API group, such as apps/v1
         spec.maxReplicas: Invalid value: 2: must be greater than or equal to `minReplicas`
     "#]]
     .assert_eq(&create_errors(&autoscaler));
@@ -32,6 +33,7 @@ fn metrics_and_behavior() {
             "policies": [{"type": "Nodes", "value": 0, "periodSeconds": 1801}]}}});
     let autoscaler = manifest("autoscaling/v2", "HorizontalPodAutoscaler", json!({"spec": spec}));
     expect![[r#"
+        spec.scaleTargetRef.apiVersion: Invalid value: "": apiVersion must specify API group, such as apps/v1
         spec.metrics[0].pods.metric.name: Invalid value: "../x": may not contain '/'
         spec.metrics[0].pods.target: Required value: must set averageValue
         spec.metrics[1].resource.target.averageUtilization: Invalid value: 0: must be positive

@@ -63,7 +63,6 @@ fn containers_that_break_every_rule() {
         spec.containers[0].name: Invalid value: "A": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')
         spec.containers[0].image: Required value
         spec.containers[0].imagePullPolicy: Unsupported value: "Often": supported values: "Always", "IfNotPresent", "Never"
-        spec.containers[1].image: Invalid value: " b": must not have leading or trailing whitespace
         spec.containers[1].ports[0].containerPort: Invalid value: 70000: must be between 1 and 65535, inclusive
         spec.containers[1].ports[1].name: Duplicate value: "h"
         spec.containers[1].ports[1].protocol: Unsupported value: "tcp": supported values: "SCTP", "TCP", "UDP"
@@ -76,6 +75,7 @@ fn containers_that_break_every_rule() {
         spec.containers[2].resources.requests[memory]: Invalid value: "-1": must be greater than or equal to 0
         spec.containers[2].resources.requests: Invalid value: "2": must be less than or equal to cpu limit of 1
         spec.containers[2].resources.requests: Invalid value: "2": must be less than or equal to x.io/g limit of 1
+        spec.containers[1].image: Invalid value: " b": must not have leading or trailing whitespace
         spec.restartPolicy: Unsupported value: "Sometimes": supported values: "Always", "OnFailure", "Never"
         spec.dnsPolicy: Unsupported value: "x": supported values: "ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"
         spec.activeDeadlineSeconds: Invalid value: 0: must be between 1 and 2147483647, inclusive
