@@ -48,8 +48,8 @@ fn built_in_columns(row: &Resource, object: &Object, now: i64) -> Vec<Column> {
     if !defines_all_columns(&columns) {
         columns.insert(0, Column::new("NAME", object.name()));
         columns.push(Column::new("AGE", age(object, now)));
+        columns.sort_by_key(|column| column.wide);
     }
-    columns.sort_by_key(|column| column.wide);
     columns
 }
 

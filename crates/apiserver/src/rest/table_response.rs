@@ -104,11 +104,11 @@ pub(super) fn columns(row: &Resource) -> Vec<Value> {
             json!({"name": "Name", "type": "string", "format": "name", "description": "", "priority": 0});
         return once(name).chain(custom.columns.iter().map(custom_column)).collect();
     }
-    let narrow = table_view::headers(row, false, false).len();
+    let narrow = table_view::headers(row, false, false);
     let headers = table_view::headers(row, true, false);
-    let columns = headers.iter().enumerate().map(|(index, header)| {
+    let columns = headers.iter().map(|header| {
         let format = if *header == "NAME" { "name" } else { "" };
-        let priority = i32::from(index >= narrow);
+        let priority = i32::from(!narrow.contains(header));
         let cell_type = CellType::for_column(row.kind(), header).as_str();
         json!({"name": title(header), "type": cell_type, "format": format, "description": "", "priority": priority})
     });

@@ -11,10 +11,11 @@ use xebec_api::object::Object;
 use xebec_model::{
     FailurePolicy, MatchPolicy, MatchResources, ReinvocationPolicy, RuleWithOperations, Webhook,
     admission_policy, admission_policy_binding, admission_policy_binding_spec, match_resources,
-    rule_with_operations, service_reference, webhook, webhook_configuration,
+    mutating_admission_policy, param_kind, param_ref, rule_with_operations, service_reference,
+    validating_admission_policy, webhook, webhook_configuration,
 };
 
-use crate::resource::Strategy;
+use crate::resource::{Column, Strategy};
 
 /// The strategy of both kinds of webhook configurations.
 pub(crate) enum WebhookConfiguration {
@@ -34,6 +35,10 @@ impl Strategy for WebhookConfiguration {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         webhooks::validate(object)
+    }
+
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("WEBHOOKS", webhook_configuration::WEBHOOKS.get(object).len().to_string())]
     }
 }
 
@@ -57,6 +62,22 @@ impl Strategy for AdmissionPolicy {
             Self::Validating => policies::validate_validating(object),
         }
     }
+
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let (title, count) = match self {
+            Self::Mutating => ("MUTATIONS", mutating_admission_policy::spec::MUTATIONS.get(object).len()),
+            Self::Validating => {
+                ("VALIDATIONS", validating_admission_policy::spec::VALIDATIONS.get(object).len())
+            }
+        };
+        let kind = admission_policy::spec::PARAM_KIND
+            .find(object)
+            .map(|it| format!("{}/{}", param_kind::API_VERSION.get(it), param_kind::KIND.get(it)));
+        vec![
+            Column::new(title, count.to_string()),
+            Column::new("PARAMKIND", kind.as_deref().unwrap_or("<unset>")),
+        ]
+    }
 }
 
 /// The strategy of the bindings of both kinds of admission policies.
@@ -78,6 +99,19 @@ impl Strategy for AdmissionPolicyBinding {
             Self::Mutating => policy_bindings::validate_mutating(object),
             Self::Validating => policy_bindings::validate_validating(object),
         }
+    }
+
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let reference = admission_policy_binding::spec::PARAM_REF.get(object);
+        let params = match (param_ref::NAME.non_empty(reference), param_ref::SELECTOR.find(reference)) {
+            (Some(name), _) => format!("{}/{name}", param_ref::NAMESPACE.non_empty(reference).unwrap_or("*")),
+            (None, Some(selector)) => selector.parse().to_string(),
+            (None, None) => "<unset>".to_owned(),
+        };
+        vec![
+            Column::new("POLICYNAME", admission_policy_binding::spec::POLICY_NAME.get(object)),
+            Column::new("PARAMREF", params),
+        ]
     }
 }
 

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
 use xebec_model::field::Field;
-use xebec_model::object;
+use xebec_model::{condition, object};
 
 use crate::resource::Column;
 
@@ -48,4 +49,19 @@ pub(super) fn cell<T>(object: &Object, field: Field<Object, T>) -> String {
 pub(super) fn name_and_creation_time(object: &Object) -> Vec<Column> {
     let created = object::metadata::CREATION_TIMESTAMP.text(object);
     vec![Column::new("NAME", object.name()), Column::new("CREATED AT", created)]
+}
+
+/// Labels as `a=b,c=d`, or `<none>`.
+pub(super) fn label_list<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+    or_none(&LabelSelector::from_pairs(labels).to_string())
+}
+
+/// A kind or a resource with its group, such as `deployments.apps`.
+pub(super) fn with_group(name: &str, group: &str) -> String {
+    if group.is_empty() { name.to_owned() } else { format!("{name}.{group}") }
+}
+
+/// The first of these conditions that is true.
+pub(super) fn true_condition(object: &Object, types: [&'static str; 3]) -> Option<&'static str> {
+    types.into_iter().find(|kind| condition::is_true(object, kind))
 }

@@ -33,7 +33,10 @@ impl Strategy for ClusterTrustBundle {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        vec![Column::new("SIGNERNAME", or_none(cluster_trust_bundle::spec::SIGNER_NAME.get(object)))]
+        vec![
+            Column::new("NAME", object.name()),
+            Column::new("SIGNERNAME", or_none(cluster_trust_bundle::spec::SIGNER_NAME.get(object))),
+        ]
     }
 }
 

@@ -14,7 +14,7 @@ use xebec_model::{
     volume_attributes_class,
 };
 
-use super::cell_format::{cell, or_none};
+use super::cell_format::{cell, name_and_creation_time, or_none};
 use super::persistent_volume::add_finalizer;
 use super::pod_template::validate_label_selector;
 use super::volume_source;
@@ -78,10 +78,18 @@ impl Strategy for CsiDriver {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let audiences: Vec<_> =
+            driver::TOKEN_REQUESTS.get(object).map(|it| csi_token_request::AUDIENCE.get(it)).collect();
         vec![
             Column::new("ATTACHREQUIRED", cell(object, driver::ATTACH_REQUIRED)),
             Column::new("PODINFOONMOUNT", cell(object, driver::POD_INFO_ON_MOUNT)),
             Column::new("STORAGECAPACITY", cell(object, driver::STORAGE_CAPACITY)),
+            Column::new(
+                "TOKENREQUESTS",
+                if audiences.is_empty() { "<unset>".to_owned() } else { audiences.join(",") },
+            ),
+            Column::new("REQUIRESREPUBLISH", cell(object, driver::REQUIRES_REPUBLISH)),
+            Column::new("MODES", cell(object, driver::VOLUME_LIFECYCLE_MODES)),
         ]
     }
 }
@@ -132,6 +140,10 @@ impl Strategy for CsiStorageCapacity {
             csi_storage_capacity::STORAGE_CLASS_NAME.untyped(),
         ];
         validate_unchanged(new, old, &fields)
+    }
+
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        name_and_creation_time(object)
     }
 }
 

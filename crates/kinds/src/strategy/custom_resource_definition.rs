@@ -10,10 +10,10 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::{
     CustomResourceConversion, custom_resource_conversion as conversion, custom_resource_definition as crd,
-    custom_resource_definition_spec as spec, service_reference, webhook_conversion,
+    custom_resource_definition_spec as spec, custom_resource_definition_version as version, object,
+    service_reference, webhook_conversion,
 };
 
-use super::cell_format::name_and_creation_time;
 use super::webhook_client;
 use crate::custom::is_established;
 use crate::field_ref::{FieldRef, validate_unchanged};
@@ -72,7 +72,24 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        name_and_creation_time(object)
+        let served = crd::spec::VERSIONS.get(object).filter(|it| version::SERVED.get(it));
+        let mark = |it| if version::STORAGE.get(it) { "(storage)" } else { "" };
+        let mut versions: Vec<_> =
+            served.map(|it| format!("{}{}", version::NAME.get(it), mark(it))).collect();
+        versions.sort();
+        vec![
+            Column::new("NAME", object.name()),
+            Column::new("SCOPE", crd::spec::SCOPE.text(object)),
+            Column::new("VERSIONS", versions.join(",")),
+            Column::new("CREATED AT", object::metadata::CREATION_TIMESTAMP.text(object)),
+            Column::wide("GROUP", crd::spec::GROUP.get(object)),
+            Column::wide("KIND", crd::spec::names::KIND.get(object)),
+            Column::wide(
+                "SHORTNAMES",
+                crd::spec::names::SHORT_NAMES.get(object).collect::<Vec<_>>().join(","),
+            ),
+            Column::wide("ESTABLISHED", is_established(object).to_string()),
+        ]
     }
 }
 

@@ -1,14 +1,14 @@
 //! DeviceTaintRules.
 
 use xebec_api::error::FieldError;
-use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_api::{name, time};
 use xebec_model::device_taint_rule::spec::taint;
 use xebec_model::{device_taint, device_taint_rule, object};
 
 use super::defaults::set_empty_status;
 use crate::field_ref::FieldRef;
-use crate::resource::Strategy;
+use crate::resource::{Column, Strategy};
 
 /// The strategy of DeviceTaintRules.
 pub(crate) struct DeviceTaintRule;
@@ -37,6 +37,15 @@ impl Strategy for DeviceTaintRule {
         taint.at(device_taint::VALUE).validate(name::label_value, &mut errors);
         taint.at(device_taint::EFFECT).require_one_of(&["NoExecute", "NoSchedule", "None"], &mut errors);
         errors
+    }
+
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
+        vec![
+            Column::new("KEY", taint::KEY.get(object)),
+            Column::new("VALUE", taint::VALUE.get(object)),
+            Column::new("EFFECT", taint::EFFECT.get(object)),
+            Column::new("TIMEADDED", time::age(taint::TIME_ADDED.text(object), now)),
+        ]
     }
 }
 

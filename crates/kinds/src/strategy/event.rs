@@ -132,7 +132,7 @@ fn component(event: &Object) -> &str {
 
 fn source(event: &Object) -> String {
     let component = component(event);
-    match event::source::HOST.get(event) {
+    match event::source::HOST.non_empty(event).unwrap_or_else(|| event::REPORTING_INSTANCE.get(event)) {
         "" => component.to_owned(),
         host => format!("{component}, {host}"),
     }

@@ -4,9 +4,10 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_model::field::Text;
+use xebec_model::ingress_class::spec::parameters;
 use xebec_model::{ingress_class, ingress_class_spec};
 
-use super::cell_format::or_none;
+use super::cell_format::{or_none, with_group};
 use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
@@ -40,9 +41,11 @@ impl Strategy for IngressClass {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let kind = with_group(parameters::KIND.get(object), parameters::API_GROUP.get(object));
+        let reference = parameters::NAME.find(object).map(|name| format!("{kind}/{name}"));
         vec![
             Column::new("CONTROLLER", or_none(ingress_class::spec::CONTROLLER.get(object))),
-            Column::new("PARAMETERS", or_none(ingress_class::spec::parameters::NAME.get(object))),
+            Column::new("PARAMETERS", reference.as_deref().unwrap_or("<none>")),
         ]
     }
 }

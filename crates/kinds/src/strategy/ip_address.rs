@@ -3,8 +3,9 @@
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::ip_address;
+use xebec_model::ip_address::spec::parent_ref;
 
-use super::cell_format::or_none;
+use super::cell_format::{or_none, with_group};
 use crate::address;
 use crate::field_ref::validate_unchanged;
 use crate::resource::{Column, Strategy};
@@ -23,7 +24,12 @@ impl Strategy for IpAddress {
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        vec![Column::new("PARENTREF", or_none(ip_address::spec::parent_ref::NAME.get(object)))]
+        let resource =
+            with_group(parent_ref::RESOURCE.get(object), parent_ref::GROUP.get(object)).to_lowercase();
+        let mut parts =
+            vec![resource.as_str(), parent_ref::NAMESPACE.get(object), parent_ref::NAME.get(object)];
+        parts.retain(|part| !part.is_empty());
+        vec![Column::new("NAME", object.name()), Column::new("PARENTREF", or_none(&parts.join("/")))]
     }
 }
 

@@ -107,6 +107,7 @@ impl Strategy for PersistentVolume {
             Column::new("STORAGECLASS", class_name(object).unwrap_or_default()),
             Column::new("VOLUMEATTRIBUTESCLASS", attributes_class.unwrap_or("<unset>")),
             Column::new("REASON", status::REASON.get(object)),
+            Column::wide("VOLUMEMODE", spec::VOLUME_MODE.text(object)),
         ]
     }
 }

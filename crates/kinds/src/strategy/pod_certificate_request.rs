@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use xebec_model::field::{Map, Text};
 use xebec_model::{pod_certificate_request as request, pod_certificate_request_spec as spec};
 
-use super::cell_format::or_none;
+use super::cell_format::{label_list, or_none, true_condition};
 use super::cluster_trust_bundle::qualified_signer;
 use super::defaults::set_empty_status;
 use crate::field_ref::{FieldRef, validate_unchanged};
@@ -68,10 +68,16 @@ impl Strategy for PodCertificateRequest {
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         vec![
+            Column::new("NAME", object.name()),
             Column::new("PODNAME", or_none(request::spec::POD_NAME.get(object))),
             Column::new("SERVICEACCOUNTNAME", or_none(request::spec::SERVICE_ACCOUNT_NAME.get(object))),
             Column::new("NODENAME", or_none(request::spec::NODE_NAME.get(object))),
             Column::new("SIGNERNAME", or_none(request::spec::SIGNER_NAME.get(object))),
+            Column::new("STATE", true_condition(object, ["Issued", "Denied", "Failed"]).unwrap_or("Pending")),
+            Column::new(
+                "UNVERIFIEDUSERANNOTATIONS",
+                label_list(request::spec::UNVERIFIED_USER_ANNOTATIONS.get(object)),
+            ),
         ]
     }
 }

@@ -3,13 +3,14 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_model::field::{Field, IntOrText, Parent, Text};
+use xebec_model::field::{Field, IntOrText, Items, Parent};
 use xebec_model::{
     Container, LabelSelectorSpec, PodTemplateSpec, container, label_selector_requirement,
     label_selector_spec, object, pod_template, pod_template_spec, workload,
 };
 use xebec_schema::equality::is_same_selector;
 
+use super::cell_format::label_list;
 use super::pod_spec::{self, PodOwner};
 use crate::field_ref::FieldRef;
 use crate::metadata;
@@ -25,6 +26,16 @@ impl Strategy for PodTemplate {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         validate(&FieldRef::in_object(object, pod_template::TEMPLATE), PodOwner::Template)
+    }
+
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let [names, images] = container_cells(&pod_template::template::spec::CONTAINERS.get(object));
+        vec![
+            Column::new("NAME", object.name()),
+            Column::new("CONTAINERS", names),
+            Column::new("IMAGES", images),
+            Column::new("POD LABELS", label_list(pod_template::template::metadata::LABELS.get(object))),
+        ]
     }
 }
 
@@ -149,15 +160,15 @@ pub(super) fn is_zero(field: &FieldRef<'_, IntOrText>) -> bool {
 
 /// The columns of `-o wide`: container names, images and the selector.
 pub(super) fn wide_columns(object: &Object) -> [Column; 3] {
-    let containers = workload::spec::template::spec::CONTAINERS.get(object);
-    let cell = |field: Field<Container, Text>| {
-        containers.clone().filter_map(|container| field.find(container)).collect::<Vec<_>>().join(",")
-    };
+    let [names, images] = container_cells(&workload::spec::template::spec::CONTAINERS.get(object));
     let selector = workload::spec::SELECTOR.get(object).parse();
     let selector = if selector.is_empty() { "<none>".to_owned() } else { selector.to_string() };
-    [
-        Column::wide("CONTAINERS", cell(container::NAME)),
-        Column::wide("IMAGES", cell(container::IMAGE)),
-        Column::wide("SELECTOR", selector),
-    ]
+    [Column::wide("CONTAINERS", names), Column::wide("IMAGES", images), Column::wide("SELECTOR", selector)]
+}
+
+/// The names and the images of containers.
+fn container_cells(containers: &Items<'_, Container>) -> [String; 2] {
+    [container::NAME, container::IMAGE].map(|field| {
+        containers.clone().filter_map(|container| field.find(container)).collect::<Vec<_>>().join(",")
+    })
 }

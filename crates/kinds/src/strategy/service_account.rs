@@ -3,7 +3,7 @@
 use xebec_api::object::Object;
 use xebec_model::{object_reference, service_account};
 
-use crate::resource::{Column, Strategy};
+use crate::resource::Strategy;
 
 /// The strategy of ServiceAccounts.
 pub(crate) struct ServiceAccount;
@@ -15,9 +15,5 @@ impl Strategy for ServiceAccount {
             let given = std::mem::take(secret);
             object_reference::NAME.copy(&given, secret);
         }
-    }
-
-    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        vec![Column::new("SECRETS", service_account::SECRETS.get(object).len().to_string())]
     }
 }

@@ -5,9 +5,10 @@ use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_model::{group_resource, storage_version_migration as migration, storage_version_migration_spec};
 
+use super::cell_format::{true_condition, with_group};
 use super::defaults::set_empty_status;
 use crate::field_ref::{FieldRef, validate_unchanged};
-use crate::resource::Strategy;
+use crate::resource::{Column, Strategy};
 
 /// The strategy of StorageVersionMigrations.
 pub(crate) struct StorageVersionMigration;
@@ -34,5 +35,20 @@ impl Strategy for StorageVersionMigration {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         validate_unchanged(new, old, &[migration::SPEC])
+    }
+
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let resource = migration::spec::RESOURCE.get(object);
+        vec![
+            Column::new("NAME", object.name()),
+            Column::new(
+                "RESOURCE",
+                with_group(group_resource::RESOURCE.get(resource), group_resource::GROUP.get(resource)),
+            ),
+            Column::new(
+                "STATUS",
+                true_condition(object, ["Succeeded", "Failed", "Running"]).unwrap_or("Unknown"),
+            ),
+        ]
     }
 }

@@ -259,8 +259,8 @@ fn events_secrets_and_rbac() {
         60s | Warning | BackOff | pod/web | Back-off"#]]
     .assert_eq(&table(std::slice::from_ref(&event), false));
     expect![[r#"
-        LAST SEEN | TYPE | REASON | OBJECT | MESSAGE | SUBOBJECT | SOURCE | FIRST SEEN | COUNT | NAME
-        60s | Warning | BackOff | pod/web | Back-off | spec.containers{a} | agent, n1 | 60m | 3 | a"#]]
+        LAST SEEN | TYPE | REASON | OBJECT | SUBOBJECT | SOURCE | MESSAGE | FIRST SEEN | COUNT | NAME
+        60s | Warning | BackOff | pod/web | spec.containers{a} | agent, n1 | Back-off | 60m | 3 | a"#]]
     .assert_eq(&table(&[event], true));
     let secret = manifest("v1", "Secret", json!({"type": "Opaque", "data": {"a": "Z2VoZWlt", "b": ""}}));
     expect![[r#"
