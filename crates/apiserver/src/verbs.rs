@@ -18,6 +18,7 @@ mod stored_form;
 mod subresource;
 mod update;
 mod watch;
+mod written_object;
 
 use std::sync::Arc;
 
@@ -26,6 +27,8 @@ use xebec_api::object::Object;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, NAMESPACE};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 
+pub(crate) use self::update::IfMissing;
+pub(crate) use self::written_object::WrittenObject;
 use crate::custom_kinds::custom_storage;
 use crate::history::author;
 use crate::object_rules::allocation::{self, Allocation};

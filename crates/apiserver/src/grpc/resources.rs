@@ -15,6 +15,7 @@ use super::convert::ObjectForm;
 use super::identity::authenticate;
 use super::{convert, resource_info};
 use crate::open_requests::LazyAnswer;
+use crate::verbs::IfMissing;
 use crate::{AccessRequest, ApiServer, RequestContext};
 
 type GrpcResult<T> = Result<Response<T>, Status>;
@@ -106,7 +107,8 @@ impl Resources for ResourcesService {
             let target = convert::target(&self.server, request.target).await?;
             let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
             let body = async { convert::object_body(&target.row, request.object) };
-            let object = self.server.update_from(&ctx, &target, Box::pin(body)).await?;
+            let object =
+                self.server.update_from(&ctx, &target, IfMissing::Fail, Box::pin(body)).await?.object;
             Ok(convert::response(&ctx, &object, encoding))
         };
         to_grpc_result(call.await)

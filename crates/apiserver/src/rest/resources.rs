@@ -27,6 +27,7 @@ use super::{Query, Reply, RestApi, aggregated_api, negotiate, options, reply};
 use crate::pipeline::received_body::{MAX_SHORT_BODY_BYTES, max_body_bytes};
 use crate::pipeline::{ReceivedBody, decode};
 use crate::request::option_parsing;
+use crate::verbs::{IfMissing, WrittenObject};
 use crate::{ApiServer, DeleteOptions, FieldValidation, Page, Patch, RequestContext, Target, Verb};
 
 /// Kinds whose delete returns the object even if it is deleted at once.
@@ -180,8 +181,11 @@ impl ResourceRequest {
     async fn update(self, request: Request) -> Result<Response, ApiError> {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
         let body = self.receive_object(&ctx, request);
-        let object = self.server.update_from(&ctx, &self.target, Box::pin(body)).await?;
-        Ok(self.send(StatusCode::OK, object))
+        let updated = self
+            .server
+            .update_from(&ctx, &self.target, IfMissing::CreateAsKubernetes, Box::pin(body))
+            .await?;
+        Ok(self.send_written(updated))
     }
 
     async fn patch(self, request: Request) -> Result<Response, ApiError> {
@@ -221,7 +225,7 @@ impl ResourceRequest {
         };
         let applied =
             self.server.apply_from(&ctx, &self.target, self.query.flag("force"), Box::pin(body)).await?;
-        Ok(self.send(if applied.is_created { StatusCode::CREATED } else { StatusCode::OK }, applied.object))
+        Ok(self.send_written(applied))
     }
 
     async fn receive_object<'a>(
@@ -274,6 +278,11 @@ impl ResourceRequest {
     fn send_list(self, page: Page<ObjectEntry>) -> Response {
         self.completions.limit_to(self.server.state().object_count());
         self.reply.send_list(ListBody::new(self.target, self.representation, page, self.completions))
+    }
+
+    fn send_written(&self, written: WrittenObject) -> Response {
+        let code = if written.is_created { StatusCode::CREATED } else { StatusCode::OK };
+        self.send(code, written.object)
     }
 
     fn send(&self, code: StatusCode, object: Object) -> Response {

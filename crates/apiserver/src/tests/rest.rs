@@ -21,6 +21,7 @@ mod object_forms;
 mod openapi;
 mod priority_levels;
 mod proxy;
+mod rare_requests;
 mod reviews;
 mod shares;
 mod stream_protocols;

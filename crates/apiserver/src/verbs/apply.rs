@@ -11,6 +11,7 @@ use xebec_model::object::METADATA;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 use xebec_model::scale::spec::REPLICAS;
 
+use super::written_object::WrittenObject;
 use super::{create, method_not_allowed, read_converted, scale, stored_form, subresource, update};
 use crate::object_rules::managed_fields::{FieldOwners, WrittenKind};
 use crate::object_rules::metadata::NewIdentity;
@@ -21,12 +22,6 @@ use crate::pipeline::{
 };
 use crate::request::option_parsing;
 use crate::{ApiServer, RequestContext, Target, Verb};
-
-/// The result of an apply.
-pub(crate) struct AppliedObject {
-    pub(crate) object: Object,
-    pub(crate) is_created: bool,
-}
 
 impl ApiServer {
     /// Applies a configuration for the context's manager, which takes the fields that others own.
@@ -53,7 +48,7 @@ impl ApiServer {
         target: &Target,
         force: bool,
         body: BoxFuture<'_, Result<ReceivedBody<'b, Object>, ApiError>>,
-    ) -> Result<AppliedObject, ApiError> {
+    ) -> Result<WrittenObject, ApiError> {
         let body = async {
             target.check_scope(true)?;
             target.check_name()?;
@@ -75,7 +70,7 @@ impl ApiServer {
         target: &Target,
         force: bool,
         body: Object,
-    ) -> Result<AppliedObject, ApiError> {
+    ) -> Result<WrittenObject, ApiError> {
         ctx.audit.record_request_object(&body);
         let part = target.part().ok_or_else(|| method_not_allowed(target, "patch"))?;
         let scope = subresource::write_scope(&target.row, part);
@@ -86,7 +81,7 @@ impl ApiServer {
         let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let decide = |state| async move { request.decide(&write.on(&state)).await };
         let applied = self.proposer().commit(ctx, decide).await?;
-        Ok(AppliedObject { object: stored_form::decode(target, applied.object), ..applied })
+        Ok(WrittenObject { object: stored_form::decode(target, applied.object), ..applied })
     }
 }
 
@@ -125,13 +120,11 @@ impl ApplyRequest<'_> {
     async fn decide(
         &self,
         admission: &AdmissionContext<'_>,
-    ) -> Result<WriteDecision<AppliedObject>, ApiError> {
+    ) -> Result<WriteDecision<WrittenObject>, ApiError> {
         let is_created =
             self.target.subresource.is_empty() && admission.state.get(&admission.target.key()).is_none();
         let decision = if is_created { self.create(admission).await } else { self.update(admission).await };
-        let WriteDecision { transaction, finish } = decision?;
-        let finish = move |revisions: &[u64]| AppliedObject { object: finish(revisions), is_created };
-        Ok(WriteDecision { transaction, finish: Box::new(finish) })
+        Ok(WrittenObject::from_decision(decision?, is_created))
     }
 
     async fn create(&self, admission: &AdmissionContext<'_>) -> Result<WriteDecision<Object>, ApiError> {

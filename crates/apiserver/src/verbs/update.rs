@@ -3,6 +3,7 @@
 
 use std::future::ready;
 
+use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
@@ -11,17 +12,51 @@ use xebec_model::object;
 use xebec_state::Precondition;
 
 use super::{
-    allocate, method_not_allowed, read_converted, remove_object, revision, scale, store_object, stored_form,
-    subresource,
+    WrittenObject, allocate, create, method_not_allowed, read_converted, remove_object, revision, scale,
+    store_object, stored_form, subresource,
 };
 use crate::object_rules::allocation::Allocation;
 use crate::object_rules::managed_fields::FieldOwners;
+use crate::object_rules::metadata::NewIdentity;
 use crate::object_rules::{metadata, size};
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{
     self, AdmissionContext, DynamicAdmission, ReceivedBody, Selectors, WriteDecision, WriteRequest, decode,
 };
 use crate::{ApiServer, RequestContext, Target, Verb};
+
+/// The kinds that a PUT creates in Kubernetes.
+const CREATED_BY_UPDATE: [&str; 10] = [
+    "ClusterRole",
+    "ClusterRoleBinding",
+    "Endpoints",
+    "Event",
+    "Lease",
+    "LimitRange",
+    "Role",
+    "RoleBinding",
+    "RuntimeClass",
+    "Service",
+];
+
+/// What an update does if its object does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfMissing {
+    /// It fails with `NotFound`.
+    Fail,
+    /// It creates an object of the kinds [`CREATED_BY_UPDATE`], if the user may create it.
+    CreateAsKubernetes,
+}
+
+impl IfMissing {
+    /// An object with a uid has existed before, and must not come back.
+    fn creates(self, target: &Target, object: &Object) -> bool {
+        self == Self::CreateAsKubernetes
+            && target.subresource.is_empty()
+            && object.uid().is_empty()
+            && target.row.built_in_kind().is_some_and(|kind| CREATED_BY_UPDATE.contains(&kind))
+    }
+}
 
 impl ApiServer {
     /// Replaces an object; with `metadata.resourceVersion` only that version of it. A subresource
@@ -35,11 +70,8 @@ impl ApiServer {
         target: &'a Target,
         object: Object,
     ) -> BoxFuture<'a, Result<Object, ApiError>> {
-        Box::pin(self.update_from(
-            ctx,
-            target,
-            Box::pin(ready(Ok(ReceivedBody::object(false, || Ok(object))))),
-        ))
+        let body = Box::pin(ready(Ok(ReceivedBody::object(false, || Ok(object)))));
+        Box::pin(self.update_from(ctx, target, IfMissing::Fail, body).map_ok(|written| written.object))
     }
 
     /// Like [`ApiServer::update`], with a body that is received and decoded after authorization.
@@ -47,8 +79,9 @@ impl ApiServer {
         &self,
         ctx: &RequestContext,
         target: &Target,
+        if_missing: IfMissing,
         body: BoxFuture<'_, Result<ReceivedBody<'b, Object>, ApiError>>,
-    ) -> Result<Object, ApiError> {
+    ) -> Result<WrittenObject, ApiError> {
         let body = async {
             target.check_scope(true)?;
             target.check_name()?;
@@ -58,16 +91,43 @@ impl ApiServer {
             ctx.audit.record_request_object(&object);
             check_body(ctx, &mut object, target, BodyKind::Whole)?;
             let object = &object;
+            let identity = &if_missing
+                .creates(target, object)
+                .then(|| NewIdentity::generate(&*self.settings().ids, object));
             let write = &WriteRequest::new(self.admission_control(), ctx, target);
             let updated = self.proposer().commit(ctx, |state| async move {
                 let admission = write.on(&state);
+                if let Some(identity) = identity
+                    && state.get(&admission.target.key()).is_none()
+                {
+                    let decision =
+                        Box::pin(self.create_missing(&admission, object.clone(), identity)).await?;
+                    return Ok(WrittenObject::from_decision(decision, true));
+                }
                 let old = read_converted(admission.kinds, &state, admission.target).await?;
                 let request = stored_form::encode(target, object.clone(), Some(&old))?;
-                decide(&admission, request, &old, FieldOwners::Compared).await
+                let decision = decide(&admission, request, &old, FieldOwners::Compared).await?;
+                Ok(WrittenObject::from_decision(decision, false))
             });
-            updated.await.map(|updated| stored_form::decode(target, updated))
+            let updated = updated.await?;
+            Ok(WrittenObject { object: stored_form::decode(target, updated.object), ..updated })
         };
         self.run_with_body(ctx, Verb::Update, target, Selectors::default(), body, handler).await
+    }
+
+    async fn create_missing(
+        &self,
+        admission: &AdmissionContext<'_>,
+        mut sent: Object,
+        identity: &NewIdentity,
+    ) -> Result<WriteDecision<Object>, ApiError> {
+        let requested = admission.requested;
+        self.access_control()
+            .authorize_request(admission.ctx, Verb::Create, requested, Selectors::default())
+            .await?;
+        object::metadata::RESOURCE_VERSION.remove(&mut sent);
+        let new = stored_form::encode(requested, sent, None)?;
+        create::decide(admission, new, identity, FieldOwners::Compared).await
     }
 }
 

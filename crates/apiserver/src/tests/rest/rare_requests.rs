@@ -1,0 +1,35 @@
+//! Requests that client-go does not make by itself, with the answers that kube-apiserver gives.
+
+use serde_json::json;
+
+use super::{RestFixture, TestRequest};
+
+const DEFAULT: &str = "/api/v1/namespaces/default";
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+
+#[tokio::test]
+async fn put_creates_some_kinds_but_revives_nothing() {
+    let rest = RestFixture::new().await;
+    let new = json!({"metadata": {"name": "a"}});
+    let path = format!("{DEFAULT}/endpoints/a");
+    let created = rest.send("PUT", &path, &new).await;
+    assert_eq!(created.code, 201);
+    assert_eq!(rest.send("PUT", &path, &new).await.code, 200);
+    assert_eq!(rest.call(TestRequest::new("DELETE", &path)).await.code, 200);
+    assert_eq!(rest.send("PUT", &path, &created.json()).await.code, 404);
+    assert_eq!(rest.send("PUT", &format!("{DEFAULT}/configmaps/a"), &new).await.code, 404);
+}
+
+#[tokio::test]
+async fn put_that_creates_needs_the_right_to_create() {
+    let rest = RestFixture::new().await;
+    let rule = json!({"apiGroups": [""], "resources": ["endpoints"], "verbs": ["update"]});
+    let role = json!({"metadata": {"name": "r"}, "rules": [rule]});
+    let binding = json!({"metadata": {"name": "r"}, "roleRef": {"kind": "Role", "name": "r"},
+        "subjects": [{"kind": "User", "name": "ann"}]});
+    assert_eq!(rest.send("PUT", &format!("{RBAC}/roles/r"), &role).await.code, 201);
+    assert_eq!(rest.send("PUT", &format!("{RBAC}/rolebindings/r"), &binding).await.code, 201);
+    let put = TestRequest::new("PUT", &format!("{DEFAULT}/endpoints/a")).by("ann", "team");
+    let failure = rest.call(put.json(&json!({"metadata": {"name": "a"}}))).await.failure();
+    assert!(failure.starts_with("403") && failure.contains("cannot create"), "{failure}");
+}
