@@ -147,9 +147,10 @@ static OTHER_VERSIONS: SharedRows = LazyLock::new(|| {
     }])
 });
 
-/// Review kinds, which are created to ask a question and are never stored.
+/// Review kinds, which are created to ask a question and are never stored. A Binding is served in the same way.
 static REVIEWS: SharedRows = LazyLock::new(|| {
     share(vec![
+        row!(binding, [], NAMESPACED, []),
         row!(self_subject_review, [], CLUSTER, []),
         row!(token_review, [], CLUSTER, []),
         row!(local_subject_access_review, [], NAMESPACED, []),

@@ -125,8 +125,7 @@ impl ApiServer {
 }
 
 fn pod_target(binding: &Binding) -> Target {
-    let row = resource_table::stored_kind(pod::KIND);
-    Target::object(row, &binding.namespace, &binding.name).subresource("binding")
+    subresource_of(&binding.namespace, &binding.name)
 }
 
 /// The bound pod, and the revision at which it was read.
@@ -161,4 +160,10 @@ fn set_scheduled(pod: &mut Object, time: &str) {
     pod::status::CONDITIONS.retain(pod, |entry| condition::TYPE.get(entry) != "PodScheduled");
     let scheduled = json!({"type": "PodScheduled", "status": "True", "lastTransitionTime": time});
     pod::status::CONDITIONS.push(pod, scheduled);
+}
+
+/// The subresource `binding` of a pod.
+pub(super) fn subresource_of(namespace: &str, pod: &str) -> Target {
+    let row = resource_table::stored_kind(pod::KIND);
+    Target::object(row, namespace, pod).subresource("binding")
 }

@@ -10,7 +10,7 @@ use xebec_kinds::resource_table;
 use xebec_model::object;
 use xebec_state::Precondition;
 
-use super::{allocate, method_not_allowed, require_active_namespace, store_object, stored_form};
+use super::{allocate, bind, method_not_allowed, require_active_namespace, store_object, stored_form};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata::{self, NewIdentity};
 use crate::object_rules::size;
@@ -49,6 +49,10 @@ impl ApiServer {
         };
         let handler = move |mut object: Object| async move {
             ctx.audit.record_request_object(&object);
+            // The collection `bindings` is the older path to the subresource, and gets the same admission.
+            let bound_pod = (target.row.built_in_kind() == Some("Binding"))
+                .then(|| bind::subresource_of(&target.namespace, object.name()));
+            let target = bound_pod.as_ref().unwrap_or(target);
             if resource_table::subresource_kind(&target.subresource).is_some() {
                 let check = |body: &mut Object| check_subresource_body(ctx, target, body);
                 check(&mut object)?;

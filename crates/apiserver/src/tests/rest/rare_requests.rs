@@ -33,3 +33,15 @@ async fn put_that_creates_needs_the_right_to_create() {
     let failure = rest.call(put.json(&json!({"metadata": {"name": "a"}}))).await.failure();
     assert!(failure.starts_with("403") && failure.contains("cannot create"), "{failure}");
 }
+
+#[tokio::test]
+async fn collection_of_bindings_binds_a_pod() {
+    let rest = RestFixture::new().await;
+    rest.api.create("pods", crate::tests::pod("p")).await;
+    let binding = json!({"metadata": {"name": "p"}, "target": {"name": "n1"}});
+    let path = format!("{DEFAULT}/bindings");
+    assert_eq!(rest.call(TestRequest::new("POST", &path).by("ann", "team").json(&binding)).await.code, 403);
+    assert_eq!(rest.send("POST", &path, &binding).await.code, 201);
+    assert_eq!(rest.get(&format!("{DEFAULT}/pods/p")).await.json()["spec"]["nodeName"], "n1");
+    assert_eq!(rest.get(&path).await.code, 405);
+}
