@@ -106,7 +106,7 @@ fn malformed(text: &str) -> ApiError {
 fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, ApiError> {
     let value = match field {
         "metadata.name" => Some(object.name().to_owned()),
-        "metadata.namespace" if row.namespaced => Some(object.namespace().to_owned()),
+        "metadata.namespace" if has_namespace_field(row) => Some(object.namespace().to_owned()),
         _ => row.strategy.selectable_field(object, field),
     };
     value.ok_or_else(|| {
@@ -114,6 +114,13 @@ fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, A
             format!("field label not supported: {field}: {} cannot be selected by it", row.plural());
         bad_request(message)
     })
+}
+
+/// As in Kubernetes, it is empty for most kinds without a namespace, and unknown to those with fields of their own.
+fn has_namespace_field(row: &Resource) -> bool {
+    let with_own_fields =
+        ["CertificateSigningRequest", "ClusterTrustBundle", "Namespace", "Node", "ResourceSlice"];
+    row.namespaced || row.built_in_kind().is_some_and(|kind| !with_own_fields.contains(&kind))
 }
 
 /// The text of the field with this name, such as `spec.nodeName`, if it is one of the `selectable` ones.

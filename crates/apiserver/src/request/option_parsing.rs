@@ -9,6 +9,8 @@ use crate::{DeleteOptions, Propagation};
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
 pub(crate) const MAX_MANAGER_BYTES: usize = 128;
+/// What a negative grace period means in Kubernetes. Zero would not wait for the node.
+pub(crate) const NEGATIVE_GRACE_SECONDS: u64 = 1;
 
 /// Parses a `DeleteOptions` object, the body of a delete and a part of an Eviction. Also returns
 /// whether this is a dry run.
@@ -37,6 +39,7 @@ pub(crate) fn parse_delete_options(
     }
     let grace_seconds = match delete_options::GRACE_PERIOD_SECONDS.json(body) {
         None => None,
+        Some(value) if value.as_i64().is_some_and(i64::is_negative) => Some(NEGATIVE_GRACE_SECONDS),
         Some(value) => Some(value.as_u64().ok_or_else(|| {
             let detail = format!("Invalid value: {value}: must be a non-negative integer");
             invalid(delete_options::GRACE_PERIOD_SECONDS.name(), detail)

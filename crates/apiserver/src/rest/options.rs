@@ -7,15 +7,18 @@ use xebec_api::object::Object;
 
 use super::query::Query;
 use crate::request::option_parsing::{
-    ONLY_IF_UNREADABLE, check_manager_length, dry_run, invalid, not_supported, parse_delete_options,
-    propagation, refuse_only_if_unreadable,
+    NEGATIVE_GRACE_SECONDS, ONLY_IF_UNREADABLE, check_manager_length, dry_run, invalid, not_supported,
+    parse_delete_options, propagation, refuse_only_if_unreadable,
 };
 use crate::{DeleteOptions, FieldValidation, ListOptions, RequestContext, WatchOptions};
 
 pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
     let resource_version = query.get("resourceVersion");
+    let limit = query.number_or("limit", 0)?.unwrap_or(0);
     let exact = match (query.get("resourceVersionMatch"), resource_version) {
-        ("", _) => false,
+        ("", "" | "0") => false,
+        // All pages show one revision, which is then the requested one.
+        ("", _) => limit > 0,
         (_, "") => {
             return Err(forbidden("resourceVersionMatch is forbidden unless resourceVersion is provided"));
         }
@@ -41,7 +44,7 @@ pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
         label_selector: query.get("labelSelector").to_owned(),
         field_selector: query.get("fieldSelector").to_owned(),
         read_fields: Vec::new(),
-        limit: usize::try_from(query.number("limit")?.unwrap_or(0)).unwrap_or(usize::MAX),
+        limit: usize::try_from(limit).unwrap_or(usize::MAX),
         continue_token: query.get("continue").to_owned(),
         resource_version: resource_version.to_owned(),
         exact,
@@ -96,7 +99,7 @@ pub(super) fn delete(query: &Query, body: Option<Object>) -> Result<(DeleteOptio
     let Some(body) = body else {
         refuse_only_if_unreadable(query.flag(ONLY_IF_UNREADABLE.name()))?;
         let options = DeleteOptions {
-            grace_seconds: query.number("gracePeriodSeconds")?,
+            grace_seconds: query.number_or("gracePeriodSeconds", NEGATIVE_GRACE_SECONDS)?,
             propagation: propagation(
                 query.first("propagationPolicy"),
                 query.optional_flag("orphanDependents"),
@@ -139,7 +142,7 @@ mod tests {
         let options = options.expect("options");
         assert_eq!((options.limit, options.label_selector.as_str(), options.exact), (5, "a=b", true));
         for text in [
-            "limit=-1",
+            "limit=-x",
             "resourceVersionMatch=Exact",
             "resourceVersionMatch=Exact&resourceVersion=0",
             "resourceVersionMatch=Exact&resourceVersion=3&continue=abc",
@@ -169,7 +172,7 @@ mod tests {
         assert_eq!(delete(&query("gracePeriodSeconds=0"), Some(sent)), Ok((expected, false)));
         for invalid in [
             json!({"kind": "Pod"}),
-            json!({"gracePeriodSeconds": -1}),
+            json!({"gracePeriodSeconds": 0.5}),
             json!({"propagationPolicy": "Nearly"}),
             json!({"propagationPolicy": "Orphan", "orphanDependents": true}),
             json!({"dryRun": ["Some"]}),

@@ -56,6 +56,14 @@ impl Query {
         self.has(name).then(|| self.flag(name))
     }
 
+    /// Like [`Query::number`], for a parameter whose negative values all mean `if_negative`.
+    pub(super) fn number_or(&self, name: &str, if_negative: u64) -> Result<Option<u64>, ApiError> {
+        if self.get(name).parse::<i64>().is_ok_and(i64::is_negative) {
+            return Ok(Some(if_negative));
+        }
+        self.number(name)
+    }
+
     /// A numeric parameter, or `None` if it is missing.
     ///
     /// # Errors

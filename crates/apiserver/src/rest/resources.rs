@@ -31,14 +31,23 @@ use crate::verbs::{IfMissing, WrittenObject};
 use crate::{ApiServer, DeleteOptions, FieldValidation, Page, Patch, RequestContext, Target, Verb};
 
 /// Kinds whose delete returns the object even if it is deleted at once.
-const DELETE_RETURNS_OBJECT: [&str; 7] = [
-    "persistentvolumeclaims",
-    "persistentvolumes",
-    "pods",
-    "podtemplates",
-    "resourcequotas",
-    "serviceaccounts",
-    "services",
+const DELETE_RETURNS_OBJECT: [&str; 16] = [
+    "CSIDriver",
+    "CSINode",
+    "DeviceClass",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+    "Pod",
+    "PodTemplate",
+    "ResourceClaim",
+    "ResourceClaimTemplate",
+    "ResourceQuota",
+    "ResourceSlice",
+    "Service",
+    "ServiceAccount",
+    "StorageClass",
+    "VolumeAttachment",
+    "VolumeAttributesClass",
 ];
 const PATCH_TYPES: &str =
     "application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml";
@@ -246,7 +255,7 @@ impl ResourceRequest {
         let requested = self.delete_options(request);
         let object = self.server.delete_from(&self.ctx, &self.target, Box::pin(requested)).await?;
         let returns_object = object.is_terminating()
-            || DELETE_RETURNS_OBJECT.contains(&self.target.row.storage_name().as_str());
+            || self.target.row.built_in_kind().is_some_and(|kind| DELETE_RETURNS_OBJECT.contains(&kind));
         if returns_object {
             return Ok(self.send(StatusCode::OK, object));
         }

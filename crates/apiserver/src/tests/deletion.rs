@@ -92,7 +92,7 @@ async fn dry_run_evictions_evict_nothing() {
     evict(json!({"dryRun": ["All"]})).await.expect("it would be evicted");
     for invalid in [
         json!({"dryRun": ["Some"]}),
-        json!({"gracePeriodSeconds": -1}),
+        json!({"gracePeriodSeconds": 0.5}),
         json!({"propagationPolicy": "Nearly"}),
         json!({"kind": "Pod"}),
         json!([]),

@@ -45,3 +45,16 @@ async fn collection_of_bindings_binds_a_pod() {
     assert_eq!(rest.get(&format!("{DEFAULT}/pods/p")).await.json()["spec"]["nodeName"], "n1");
     assert_eq!(rest.get(&path).await.code, 405);
 }
+
+#[tokio::test]
+async fn paged_list_at_a_revision_shows_that_revision() {
+    let rest = RestFixture::new().await;
+    let path = format!("{DEFAULT}/configmaps");
+    let first = rest.api.create("configmaps", crate::tests::config_map("a", "1")).await;
+    rest.api.create("configmaps", crate::tests::config_map("b", "1")).await;
+    for (limit, count) in [(5, 1), (0, 2), (-1, 2)] {
+        let list =
+            rest.get(&format!("{path}?resourceVersion={}&limit={limit}", first.resource_version())).await;
+        assert_eq!(list.json()["items"].as_array().map(Vec::len), Some(count), "{}", list.text());
+    }
+}
