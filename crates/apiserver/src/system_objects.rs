@@ -1,5 +1,5 @@
-//! The objects that every cluster has: namespaces, default roles with their bindings, and the default
-//! FlowSchemas and priority levels. Every master reconciles them when it starts.
+//! The objects that every cluster has: namespaces, PriorityClasses, default roles with their bindings, and
+//! the default FlowSchemas and priority levels. Every master reconciles them when it starts.
 
 pub(crate) mod default_flows;
 mod default_roles;
@@ -10,6 +10,7 @@ use futures::future::{BoxFuture, join_all};
 use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::pod::SYSTEM_PRIORITIES;
 
 use crate::store::codec;
 use crate::{ApiServer, RequestContext, Target};
@@ -22,7 +23,19 @@ pub fn all() -> Vec<Object> {
     let namespace = |name| {
         Object::from_typed(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
     };
-    NAMESPACES.map(namespace).into_iter().chain(default_roles::all()).chain(default_flows::all()).collect()
+    let namespaces = NAMESPACES.map(namespace).into_iter();
+    namespaces
+        .chain(default_roles::all())
+        .chain(default_flows::all())
+        .chain(SYSTEM_PRIORITIES.map(priority_class))
+        .collect()
+}
+
+fn priority_class((name, value): (&str, i64)) -> Object {
+    Object::from_typed(&json!({
+        "apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": name},
+        "value": value, "description": "For the pods without which a node or the cluster does not work.",
+    }))
 }
 
 /// Creates the missing system objects, and adds to the others what they lack.

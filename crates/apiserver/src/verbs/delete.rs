@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_model::object::metadata::{
@@ -98,7 +98,7 @@ pub(super) async fn decide(
     refuse_foreign_pod(admission, old)?;
     metadata::check_uid(admission, options.uid.as_deref(), old)?;
     metadata::check_version(admission, options.resource_version.as_deref(), old)?;
-    refuse_protected_namespace(admission, old)?;
+    refuse_protected_object(admission, old)?;
     let mut new = old.clone();
     set_propagation(&mut new, choose_propagation(admission, old, options.propagation), old.is_terminating());
     set_deletion_time(admission, &mut new, old, options);
@@ -123,12 +123,18 @@ fn refuse_foreign_pod(admission: &AdmissionContext<'_>, old: &Object) -> Result<
     }
 }
 
-fn refuse_protected_namespace(admission: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {
-    if admission.target.row.storage_name() == "namespaces" && PROTECTED_NAMESPACES.contains(&old.name()) {
-        let message = format!("namespaces {:?} is forbidden: this namespace may not be deleted", old.name());
-        return Err(ApiError::new(Reason::Forbidden, message));
-    }
-    Ok(())
+fn refuse_protected_object(admission: &AdmissionContext<'_>, old: &Object) -> Result<(), ApiError> {
+    let row = &admission.target.row;
+    let why = match row.built_in_kind() {
+        Some("Namespace") if PROTECTED_NAMESPACES.contains(&old.name()) => {
+            "this namespace may not be deleted"
+        }
+        Some("PriorityClass") if pod::SYSTEM_PRIORITIES.iter().any(|(name, _)| *name == old.name()) => {
+            "a system priority class may not be deleted"
+        }
+        _ => return Ok(()),
+    };
+    Err(forbidden(row, old.name(), why))
 }
 
 /// As in Kubernetes, two kinds keep their pods unless the request or a finalizer says otherwise.

@@ -58,3 +58,11 @@ async fn paged_list_at_a_revision_shows_that_revision() {
         assert_eq!(list.json()["items"].as_array().map(Vec::len), Some(count), "{}", list.text());
     }
 }
+
+#[tokio::test]
+async fn system_priority_classes_exist_and_stay() {
+    let rest = RestFixture::new().await;
+    let path = "/apis/scheduling.k8s.io/v1/priorityclasses/system-node-critical";
+    assert_eq!(rest.call(TestRequest::new("DELETE", path)).await.code, 403);
+    assert_eq!(rest.get(path).await.json()["value"], 2_000_001_000);
+}
