@@ -212,20 +212,24 @@ impl NodeReporter {
             "allocatable": allocatable,
             "addresses": Value::from_iter(addresses.chain([json!({"type": "Hostname", "address": self.name})])),
             "daemonEndpoints": self.kubelet_port.map(|port| json!({"kubeletEndpoint": {"Port": port}})),
-            "nodeInfo": self.node_info(),
+            "nodeInfo": Self::node_info(),
             "features": {"supplementalGroupsPolicy": true},
             "runtimeHandlers": runtime_handlers(),
             "conditions": conditions(stored, *self.health.pressure.borrow(), unready, &rfc3339(now)),
         })
     }
 
-    fn node_info(&self) -> Value {
+    fn node_info() -> Value {
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
         let release = read("/etc/os-release");
         let pretty = release.lines().find_map(|line| line.strip_prefix("PRETTY_NAME="));
+        let first_of = |paths: &[&str]| paths.iter().copied().map(read).find(|id| !id.is_empty());
+        let machine_id = first_of(&["/etc/machine-id", "/var/lib/dbus/machine-id"]).unwrap_or_default();
+        // As with the kubelet, a host whose firmware has no UUID reports that of its installation.
+        let system_uuid = first_of(&["/sys/class/dmi/id/product_uuid"]).unwrap_or_else(|| machine_id.clone());
         json!({
             "architecture": xebec_api::release::ARCHITECTURE, "operatingSystem": "linux",
-            "bootID": boot_id(), "machineID": self.name, "systemUUID": self.name,
+            "bootID": boot_id(), "machineID": machine_id, "systemUUID": system_uuid,
             "kernelVersion": read("/proc/sys/kernel/osrelease"),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),
             "containerRuntimeVersion": RUNTIME_VERSION,
