@@ -22,6 +22,7 @@ pub(crate) const INGRESSES: &str = "networking.k8s.io/ingresses";
 pub(crate) const INGRESS_CLASSES: &str = "networking.k8s.io/ingressclasses";
 pub(crate) const IP_ADDRESSES: &str = "networking.k8s.io/ipaddresses";
 pub(crate) const JOBS: &str = "batch/jobs";
+pub(crate) const LEASES: &str = "coordination.k8s.io/leases";
 pub(crate) const NAMESPACES: &str = "namespaces";
 pub(crate) const NODES: &str = "nodes";
 pub(crate) const PODS: &str = "pods";

@@ -1,23 +1,27 @@
 //! The health of nodes, by the heartbeats of their agents. Heartbeats cause no writes: the leader
 //! remembers the last one of each node in memory. A leader that is new or was stalled waits for
 //! heartbeats before it considers a node lost.
+//!
+//! A node without an agent, such as one of kwok or virtual-kubelet, is heard for as long as its Lease is valid.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::condition;
 use xebec_model::fencing::FENCED;
 use xebec_model::object::metadata;
 use xebec_model::taint::taints;
 use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
+use xebec_model::{condition, lease};
 
 use crate::conditions;
-use crate::resources::NODES;
+use crate::resources::{LEASES, NODES};
 use crate::view::ClusterView;
 
 /// The taint by which an administrator states that a host is off.
 pub(crate) const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+/// The namespace of the Leases that have the names of nodes.
+pub(crate) const LEASE_NAMESPACE: &str = "kube-node-lease";
 /// A heartbeat is sent every second, and takes up to another second to reach the leader.
 const RECENT_HEARTBEAT: Duration = Duration::from_secs(3);
 /// How long a master that has just started waits for a node's first heartbeat. After a power
@@ -28,7 +32,7 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
 /// listened and by the age of the node. An announced restart of its agent does not count.
 pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Duration {
     let created = metadata::CREATION_TIMESTAMP.find(node);
-    let times = [Some(view.listening_since()), view.last_seen(node.name()), created];
+    let times = [Some(view.listening_since()), last_seen(view, node.name(), now), created];
     let latest = times.into_iter().flatten().max().unwrap_or(now);
     let restart_end = node.annotation(AGENT_RESTARTS_UNTIL).and_then(|text| text.parse().ok());
     // The limit holds whatever the node's clock says.
@@ -38,8 +42,23 @@ pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: T
 
 /// How much longer a node may stay silent, unless its time is up. It counts only heartbeats.
 pub(crate) fn time_until_timeout(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Duration> {
-    let latest = view.last_seen(node)?.max(view.listening_since());
+    let latest = last_seen(view, node, now)?.max(view.listening_since());
     view.settings().node_timeout.checked_sub(time_since(latest, now)).filter(|left| !left.is_zero())
+}
+
+fn last_seen(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Timestamp> {
+    view.last_seen(node).or_else(|| Some(lease_end(view, node, now)?.min(now)))
+}
+
+/// When the Lease of a node expires. A renewal in the far future is a clock's error, and counts for nothing.
+fn lease_end(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Timestamp> {
+    let lease = view.get(LEASES, LEASE_NAMESPACE, node)?;
+    let renewed_at: Timestamp = lease::spec::RENEW_TIME.text(&lease).parse().ok()?;
+    let duration = Duration::from_secs(lease::spec::LEASE_DURATION_SECONDS.get(&lease).try_into().ok()?);
+    if time_since(now, renewed_at) > duration {
+        return None;
+    }
+    renewed_at.checked_add(duration).ok()
 }
 
 fn time_since(time: Timestamp, now: Timestamp) -> Duration {
@@ -48,13 +67,13 @@ fn time_since(time: Timestamp, now: Timestamp) -> Duration {
 
 /// Whether the heartbeats of the node with this name arrive now.
 pub(crate) fn is_heard(view: &dyn ClusterView, node: &str, now: Timestamp) -> bool {
-    view.last_seen(node).is_some_and(|seen| time_since(seen, now) < RECENT_HEARTBEAT)
+    last_seen(view, node, now).is_some_and(|seen| time_since(seen, now) < RECENT_HEARTBEAT)
 }
 
 /// Whether this leader has itself seen the node stay silent. Its taint may be older than that.
 pub(crate) fn is_lost(view: &dyn ClusterView, node: &Object, now: Timestamp) -> bool {
     let may_be_booting =
-        view.last_seen(node.name()).is_none() && time_since(view.running_since(), now) < BOOT_TIMEOUT;
+        last_seen(view, node.name(), now).is_none() && time_since(view.running_since(), now) < BOOT_TIMEOUT;
     !may_be_booting && time_since_heartbeat(view, node, now) >= view.settings().node_timeout
 }
 

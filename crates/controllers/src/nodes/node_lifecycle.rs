@@ -20,7 +20,7 @@ use crate::controller::{Controller, ObjectKey};
 use crate::nodes::node_health;
 use crate::object_link::is_settled_node;
 use crate::plan::Plan;
-use crate::resources::NODES;
+use crate::resources::{LEASES, NODES};
 use crate::view::ClusterView;
 
 const COMPONENT: &str = "node-controller";
@@ -50,7 +50,12 @@ impl Controller for NodeLifecycle {
     }
 
     fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        if resource == NODES { vec![ObjectKey::from_object(NODES, object)] } else { Vec::new() }
+        let is_node_lease = resource == LEASES && object.namespace() == node_health::LEASE_NAMESPACE;
+        if resource == NODES || is_node_lease {
+            vec![ObjectKey::new(NODES, "", object.name())]
+        } else {
+            Vec::new()
+        }
     }
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {

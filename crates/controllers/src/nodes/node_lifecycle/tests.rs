@@ -162,3 +162,20 @@ fn announced_restart_is_awaited_until_its_time_and_for_a_minute_at_most() {
         }
     }
 }
+
+#[test]
+fn node_without_an_agent_is_ready_while_its_lease_is_valid() {
+    let mut cluster = TestCluster::new();
+    cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"},
+        "status": {"conditions": [{"type": "Ready", "status": "True"}]}}));
+    for (age, state) in [(39, "True"), (45, "Unknown"), (0, "True"), (-3600, "Unknown")] {
+        cluster.advance(100);
+        let renewed_at = rfc3339(cluster.now - jiff::SignedDuration::from_secs(age));
+        cluster.put(json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+            "metadata": {"namespace": "kube-node-lease", "name": "n1"},
+            "spec": {"leaseDurationSeconds": 40, "renewTime": renewed_at}}));
+        cluster.run_controllers(&[&NodeLifecycle]);
+        assert!(node(&cluster).starts_with(&format!("Ready {state}")), "{age}: {}", node(&cluster));
+        cluster.delete(LEASES, "kube-node-lease", "n1", None);
+    }
+}
