@@ -101,7 +101,7 @@ impl Authentication<'_> {
     fn authenticate_header(&self, header: &str, state: &State) -> Result<User, ApiError> {
         let token = bearer_token(header)
             .ok_or_else(|| unauthorized("the authorization header must be `Bearer TOKEN`"))?;
-        let issuer = service_account::issuer(&self.settings.cluster_domain);
+        let issuer = &self.settings.token_issuer;
         self.authenticate_token(token, &[issuer.as_str()], state).map(|(user, _)| user)
     }
 
@@ -117,16 +117,16 @@ impl Authentication<'_> {
     ) -> Result<(User, Vec<String>), ApiError> {
         let keys = self.token_keys.load_full();
         let keys = keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
-        let issuer = service_account::issuer(&self.settings.cluster_domain);
+        let issuer = &self.settings.token_issuer;
         let now = self.settings.clock.now();
         if claimed_issuer(token).as_deref() == Some(secret_token::ISSUER) {
             let (claims, secret_uid) = secret_token::verify(&keys, token, state)?;
             if !audiences.contains(&issuer.as_str()) {
                 return Err(TokenError::OtherAudience.into());
             }
-            return Ok((secret_user(&claims, secret_uid), vec![issuer]));
+            return Ok((secret_user(&claims, secret_uid), vec![issuer.clone()]));
         }
-        let mut claims = keys.verify(token, &issuer, audiences, now)?;
+        let mut claims = keys.verify(token, issuer, audiences, now)?;
         let TokenObjects { namespace, account, .. } = &claims.objects;
         let user = user(namespace, &account.name, &account.uid, extra(&claims));
         revocation::check(&user, state, now)?;

@@ -23,8 +23,8 @@ use crate::store::MajorityContact;
 
 /// The cluster-wide settings, and the injected clock and ids.
 pub struct ApiServerSettings {
-    /// The cluster domain, such as `cluster.local`.
-    pub cluster_domain: String,
+    /// The issuer of ServiceAccount tokens, and their default audience.
+    pub token_issuer: String,
     /// The range of ClusterIPs.
     pub service_cidr: DualStackCidr,
     /// The range of NodePorts.
@@ -71,7 +71,7 @@ pub struct ApiServerSettings {
 impl fmt::Debug for ApiServerSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ApiServerSettings")
-            .field("cluster_domain", &self.cluster_domain)
+            .field("token_issuer", &self.token_issuer)
             .field("service_cidr", &self.service_cidr)
             .field("node_ports", &self.node_ports)
             .finish_non_exhaustive()
@@ -81,7 +81,7 @@ impl fmt::Debug for ApiServerSettings {
 impl Default for ApiServerSettings {
     fn default() -> Self {
         Self {
-            cluster_domain: "cluster.local".into(),
+            token_issuer: "https://kubernetes.default.svc.cluster.local".into(),
             service_cidr: DEFAULT_SERVICE_CIDR,
             node_ports: 30_000..=32_767,
             pod_cidr: DEFAULT_POD_CIDR,

@@ -17,7 +17,7 @@ use xebec_api::error::ApiError;
 pub use self::oidc::{OidcConfig, OidcProvider};
 pub use self::token_webhook::{TokenWebhook, TokenWebhookConfig};
 use super::impersonation::{ANONYMOUS_USER, UNAUTHENTICATED_GROUP};
-use super::{claimed_issuer, secret_token, service_account, unauthorized};
+use super::{claimed_issuer, secret_token, unauthorized};
 use crate::settings::read_configured_file;
 use crate::{AUTHENTICATED_GROUP, Authentication, NODES_GROUP, User};
 
@@ -33,7 +33,7 @@ impl Authentication<'_> {
             return None;
         }
         let issuer = claimed_issuer(token).unwrap_or_default();
-        if issuer == secret_token::ISSUER || issuer == service_account::issuer(&settings.cluster_domain) {
+        if issuer == secret_token::ISSUER || issuer == settings.token_issuer {
             return None;
         }
         // The boxes keep these rare futures out of that of every request.

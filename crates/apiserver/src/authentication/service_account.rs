@@ -16,12 +16,6 @@ use super::verified_tokens::{TokenDigest, VerifiedTokens};
 /// Where an issuer publishes its OpenID configuration.
 pub(crate) const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 
-/// The issuer of a cluster's tokens.
-#[must_use]
-pub fn issuer(cluster_domain: &str) -> String {
-    format!("https://kubernetes.default.svc.{cluster_domain}")
-}
-
 /// The size of a public key as an uncompressed point: the byte 4, then x and y.
 const POINT_BYTES: usize = 65;
 

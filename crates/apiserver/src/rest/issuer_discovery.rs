@@ -11,7 +11,7 @@ use axum::routing::get;
 use serde_json::json;
 
 use super::{Reply, RestApi};
-use crate::authentication::service_account::{self, DISCOVERY_PATH};
+use crate::authentication::service_account::DISCOVERY_PATH;
 
 const KEY_SET_PATH: &str = "/openid/v1/jwks";
 
@@ -24,7 +24,7 @@ pub(super) fn routes() -> Router<Arc<RestApi>> {
 }
 
 async fn serve_configuration(State(api): State<Arc<RestApi>>, request: Request) -> Response {
-    let issuer = service_account::issuer(&api.server.settings().cluster_domain);
+    let issuer = &api.server.settings().token_issuer;
     let configuration = json!({
         "issuer": issuer,
         "jwks_uri": format!("{issuer}{KEY_SET_PATH}"),

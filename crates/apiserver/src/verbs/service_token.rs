@@ -17,7 +17,7 @@ use xebec_state::{State, json_scan};
 
 use super::read;
 use crate::authentication::account_user_name;
-use crate::authentication::service_account::{self, ObjectClaim, TokenClaims, TokenKeys, TokenObjects};
+use crate::authentication::service_account::{ObjectClaim, TokenClaims, TokenKeys, TokenObjects};
 use crate::{ApiServer, RequestContext, Target};
 
 /// The minimum lifetime in seconds, as in Kubernetes.
@@ -58,7 +58,7 @@ impl ApiServer {
         let now = self.settings().clock.now();
         let seconds = lifetime(target, request)?;
         let expires = now.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(now);
-        let issuer = service_account::issuer(&self.settings().cluster_domain);
+        let issuer = self.settings().token_issuer.clone();
         let audiences = audiences(request, &issuer);
         // The response still has the requested lifetime, so that the node renews the file.
         let is_extended =

@@ -17,7 +17,6 @@ use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_inf
 use xebec_shares::{SharedLimit, TenantShare};
 
 use super::{CALL_TIMEOUT, read_optional_file};
-use crate::authentication::service_account;
 use crate::outbound::{ClientCredentials, Outbound, WebhookClient};
 use crate::{ApiServerSettings, User};
 
@@ -121,14 +120,14 @@ impl TokenWebhook {
         let source = source.map_or_else(|| "TokenReviews".to_owned(), |address| address.to_string());
         let _call =
             self.calls.take_within(&source, 1, CALL_TIMEOUT).await.map_err(|error| error.to_string())?;
-        let audience = service_account::issuer(&settings.cluster_domain);
+        let audience = &settings.token_issuer;
         let spec = json!({"token": token, "audiences": [audience]});
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
         let answer = self.client.post(outbound, review.to_string().into(), CALL_TIMEOUT).await;
         let answer = json_tree::parse(&answer.map_err(|error| error.to_string())?);
         let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
         let status = token_review::STATUS.in_json().get(&answer);
-        match (reviewed_user(status, &audience), token_review_status::ERROR.non_empty(status)) {
+        match (reviewed_user(status, audience), token_review_status::ERROR.non_empty(status)) {
             (None, Some(error)) => Err(format!("it answered: {error:.MAX_ERROR_CHARS$}")),
             (user, _) => Ok(user),
         }

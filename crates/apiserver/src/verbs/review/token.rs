@@ -7,7 +7,6 @@ use xebec_model::token_review::spec;
 use xebec_state::State;
 
 use crate::Authentication;
-use crate::authentication::service_account;
 
 pub(super) async fn evaluate(
     authentication: Authentication<'_>,
@@ -19,10 +18,10 @@ pub(super) async fn evaluate(
         let cause = FieldError::required(spec::TOKEN.to_string(), "the token to review");
         return Err(ApiError::invalid("authentication.k8s.io", review.kind(), "", vec![cause]));
     }
-    let issuer = service_account::issuer(&authentication.settings.cluster_domain);
+    let issuer = &authentication.settings.token_issuer;
     let mut audiences: Vec<&str> = spec::AUDIENCES.get(review).collect();
     if audiences.is_empty() {
-        audiences.push(&issuer);
+        audiences.push(issuer);
     }
     // A login is valid for the API server only.
     let login =
