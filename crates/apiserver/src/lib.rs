@@ -74,7 +74,7 @@ pub use request::{
 pub(crate) use request::{EventBatches, StoredEvent};
 pub use server::ApiServer;
 pub use settings::pod_security_defaults::PodSecurityDefaults;
-pub use settings::{AddressRange, AddressRangeError, ApiServerSettings};
+pub use settings::{AddressRange, AddressRangeError, ApiServerSettings, OptionalPlugin};
 pub use store::{Store, StoreError};
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ use self::plugins::{
 };
 use crate::authorizer::RBAC_GROUP;
 use crate::object_rules::metadata;
-use crate::{ApiServer, RequestContext, Target, Verb, long_work};
+use crate::{ApiServer, OptionalPlugin, RequestContext, Target, Verb, long_work};
 
 const TIMED_OUT: &str = "the request did not complete within its deadline";
 const PANICKED: &str = "the request met a bug in the master, whose log has the details";
@@ -105,7 +105,9 @@ pub(crate) async fn admit(
 fn mutate(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) -> Result<(), ApiError> {
     mutating_admission::run(admission, new, old)?;
     runtime_class::apply(admission, new, old)?;
-    pull_secrets::copy(admission, new, old)?;
+    if admission.settings.runs(OptionalPlugin::ServiceAccount) {
+        pull_secrets::copy(admission, new, old)?;
+    }
     requestor::record(admission, new, old);
     ingress_class::set_default(admission, new, old)?;
     storage_class::set_default(admission, new, old)?;

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 use xebec_api::ip::DualStackCidr;
 use xebec_model::well_known::{DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR};
@@ -37,6 +38,8 @@ pub struct ApiServerSettings {
     pub external_ip_ranges: Option<Vec<AddressRange>>,
     /// The Pod Security levels of namespaces without labels.
     pub pod_security: PodSecurityDefaults,
+    /// The admission plugins that are switched off.
+    pub disabled_plugins: Vec<OptionalPlugin>,
     /// Whether the masters serve `metrics.k8s.io` themselves.
     pub serves_metrics: bool,
     /// The rules of the ingress. Without them, no annotation earns a warning, and no Gateway's Secret is shown.
@@ -68,6 +71,23 @@ pub struct ApiServerSettings {
     pub majority_contact: MajorityContact,
 }
 
+/// An admission plugin that a server without nodes can do without, by its name in Kubernetes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub enum OptionalPlugin {
+    /// Gives a pod its ServiceAccount, token and pull Secrets.
+    ServiceAccount,
+    /// Gives a pod the priority of its class.
+    Priority,
+    /// Lets a pod that requests resources tolerate memory pressure.
+    PodTolerationRestriction,
+}
+
+impl ApiServerSettings {
+    pub(crate) fn runs(&self, plugin: OptionalPlugin) -> bool {
+        !self.disabled_plugins.contains(&plugin)
+    }
+}
+
 impl fmt::Debug for ApiServerSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ApiServerSettings")
@@ -88,6 +108,7 @@ impl Default for ApiServerSettings {
             shared_addresses: Vec::new(),
             external_ip_ranges: None,
             pod_security: PodSecurityDefaults::default(),
+            disabled_plugins: Vec::new(),
             serves_metrics: true,
             ingress_rules: None,
             clock: Arc::new(SystemClock),

@@ -104,3 +104,25 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(api::definition_cleanup::DefinitionCleanup),
     ]
 }
+
+/// The controllers whose work kube-apiserver does by itself.
+#[must_use]
+pub fn of_api_server() -> Vec<Box<dyn Controller>> {
+    vec![
+        Box::new(network::system_components::KubernetesService),
+        Box::new(network::ip_address::IpAddress),
+        Box::new(api::flow_schema_status::FlowSchemaStatus),
+        Box::new(api::definition_names::DefinitionNames),
+        Box::new(api::definition_cleanup::DefinitionCleanup),
+    ]
+}
+
+/// The controllers that complete the deletion of owners, namespaces and volumes.
+#[must_use]
+pub fn of_deletions() -> Vec<Box<dyn Controller>> {
+    vec![
+        Box::new(api::garbage_collector::GarbageCollector),
+        Box::new(api::namespace::Namespace),
+        Box::new(storage::StorageProtection),
+    ]
+}

@@ -12,9 +12,10 @@ pub use xebec_apiserver::authentication::login::{OidcConfig, TokenWebhookConfig}
 use xebec_files::config_text;
 
 pub use self::cluster_config::ClusterConfig;
+use crate::envtest::EnvtestSettings;
 
 /// The configuration of a master.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MasterConfig {
     /// The master's name, unique in the cluster.
@@ -56,6 +57,9 @@ pub struct MasterConfig {
     /// Settings of the whole cluster.
     #[serde(default)]
     pub cluster: ClusterConfig,
+    /// Set if this master stands in for the kube-apiserver of a test suite. No file can set it.
+    #[serde(skip)]
+    pub envtest: Option<Box<EnvtestSettings>>,
 }
 
 impl MasterConfig {

@@ -42,7 +42,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::ApiServer;
 use xebec_apiserver::clock::{Clock, SystemClock};
-use xebec_controllers::ClusterSettings;
+use xebec_controllers::{ClusterSettings, Controller};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::Leadership;
 
@@ -68,8 +68,34 @@ pub(crate) type LastSeen = Arc<dyn Fn(&str) -> Option<Timestamp> + Send + Sync>;
 /// The client addresses of the masters, `host:port`, in a stable order.
 pub(crate) type MasterAddresses = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
 
+/// Which loops a leader runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeaderDuties {
+    /// All of them.
+    WholeCluster,
+    /// Only what kube-apiserver does by itself.
+    ApiServer,
+    /// That, garbage collection and the deletion of namespaces.
+    ApiServerAndDeletions,
+}
+
+impl LeaderDuties {
+    fn controllers(self) -> Vec<Box<dyn Controller>> {
+        match self {
+            Self::WholeCluster => xebec_controllers::all(),
+            Self::ApiServer => xebec_controllers::of_api_server(),
+            Self::ApiServerAndDeletions => xebec_controllers::of_api_server()
+                .into_iter()
+                .chain(xebec_controllers::of_deletions())
+                .collect(),
+        }
+    }
+}
+
 /// What the leader's loops work with.
 pub(crate) struct LeaderContext {
+    /// Which loops run.
+    pub(crate) duties: LeaderDuties,
     /// The API server, for all reads and writes.
     pub(crate) api: Arc<ApiServer>,
     /// Notified when the loops should look at the state again, see [`wakeups`].
@@ -139,11 +165,9 @@ impl LeaderContext {
 
     fn from_master(shared: &Arc<MasterContext>, revisions: watch::Receiver<u64>) -> Self {
         let (node_timeout, eviction_timeout) = shared.config.node_timeouts();
-        let [pod_cidr, service_cidr] =
-            shared.config.cluster.networks().expect("the API server has parsed them");
         let settings = ClusterSettings {
-            pod_cidr,
-            service_cidr,
+            pod_cidr: shared.api.settings().pod_cidr,
+            service_cidr: shared.api.settings().service_cidr,
             api_names: shared.config.cluster.api_names(),
             // The master that stored it has checked it.
             load_balancer_pool: shared.config.cluster.load_balancer_pool().unwrap_or_default(),
@@ -159,6 +183,11 @@ impl LeaderContext {
         let for_answers = shared.clone();
         let members = shared.clone();
         Self {
+            duties: shared
+                .config
+                .envtest
+                .as_ref()
+                .map_or(LeaderDuties::WholeCluster, |envtest| envtest.duties),
             api: shared.api.clone(),
             revisions,
             settings,
@@ -262,15 +291,17 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     let stop = &term.cancellation;
     // The driver stops by itself, because it must wait until its plans have ended.
-    loops.spawn(driver::run(term.clone(), xebec_controllers::all()));
-    loops.spawn(until_stopped(stop, scheduling::run(term.clone())));
+    loops.spawn(driver::run(term.clone(), term.context.duties.controllers()));
     loops.spawn(until_stopped(stop, api_services::run(term.clone())));
-    loops.spawn(until_stopped(stop, certificate_signer::run(term.clone())));
-    loops.spawn(until_stopped(stop, acme::run(term.clone())));
-    loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
-    loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
     loops.spawn(until_stopped(stop, event_expiry::run(term.clone())));
     loops.spawn(until_stopped(stop, term.objects.clone().expire()));
+    if term.context.duties == LeaderDuties::WholeCluster {
+        loops.spawn(until_stopped(stop, scheduling::run(term.clone())));
+        loops.spawn(until_stopped(stop, certificate_signer::run(term.clone())));
+        loops.spawn(until_stopped(stop, acme::run(term.clone())));
+        loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
+        loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
+    }
     loops
 }
 

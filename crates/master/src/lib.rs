@@ -13,6 +13,7 @@ mod agents;
 mod bootstrap;
 mod cluster_settings;
 pub mod config;
+pub mod envtest;
 mod error;
 mod events;
 mod ingress_rules;

@@ -222,7 +222,8 @@ async fn start(
     let renewed =
         unless_disk_is_full(client_port.renew(&config, &keys, &membership.files, SystemClock.now()))?;
     let keys = Arc::new(keys);
-    let tls = listen::server_config(&client_port)?;
+    let foreign_port = config.envtest.as_ref().map(|envtest| envtest.client_port()).transpose()?;
+    let tls = listen::server_config(foreign_port.as_ref().unwrap_or(&client_port))?;
     let saved = (is_saved && renewed.is_some()).then(|| SavedKeys::new(keys.clone(), now));
     let shared = Arc::new(MasterContext {
         raft_id: own_id,
@@ -331,7 +332,7 @@ fn create_api_server(
     stop: &CancellationToken,
     access: ApiServerSettings,
 ) -> Result<Arc<ApiServer>, MasterError> {
-    let settings = ApiServerSettings {
+    let mut settings = ApiServerSettings {
         service_cidr: parse_setting(config.cluster.service_cidr().parse())?,
         pod_cidr: parse_setting(config.cluster.pod_cidr().parse())?,
         shared_addresses: config.cluster.shared_addresses(),
@@ -343,6 +344,9 @@ fn create_api_server(
         shutdown: stop.clone(),
         ..access
     };
+    if let Some(envtest) = &config.envtest {
+        envtest.apply_to(&mut settings);
+    }
     let store = RaftStore { node: node.clone(), contact: settings.majority_contact.clone() };
     Ok(Arc::new(ApiServer::new(Arc::new(store), settings)))
 }

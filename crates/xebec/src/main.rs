@@ -13,6 +13,7 @@ mod check;
 mod config_file;
 mod down;
 mod drain;
+mod envtest;
 mod host_address;
 mod image;
 mod join;
@@ -92,6 +93,11 @@ enum XebecCommand {
     /// Pull, pack, import, list and remove container images.
     #[command(subcommand)]
     Image(image::ImageCommand),
+    /// Print a folder for `KUBEBUILDER_ASSETS`, so that tests with controller-runtime's envtest run on Xebec.
+    ///
+    /// No controllers run there. `XEBEC_ENVTEST_GC=true` in the environment of the tests turns on garbage collection and
+    /// the deletion of namespaces.
+    Envtest(envtest::EnvtestArgs),
     /// Write the man pages of xebec and xctl into a folder.
     #[command(hide = true)]
     ManPages { dir: PathBuf },
@@ -109,8 +115,10 @@ fn main() -> ExitCode {
     allocator::configure();
     xebec_nss::use_builtin_services();
     let program = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
-    if program.file_name().is_some_and(|name| name == "xctl") {
-        return xctl(std::env::args_os().skip(1).collect());
+    match program.file_name().and_then(|name| name.to_str()) {
+        Some("xctl" | envtest::KUBECTL) => return xctl(std::env::args_os().skip(1).collect()),
+        Some(name @ (envtest::ETCD | envtest::API_SERVER)) => return envtest::stand_in_for(name),
+        _ => {}
     }
     let mut args = std::env::args_os().skip(1);
     if args.next().is_some_and(|arg| arg == "shim") {
@@ -139,6 +147,7 @@ fn main() -> ExitCode {
         XebecCommand::Dns => process::run("dns", run_dns),
         XebecCommand::Image(command) => process::exit_code(image::run(command)),
         XebecCommand::Join(args) => process::run("join", |stop| join::run(args, stop)),
+        XebecCommand::Envtest(args) => process::exit_code(envtest::run(args)),
         XebecCommand::ManPages { dir } => process::exit_code(write_man_pages(&dir)),
         XebecCommand::Ctl { args } => xctl(args.into_iter().map(Into::into).collect()),
     }

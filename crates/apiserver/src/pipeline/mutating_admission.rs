@@ -8,6 +8,7 @@ use xebec_state::Key;
 
 use super::AdmissionContext;
 use super::plugins::{account_token, memory_toleration, node_tolerations, priority, token_volume};
+use crate::OptionalPlugin;
 
 pub(crate) fn run(
     admission: &AdmissionContext<'_>,
@@ -26,7 +27,9 @@ pub(crate) fn run(
         account_token::add(admission, new)?;
     }
     if row.storage_name() == "pods" {
-        memory_toleration::add(new, old);
+        if admission.settings.runs(OptionalPlugin::PodTolerationRestriction) {
+            memory_toleration::add(new, old);
+        }
         node_tolerations::add(new, old);
         token_volume::restore(new, old);
         if old.is_none() {
@@ -46,16 +49,23 @@ fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) ->
     Err(ApiError::new(Reason::Forbidden, message))
 }
 
-/// Sets the ServiceAccount `default` unless the pod names one. The mirror pod of a node has none.
 fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    if admission.ctx.user.node().is_some() {
-        return priority::resolve(admission, pod);
+    // The mirror pod of a node has no account.
+    if admission.ctx.user.node().is_none() && admission.settings.runs(OptionalPlugin::ServiceAccount) {
+        give_account(admission, pod)?;
     }
+    if admission.settings.runs(OptionalPlugin::Priority) {
+        priority::resolve(admission, pod)?;
+    }
+    Ok(())
+}
+
+/// Sets the ServiceAccount `default` unless the pod names one.
+fn give_account(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
     let given = spec::SERVICE_ACCOUNT_NAME.non_empty(pod).or(spec::SERVICE_ACCOUNT.non_empty(pod));
     let name = given.unwrap_or("default").to_owned();
     spec::SERVICE_ACCOUNT_NAME.set(pod, &name);
     account_exists(admission, pod, &name)?;
     spec::SERVICE_ACCOUNT.set(pod, name);
-    token_volume::add(admission, pod)?;
-    priority::resolve(admission, pod)
+    token_volume::add(admission, pod)
 }

@@ -73,13 +73,7 @@ impl Controller for SystemComponents {
             return plan;
         }
         let settings = view.settings();
-        if let Some(service) = manifests::kubernetes_service(settings, &masters) {
-            ensure(view, SERVICES, service, &mut plan);
-        }
-        let unavailable = view.unavailable_masters();
-        ensure_kubernetes_slices(view, &masters, &unavailable, &mut plan);
-        ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&masters, &unavailable), &mut plan);
-        ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
+        ensure_kubernetes_service(view, &masters, &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::account(manifests::PROXY), &mut plan);
         ensure_workload(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
@@ -94,6 +88,41 @@ impl Controller for SystemComponents {
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
         vec![ObjectKey::new("", "", "system")]
     }
+}
+
+/// The part of [`SystemComponents`] that a cluster without nodes has too.
+pub(crate) struct KubernetesService;
+
+impl Controller for KubernetesService {
+    fn name(&self) -> &'static str {
+        "kubernetes-service"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        SystemComponents.keys(view, resource, object)
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        ensure_kubernetes_service(view, &view.masters(), &mut plan);
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        SystemComponents.initial_keys(view)
+    }
+}
+
+/// Writes the Service `kubernetes`, its endpoints, and the ServiceCIDR of the same name.
+fn ensure_kubernetes_service(view: &dyn ClusterView, masters: &[String], plan: &mut Plan) {
+    let settings = view.settings();
+    if let Some(service) = manifests::kubernetes_service(settings, masters) {
+        ensure(view, SERVICES, service, plan);
+    }
+    let unavailable = view.unavailable_masters();
+    ensure_kubernetes_slices(view, masters, &unavailable, plan);
+    ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(masters, &unavailable), plan);
+    ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), plan);
 }
 
 /// Whether the proxies may announce addresses. The template of 0.2.0 does not let them, and stays until all nodes are upgraded.

@@ -67,6 +67,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
     let (sender, revisions) = watch::channel(0);
     tokio::spawn(async move { wakeups::relay(&*store, sender).await });
     Arc::new(LeaderContext {
+        duties: super::LeaderDuties::WholeCluster,
         max_held_bytes: 32 << 10,
         api: api.clone(),
         revisions,

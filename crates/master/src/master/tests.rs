@@ -77,6 +77,7 @@ fn config(dir: &TempDir) -> MasterConfig {
         encryption_provider_config: None,
         manifests_dir: None,
         allow_upgrades: false,
+        envtest: None,
         cluster: ClusterConfig::default(),
     }
 }

@@ -26,6 +26,15 @@ impl ServingCertificate {
         Ok(Arc::new(Self(std::sync::RwLock::new(Some(load(key, certificate, ca)?)))))
     }
 
+    /// Loads a certificate of another CA, with the chain that follows it in its text.
+    pub(crate) fn foreign(key: &str, chain: &str) -> Result<Arc<Self>, MasterError> {
+        let chain =
+            CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().map_err(pem_error)?;
+        let certified = with_key(chain, key)?;
+        certified.keys_match()?;
+        Ok(Arc::new(Self(std::sync::RwLock::new(Some(certified)))))
+    }
+
     /// When the certificate expires, in seconds since 1970.
     pub(crate) fn expires_at(&self) -> Option<i64> {
         super::expires_at(self.0.read().expect("lock is not poisoned").as_ref()?.cert.first()?)
@@ -66,10 +75,17 @@ impl ResolvesClientCert for ServingCertificate {
 }
 
 fn load(key: &str, certificate: &str, ca: &str) -> Result<Arc<CertifiedKey>, MasterError> {
-    let pem = |error: rustls::pki_types::pem::Error| MasterError::Certificate(error.to_string());
-    let chain = [certificate, ca].map(|text| CertificateDer::from_pem_slice(text.as_bytes()).map_err(pem));
-    let chain: Vec<_> = chain.into_iter().collect::<Result<_, _>>()?;
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(pem)?;
+    let chain =
+        [certificate, ca].map(|text| CertificateDer::from_pem_slice(text.as_bytes()).map_err(pem_error));
+    with_key(chain.into_iter().collect::<Result<_, _>>()?, key)
+}
+
+fn pem_error(error: impl std::fmt::Display) -> MasterError {
+    MasterError::Certificate(error.to_string())
+}
+
+fn with_key(chain: Vec<CertificateDer<'static>>, key: &str) -> Result<Arc<CertifiedKey>, MasterError> {
+    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(pem_error)?;
     let key = rustls::crypto::ring::sign::any_supported_type(&key)?;
     Ok(Arc::new(CertifiedKey::new(chain, key)))
 }

@@ -97,6 +97,7 @@ impl UpConfig {
             encryption_provider_config: self.encryption_provider_config.clone(),
             manifests_dir: self.manifests_dir.clone(),
             allow_upgrades: self.allow_upgrades,
+            envtest: None,
             cluster: self.cluster.clone(),
         }
     }
