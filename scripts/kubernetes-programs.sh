@@ -7,7 +7,7 @@
 # NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver, etcd,
 # informer, sample-device-plugin, regression-issue-74839, network-policy-api.test, gateway-api.test,
 # echo-basic, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2. gateway-api is the
-# folder with that API's CRDs.
+# folder with that API's CRDs, and controller-runtime the one with that library's tests.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -15,6 +15,7 @@ source "$(dirname "$0")/lib.sh"
 VERSION=v1.37.3
 POLICY_API=sigs.k8s.io/network-policy-api@v0.3.1
 GATEWAY_API=sigs.k8s.io/gateway-api@v1.6.3
+CONTROLLER_RUNTIME=sigs.k8s.io/controller-runtime@v0.25.3
 PROGRAMS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/kubernetes-$VERSION
 INFORMER_SOURCE=$ROOT/tests/tests/clients/informer.go
 # Compiles faster. Packages compiled this way are not shared with optimized programs.
@@ -76,6 +77,20 @@ describe_gateway_suite() {
     link_gateway_api
 }
 
+# Builds the tests of each package that starts an API server. Those of pkg/a/b are the program a.b.
+build_controller_runtime_tests() {
+    local module=${CONTROLLER_RUNTIME%@*} part=controller-runtime.part package
+    local modfile=controller-runtime.mod format='{{.ImportPath}} {{.TestImports}} {{.XTestImports}}'
+    [ -s go.mod ] || write_module go.mod $VERSION
+    extend_module $modfile $CONTROLLER_RUNTIME "$module"
+    for package in $(go list -modfile $modfile -f "$format" "$module/pkg/..." | awk '/envtest[] ]|controlplane/ { print $1 }'); do
+        go test -c -vet=off -modfile $modfile -gcflags "$module/...=$UNOPTIMIZED" -ldflags '-s -w' \
+            -o "$part/tests/$(tr / . <<<"${package#*/pkg/}")" "$package"
+    done
+    ln -sfn "$(module_folder $CONTROLLER_RUNTIME)/pkg" $part/sources
+    mv $part controller-runtime
+}
+
 version_stamp() {
     local prefix='-X k8s.io/component-base/version.git' minor=${1#v1.}
     echo "${prefix}Version=$1 ${prefix}Major=1 ${prefix}Minor=${minor%.*}"
@@ -84,6 +99,7 @@ version_stamp() {
 build() {
     local name=$1 version=${1#*-} package stamp command=(build)
     [ "$name" != gateway-api ] || { link_gateway_api; return; }
+    [ "$name" != controller-runtime ] || { build_controller_runtime_tests; return; }
     package=$(package_of "$name")
     stamp=$(version_stamp $VERSION)
     echo "building $name"

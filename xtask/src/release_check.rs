@@ -38,6 +38,8 @@ enum CheckPart {
     Binary,
     /// Open the data of every release.
     ReleasedData,
+    /// Compare answers with kube-apiserver, and run client libraries and the tests of controller-runtime.
+    Compatibility,
     /// Run many rounds of power losses, and some seeds of `faults`.
     Faults,
     /// Run Kubernetes' conformance suite.
@@ -72,6 +74,7 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
     match part {
         CheckPart::Binary => test_binary(dirs, binary),
         CheckPart::ReleasedData => released_data::check(dirs, binary),
+        CheckPart::Compatibility => test_compatibility(dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
             let run_seeds = |subject, count| {
@@ -89,6 +92,11 @@ fn test_binary(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let size_bytes = fs::metadata(binary).with_context(|| binary.display().to_string())?.len();
     println!("{} has {:.1} MB", binary.display(), size_bytes as f64 / 1e6);
     run_checked(&mut TestSuite::build_integration_test("binary")?.command_without_skips(dirs, binary))
+}
+
+fn test_compatibility(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+    let suite = TestSuite::build_integration_test("compatibility")?;
+    run_checked(suite.command_without_skips(dirs, binary).args(["--test-threads=1", "--nocapture"]))
 }
 
 fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {

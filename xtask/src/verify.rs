@@ -32,7 +32,9 @@ const CHECKS: &[(&str, Check)] = &[
     ("layering", layering::check),
     ("licenses", licenses::check),
     ("links", links::check),
-    ("clippy", |_| cargo(&["check", "--workspace", "--all-targets", "--locked"], LINT_VARIABLES)),
+    ("clippy", |_| {
+        cargo(&["check", "--workspace", "--all-targets", "--test=compatibility", "--locked"], LINT_VARIABLES)
+    }),
 ];
 
 /// The first two are what `cargo clippy` sets for `cargo check`. With them, `cargo doc` does not check each crate again.

@@ -1,21 +1,19 @@
 //! The official Python client from PyPI, driven by `python/tour.py`.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
 use expect_test::expect;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
-use xebec_tests::sandbox::downloading_command;
+use xebec_tests::python_packages::python_with;
 
-use crate::{FIXTURES, words};
+use crate::FIXTURES;
 
 const REQUIREMENTS: &str = include_str!("python/requirements.txt");
 
 pub(crate) fn client_manages_a_pod(demo: &Demo) {
-    let mut tour = python("python/tour.py");
-    tour.env("PYTHONPATH", install_client()).env("KUBECONFIG", demo.kubeconfig());
+    let mut tour = python_with(REQUIREMENTS, &Path::new(env!("CARGO_TARGET_TMPDIR")).join("python-client"));
+    tour.current_dir(FIXTURES).arg("python/tour.py").env("KUBECONFIG", demo.kubeconfig());
     // The client keeps keys and its discovery cache in the temporary folder.
     tour.env("TMPDIR", demo.dir());
     expect![[r#"
@@ -31,27 +29,4 @@ pub(crate) fn client_manages_a_pod(demo: &Demo) {
         deleted: web
     "#]]
     .assert_eq(&expect_success(&mut tour));
-}
-
-fn python(line: &str) -> Command {
-    let mut command = Command::new("python3");
-    // Without cached bytecode, each run would compile the client's large modules again.
-    command.env_remove("PYTHONDONTWRITEBYTECODE");
-    command.current_dir(FIXTURES).args(words(line));
-    command
-}
-
-/// Installs the pinned packages into the target folder, unless they are there, and returns their folder.
-fn install_client() -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("python-client");
-    let receipt = folder.join("receipt.txt");
-    let wanted = expect_success(&mut python("--version")) + REQUIREMENTS;
-    if !fs::read_to_string(&receipt).is_ok_and(|installed| installed == wanted) {
-        let install = "-m pip install --upgrade --no-deps --no-compile -r python/requirements.txt --target";
-        expect_success(
-            downloading_command("python3").current_dir(FIXTURES).args(words(install)).arg(&folder),
-        );
-        fs::write(receipt, wanted).expect("the file is written");
-    }
-    folder
 }
