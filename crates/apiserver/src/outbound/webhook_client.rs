@@ -51,7 +51,8 @@ impl WebhookClient {
         let trust = ServerTrust::from_ca_bundle(CA_BUNDLE.text(config));
         let endpoint = trust.and_then(|trust| match (URL.find(config), SERVICE.find(config)) {
             (_, Some(service)) => WebhookEndpoint::from_service(service, trust),
-            (Some(url), _) => WebhookEndpoint::from_url(url, trust, &ClientCredentials::default()),
+            (Some(url), _) => WebhookEndpoint::from_url(url, trust, &ClientCredentials::default())
+                .map(WebhookEndpoint::with_single_slashes),
             (None, _) => Err(OutboundError::new("clientConfig: exactly one of url or service is required")),
         });
         Self(endpoint.map(Arc::new))
@@ -142,6 +143,13 @@ impl WebhookEndpoint {
         })
     }
 
+    /// Kubernetes calls `https://host//check` at `/check`. envtest writes such URLs.
+    fn with_single_slashes(self) -> Self {
+        let mut path: Vec<char> = self.path.chars().collect();
+        path.dedup_by(|next, previous| (*previous, *next) == ('/', '/'));
+        Self { path: path.into_iter().collect(), ..self }
+    }
+
     /// The box keeps this state out of the future of every write that calls no webhook.
     fn call<'a>(
         &'a self,
@@ -176,5 +184,18 @@ impl WebhookEndpoint {
 
     fn failure(&self, method: &str, path: &str, error: &OutboundError) -> OutboundError {
         OutboundError(format!("{method} \"https://{}{path}\": {error}", self.authority))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_slashes_of_a_url_count_once() {
+        let ca = rcgen::generate_simple_self_signed([]).expect("a certificate").cert.pem();
+        let bundle = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, ca);
+        let config = serde_json::json!({"url": "https://a.test//all///pods", "caBundle": bundle});
+        assert_eq!(WebhookClient::from_client_config(&config.into()).0.expect("valid").path, "/all/pods");
     }
 }
