@@ -64,6 +64,7 @@ pub(crate) async fn admit(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let without_effect = warnings::find_without_effect(admission, new, old);
+    let blanks = validation::find_blanks(admission, new);
     node_restriction::run(admission, new, old)?;
     mutate(admission, new, old)?;
     let operation = if old.is_some() { Operation::Update } else { Operation::Create };
@@ -78,7 +79,7 @@ pub(crate) async fn admit(
     }
     let has_long_rules =
         admission.target.row.custom.is_some() && received_body::is_long_for_cel(new.as_map().values());
-    long_work::run(has_long_rules, || validation::run(admission, new, old))?;
+    long_work::run(has_long_rules, || validation::run(admission, new, old, blanks))?;
     pod_security::check(admission, new, old)?;
     external_ips::check(admission, new, old)?;
     device_access::check(admission, new, old)?;

@@ -20,6 +20,7 @@ pub mod local_path;
 pub mod manifest;
 pub mod metadata;
 pub mod metric_query;
+mod name_path;
 pub mod object_part;
 pub mod openapi;
 pub mod registry;

@@ -9,6 +9,7 @@
 //! They catch the mistakes of clients, and no component may rely on them: stored objects can break them, and so can
 //! what controllers make from those. What must always hold belongs in a kind's [`Strategy`](crate::resource::Strategy).
 
+mod blank_values;
 mod field_rules;
 mod formats;
 mod located_value;
@@ -24,6 +25,7 @@ use xebec_model::object::STATUS;
 use xebec_schema::field_path::{FieldPath, PathSegment};
 use xebec_schema::schema_table::{Shape, TypeSchema};
 
+pub use self::blank_values::BlankValues;
 use self::located_value::LocatedValue;
 use crate::resource::Resource;
 

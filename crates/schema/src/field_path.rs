@@ -46,6 +46,16 @@ impl<'a> FieldPath<'a> {
         path
     }
 
+    /// The fields and keys from the root on, without positions in lists.
+    #[must_use]
+    pub fn names(&self) -> Vec<String> {
+        let mut names = self.parent.map(Self::names).unwrap_or_default();
+        if let PathSegment::Field(name) | PathSegment::Key(name) = self.segment {
+            names.push(name.to_owned());
+        }
+        names
+    }
+
     /// Writes the path up to the maximum length, and at least one byte more if it is longer.
     fn write(&self, path: &mut String) {
         if let Some(parent) = self.parent {

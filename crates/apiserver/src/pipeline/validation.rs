@@ -9,6 +9,7 @@ use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::object_part::ObjectPart;
+use xebec_kinds::type_rules::BlankValues;
 use xebec_kinds::{metadata, type_rules};
 
 use super::AdmissionContext;
@@ -58,10 +59,20 @@ pub(crate) fn check_subresource(
     Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes))
 }
 
+/// The part of [`run`] that needs the object without its defaults.
+pub(crate) fn find_blanks(admission: &AdmissionContext<'_>, sent: &Object) -> BlankValues {
+    if admission.ctx.is_from_client() {
+        BlankValues::find(&admission.target.row, sent)
+    } else {
+        BlankValues::default()
+    }
+}
+
 pub(crate) fn run(
     admission: &AdmissionContext<'_>,
     new: &Object,
     old: Option<&Object>,
+    blanks: BlankValues,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
     let mut causes = match old {
@@ -87,6 +98,7 @@ pub(crate) fn run(
     if admission.ctx.is_from_client() {
         let by_type = added_violations(new, defaulted.as_ref(), |object| type_rules::validate(row, object));
         add_for_other_fields(&mut causes, by_type);
+        add_for_other_fields(&mut causes, blanks.into_errors(new, defaulted.as_ref()));
     }
     if !causes.is_empty() {
         return Err(ApiError::invalid(row.group(), row.kind(), new.name(), causes));

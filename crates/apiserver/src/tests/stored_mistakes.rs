@@ -37,3 +37,22 @@ async fn a_stored_mistake_may_stay_and_move_but_not_multiply() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_blank_choice_is_refused_unless_it_changes_nothing() {
+    let api = api().await;
+    let service = |policy: &str| {
+        object(
+            json!({"metadata": {"name": "a"}, "spec": {"ports": [{"port": 80}], "internalTrafficPolicy": policy}}),
+        )
+    };
+    let refusal = api.0.create(&admin(), &target("services", ""), service("")).await.expect_err("blank");
+    assert_eq!(refusal.causes[0].field, "spec.internalTrafficPolicy");
+    api.create("services", service("Cluster")).await;
+    for (policy, is_accepted) in [("", true), ("Local", true), ("", false)] {
+        assert_eq!(
+            api.0.update(&admin(), &target("services", "a"), service(policy)).await.is_ok(),
+            is_accepted
+        );
+    }
+}

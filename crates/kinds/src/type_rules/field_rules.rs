@@ -43,6 +43,8 @@ pub(super) enum Enforcement {
 pub(super) enum FieldRule {
     /// The items of a list differ in these fields, or without any, as a whole.
     Unique(Vec<&'static str>),
+    /// It is not sent as `""`, `[]` or `{}`. [`super::BlankValues`] checks that.
+    NotBlank,
     MaxItems(usize),
     Keys(Format),
     /// Amounts of resources are not negative, and whole numbers if they count things.
@@ -78,6 +80,14 @@ impl FieldRules {
             || self.is_union_member
             || !self.of_field.is_empty()
             || !self.of_values.is_empty()
+    }
+
+    /// Go tells a blank pointer from a missing one, and finds no such value in its enum.
+    pub(super) fn refuses_blank(&self) -> bool {
+        let is_choice = self.field.pointer
+            && self.choice != Enforcement::Never
+            && !self.field.values().any(str::is_empty);
+        is_choice || self.of_field.iter().any(|rule| matches!(rule, FieldRule::NotBlank))
     }
 
     /// Checks the field, whose siblings are in `parent`.
@@ -164,6 +174,7 @@ impl FieldRule {
         let entries = located.value.as_object().into_iter().flatten();
         match self {
             Self::Unique(keys) => check_unique(located, keys, errors),
+            Self::NotBlank => {}
             Self::MaxItems(max) => located.field().validate_max_items(*max, errors),
             Self::Keys(format) => {
                 for (key, _) in entries {

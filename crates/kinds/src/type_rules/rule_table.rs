@@ -89,6 +89,7 @@ fn add_rule(rules: &mut FieldRules, word: &'static str) -> Option<()> {
         },
         ("max-items", count) => rules.of_field.push(FieldRule::MaxItems(count.parse().ok()?)),
         ("keys", format) => rules.of_field.push(FieldRule::Keys(formats::by_name(format)?)),
+        ("not-blank", _) => rules.of_field.push(FieldRule::NotBlank),
         ("amounts", _) => rules.of_field.push(FieldRule::Amounts),
         ("at-most", other) => rules.of_field.push(FieldRule::AtMost(other)),
         ("needs", other) => rules.of_field.push(FieldRule::Needs(other)),
