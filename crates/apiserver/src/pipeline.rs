@@ -63,7 +63,7 @@ pub(crate) async fn admit(
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let without_effect = warnings::find_without_effect(admission, new, old);
+    let without_effect = warnings::sort_out_fields(admission, new, old);
     let blanks = validation::find_blanks(admission, new);
     node_restriction::run(admission, new, old)?;
     mutate(admission, new, old)?;
@@ -122,6 +122,9 @@ pub(crate) async fn admit_subresource(
     new: &mut Object,
     old: &Object,
 ) -> Result<(), ApiError> {
+    warnings::sort_out_fields(admission, new, Some(old))
+        .into_iter()
+        .for_each(|text| admission.ctx.warnings.add(text));
     node_restriction::run(admission, new, Some(old))?;
     signer_access::check(admission, new, Some(old))?;
     device_access::check(admission, new, Some(old))?;

@@ -4,6 +4,7 @@
 //! in `kinds`, `pod_fields`, `storage_fields` and `fields`. To implement a field, remove its row. A test
 //! walks the API's schema and fails for a field that the table does not cover.
 
+mod dropped_fields;
 mod fields;
 mod kinds;
 mod pod_fields;
@@ -16,6 +17,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_schema::schema_table;
 
+pub use self::dropped_fields::drop_fields;
 use self::search::UnsupportedFieldSearch;
 use crate::resource::Resource;
 
@@ -46,7 +48,6 @@ struct UnsupportedFields {
 enum FieldTreatment {
     Ignored,
     Refused,
-    Dropped,
 }
 
 impl FieldTreatment {
@@ -55,7 +56,6 @@ impl FieldTreatment {
         match self {
             Self::Ignored => "has no effect",
             Self::Refused => "is not supported",
-            Self::Dropped => "is dropped, as in Kubernetes",
         }
     }
 }
@@ -69,8 +69,6 @@ enum ReportedValues {
     AllBut(&'static str),
     /// Only these values.
     Only(&'static str),
-    /// No values.
-    Never,
 }
 
 const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
@@ -82,9 +80,9 @@ const fn refused(fields: &'static str, values: ReportedValues, reason: &'static 
     UnsupportedFields { fields, values, treatment: FieldTreatment::Refused, reason }
 }
 
-/// Fields of a feature that Kubernetes has turned off by default. See [`drop_disabled_fields`].
-const fn dropped(fields: &'static str, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values: ReportedValues::NonZero, treatment: FieldTreatment::Dropped, reason }
+/// Fields that [`drop_fields`] removes. Only objects of earlier releases have them.
+const fn dropped(fields: &'static str) -> UnsupportedFields {
+    refused(fields, ReportedValues::NonZero, "its feature is off, as in Kubernetes")
 }
 
 /// The level of support for a field.
@@ -106,20 +104,6 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
     let mut search = UnsupportedFieldSearch::default();
     search.visit_fields(root, new.as_map(), old.map(Object::as_map), "");
     search.warnings
-}
-
-/// Removes the dropped fields from an object's spec, unless it was stored with them. Templates keep them, since
-/// controllers compare a template with its copies.
-#[allow(clippy::disallowed_methods, reason = "the names are those of the table, which a test checks")]
-pub(crate) fn drop_disabled_fields(spec_type: &str, new: &mut Object, old: Option<&Object>) {
-    let entries = find_row(spec_type).into_iter().flat_map(|row| row.unsupported);
-    for entry in entries.filter(|entry| entry.treatment == FieldTreatment::Dropped) {
-        for field in entry.fields.split_ascii_whitespace() {
-            if old.is_none_or(|old| old.get(&["spec", field]).is_none()) {
-                new.remove(&["spec", field]);
-            }
-        }
-    }
 }
 
 /// The row of a type.
@@ -161,7 +145,6 @@ impl ReportedValues {
             Self::NonZero => !text.is_empty() && text != "0",
             Self::AllBut(values) => !text.is_empty() && !has_word(values, &text),
             Self::Only(values) => has_word(values, &text),
-            Self::Never => false,
         }
     }
 }

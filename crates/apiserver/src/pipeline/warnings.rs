@@ -6,17 +6,19 @@ use xebec_kinds::{unsupported, warnings};
 
 use super::AdmissionContext;
 
-/// The fields without effect. This runs before the server adds fields that the sender did not write.
-pub(super) fn find_without_effect(
+/// Names the fields without effect, and drops those that Kubernetes drops. This runs before the server adds fields
+/// that the sender did not write.
+pub(super) fn sort_out_fields(
     admission: &AdmissionContext<'_>,
-    new: &Object,
+    new: &mut Object,
     old: Option<&Object>,
 ) -> Vec<String> {
-    if admission.ctx.is_from_client() {
-        unsupported::warnings(&admission.target.row, new, old)
-    } else {
-        Vec::new()
+    if !admission.ctx.is_from_client() {
+        return Vec::new();
     }
+    let mut warnings = unsupported::drop_fields(&admission.target.row, new, old);
+    warnings.extend(unsupported::warnings(&admission.target.row, new, old));
+    warnings
 }
 
 /// Adds the warnings once the object has passed all checks.

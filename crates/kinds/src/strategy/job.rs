@@ -15,7 +15,6 @@ use xebec_model::{CompletionMode, PodReplacementPolicy, condition, object};
 use super::pod_template::{self, wide_columns};
 use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
-use crate::unsupported::drop_disabled_fields;
 
 const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 const NAME_LABEL: &str = "batch.kubernetes.io/job-name";
@@ -33,14 +32,6 @@ const IMMUTABLE_FIELDS: [Field<Object, Json>; 5] = [
 pub(crate) struct Job;
 
 impl Strategy for Job {
-    fn prepare_create(&self, object: &mut Object) {
-        drop_disabled_fields("batch.v1.JobSpec", object, None);
-    }
-
-    fn prepare_update(&self, new: &mut Object, old: &Object) {
-        drop_disabled_fields("batch.v1.JobSpec", new, Some(old));
-    }
-
     fn default_fields(&self, object: &mut Object) {
         default_spec(object);
         if !object.uid().is_empty() && !spec::MANUAL_SELECTOR.get(object) {

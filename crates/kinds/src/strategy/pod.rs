@@ -21,14 +21,12 @@ use crate::admission::pod_security::APP_ARMOR_PREFIX;
 use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::object_part::ObjectPart;
 use crate::resource::{Column, Strategy};
-use crate::unsupported::drop_disabled_fields;
 
 /// The strategy of Pods.
 pub(crate) struct Pod;
 
 impl Strategy for Pod {
     fn prepare_create(&self, object: &mut Object) {
-        drop_disabled_fields("core.v1.PodSpec", object, None);
         // The QoS class treats limits as requests, so it does not depend on the defaults.
         pod::STATUS.set(object, json!({"phase": PodPhase::Pending, "qosClass": qos_class(object)}));
         if !spec::SCHEDULING_GATES.get(object).is_empty() {
@@ -43,7 +41,6 @@ impl Strategy for Pod {
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {
-        drop_disabled_fields("core.v1.PodSpec", new, Some(old));
         update::restore_omitted_fields(new, old);
     }
 

@@ -1,6 +1,6 @@
 //! The fields of partly supported kinds, except pods and volumes.
 
-use super::ReportedValues::{AllBut, Never, NonZero};
+use super::ReportedValues::{AllBut, NonZero};
 use super::{TypeSupport, dropped, ignored, refused};
 
 pub(super) const ROWS: &[TypeSupport] = &[
@@ -17,7 +17,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "coordination.v1.LeaseSpec",
         supported: "acquireTime holderIdentity leaseDurationSeconds leaseTransitions renewTime",
         partial: "",
-        unsupported: &[dropped("preferredHolder strategy", "the candidates elect their leader themselves")],
+        unsupported: &[dropped("preferredHolder strategy")],
     },
     TypeSupport { types: "core.v1.PodTemplate", supported: "", partial: "template", unsupported: &[] },
     TypeSupport {
@@ -70,7 +70,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             manualSelector maxFailedIndexes parallelism podFailurePolicy podReplacementPolicy selector \
             successPolicy suspend ttlSecondsAfterFinished",
         partial: "template",
-        unsupported: &[dropped("scheduling", "each pod is scheduled on its own")],
+        unsupported: &[dropped("scheduling")],
     },
     // As in Kubernetes, `loadBalancerIP` is for load balancers that can choose their address.
     TypeSupport {
@@ -114,8 +114,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
         supported: "podCIDR podCIDRs providerID taints unschedulable",
         partial: "",
         unsupported: &[
-            ignored("configSource externalID", NonZero, "Kubernetes no longer uses it"),
-            ignored("podPreemptionPolicy", Never, "a resize never preempts pods"),
+            ignored("externalID", NonZero, "Kubernetes no longer uses it"),
+            dropped("configSource podPreemptionPolicy"),
         ],
     },
     TypeSupport {

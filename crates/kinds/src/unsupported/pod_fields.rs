@@ -24,10 +24,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             serviceAccount serviceAccountName setHostnameAsFQDN shareProcessNamespace subdomain \
             terminationGracePeriodSeconds tolerations topologySpreadConstraints",
         partial: "containers initContainers securityContext volumes",
-        unsupported: &[
-            dropped("evictionResponders", "use a PodDisruptionBudget or a preStop hook"),
-            dropped("schedulingGroup workloadRef", "each pod is scheduled on its own"),
-        ],
+        unsupported: &[dropped("evictionResponders schedulingGroup workloadRef")],
     },
     TypeSupport {
         types: "core.v1.PodSecurityContext",

@@ -86,29 +86,29 @@ fn every_field_is_listed_once() {
 
 #[test]
 fn no_field_of_a_workload_a_volume_or_a_device_is_ignored() {
-    let outcome = ignored("", ReportedValues::Never, "").treatment;
-    let rows = all_rows().filter(|row| row.unsupported.iter().any(|entry| entry.treatment == outcome));
+    let rows = all_rows()
+        .filter(|row| row.unsupported.iter().any(|entry| entry.treatment == FieldTreatment::Ignored));
     let types: Vec<&str> = rows.map(|row| row.types).collect();
     assert_eq!(types, ["core.v1.ServiceSpec", "core.v1.ServicePort", "core.v1.NodeSpec"]);
 }
 
 #[test]
 fn disabled_fields_are_dropped_unless_they_are_stored() {
-    let fields = [
-        ("pods", "schedulingGroup", json!({"podGroupName": "a"})),
-        ("pods", "workloadRef", json!({"name": "a", "podGroup": "b"})),
-        ("pods", "evictionResponders", json!([{"name": "example.com/a"}])),
-        ("jobs", "scheduling", json!({"schedulingPolicy": {"gang": {}}})),
+    let cases = [
+        ("pods", "schedulingGroup", json!({"schedulingGroup": {"podGroupName": "a"}})),
+        ("deployments", "workloadRef", json!({"template": {"spec": {"workloadRef": {"name": "a"}}}})),
+        ("jobs", "scheduling", json!({"scheduling": {"schedulingPolicy": {"gang": {}}}})),
+        ("resourceslices", "ints", json!({"devices": [{}, {"attributes": {"a": {"ints": [1]}}}]})),
     ];
-    for (plural, field, value) in fields {
-        let strategy = &resource_table::resolve(plural).expect("a kind").strategy;
-        let sent = json!({"spec": {field: value}});
-        assert!(warning_text(plural, &sent, None).starts_with(&format!("spec.{field} is dropped")));
-        let [mut created, mut added, mut kept] = [(); 3].map(|()| object(sent.clone()));
-        strategy.prepare_create(&mut created);
-        strategy.prepare_update(&mut added, &created);
-        strategy.prepare_update(&mut kept, &object(sent));
-        assert_eq!([created, added, kept].map(|it| it.get(&["spec", field]).is_some()), [false, false, true]);
+    for (plural, field, spec) in cases {
+        let row = resource_table::resolve(plural).expect("a kind");
+        let sent = object(json!({"spec": spec}));
+        for (old, is_kept) in [(None, false), (Some(&Object::default()), false), (Some(&sent), true)] {
+            let mut new = sent.clone();
+            let warnings = drop_fields(row, &mut new, old).concat();
+            assert_eq!(warnings.contains(&format!(".{field} is dropped")), !is_kept, "{warnings}");
+            assert_eq!(new.into_value().to_string().contains(field), is_kept, "{field}");
+        }
     }
 }
 

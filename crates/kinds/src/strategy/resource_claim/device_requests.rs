@@ -69,10 +69,6 @@ fn validate_request(request: &FieldRef<'_, ExactDeviceRequest>, errors: &mut Vec
         let why = "not supported: compare device.capacity in a selector";
         errors.push(request.at(exact::CAPACITY).forbidden(why));
     }
-    if !request.get(exact::DERIVED_ATTRIBUTES).is_empty() {
-        let why = "not supported: use the attributes of the driver";
-        errors.push(request.at(exact::DERIVED_ATTRIBUTES).forbidden(why));
-    }
 }
 
 fn validate_constraint(constraint: &FieldRef<'_, DeviceConstraint>, errors: &mut Vec<FieldError>) {

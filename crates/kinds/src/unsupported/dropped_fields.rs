@@ -1,0 +1,103 @@
+//! The fields of features that Kubernetes has turned off by default. It drops them, and so does Xebec where it
+//! cannot honor them.
+
+use xebec_api::object::Object;
+use xebec_model::field::is_empty;
+use xebec_model::pod;
+
+use crate::name_path::{remove_at, values_at};
+use crate::resource::Resource;
+
+const ALONE: &str = "each pod is scheduled on its own";
+const OFF: &str = "its feature is off";
+const ONLY_NEW: &str = "only a new pod can get it";
+
+struct DroppedFields {
+    /// `Pod` also stands for the templates of other kinds.
+    kind: &'static str,
+    parent: &'static [&'static str],
+    names: &'static [&'static str],
+    /// What happens instead, or what to use.
+    reason: &'static str,
+}
+
+const fn dropped(
+    kind: &'static str,
+    parent: &'static [&'static str],
+    names: &'static [&'static str],
+    reason: &'static str,
+) -> DroppedFields {
+    DroppedFields { kind, parent, names, reason }
+}
+
+const DROPPED: &[DroppedFields] = &[
+    dropped("CronJob", &["spec", "jobTemplate", "spec"], &["scheduling"], ALONE),
+    dropped("EndpointSlice", &["endpoints"], &["deprecatedTopology"], "use zone and nodeName"),
+    dropped("Job", &["spec"], &["scheduling"], ALONE),
+    dropped(
+        "Lease",
+        &["spec"],
+        &["preferredHolder", "strategy"],
+        "the candidates elect their leader themselves",
+    ),
+    dropped("Node", &["spec"], &["configSource", "podPreemptionPolicy"], OFF),
+    dropped("Node", &["status"], &["config"], OFF),
+    dropped("PersistentVolumeClaim", &["status"], &["healthStatus"], OFF),
+    dropped("Pod", &["spec"], &["evictionResponders"], "use a PodDisruptionBudget or a preStop hook"),
+    dropped("Pod", &["spec"], &["schedulingGroup", "workloadRef"], ALONE),
+    dropped("Pod", &["status"], &["nodeAllocatableResourceClaimStatuses", "volumeHealth"], OFF),
+    dropped("ResourceClaim", &["status", "allocation", "devices", "results"], &["skipNodeOperations"], OFF),
+    dropped("ResourceClaim", &["spec", "devices", "requests", "*"], &["derivedAttributes"], OFF),
+    dropped(
+        "ResourceClaimTemplate",
+        &["spec", "spec", "devices", "requests", "*"],
+        &["derivedAttributes"],
+        OFF,
+    ),
+    dropped("ResourceSlice", &["spec"], &["partitionTypeAttribute", "skipNodeOperations"], OFF),
+    dropped(
+        "ResourceSlice",
+        &["spec", "devices", "attributes", "*"],
+        &["bools", "ints", "strings", "versions"],
+        OFF,
+    ),
+];
+
+/// Xebec has these features, but cannot give them to a pod that exists.
+const DROPPED_FROM_POD_UPDATES: &[DroppedFields] = &[
+    dropped("Pod", &["spec", "*", "lifecycle"], &["stopSignal"], ONLY_NEW),
+    dropped("Pod", &["spec", "*", "*", "grpc"], &["mode"], ONLY_NEW),
+    dropped("Pod", &["spec", "*", "*", "httpGet"], &["protocol"], ONLY_NEW),
+    dropped("Pod", &["spec", "volumes", "*"], &["defaultUser", "mode"], ONLY_NEW),
+    dropped("Pod", &["spec", "volumes", "*", "items"], &["user"], ONLY_NEW),
+    dropped("Pod", &["spec", "volumes", "projected", "sources", "*"], &["user"], ONLY_NEW),
+    dropped("Pod", &["spec", "volumes", "projected", "sources", "*", "items"], &["user"], ONLY_NEW),
+];
+
+/// Removes these fields from what a client sent, unless the object was stored with them. Returns a warning for each one
+/// that had a value. Controllers keep them, since they compare a stored template with its copies.
+pub fn drop_fields(row: &Resource, new: &mut Object, old: Option<&Object>) -> Vec<String> {
+    let kind = row.built_in_kind().unwrap_or_default();
+    let template = pod::template_field(kind);
+    let mut warnings = Vec::new();
+    let of_update = if kind == pod::KIND.name && old.is_some() { DROPPED_FROM_POD_UPDATES } else { &[] };
+    for fields in DROPPED.iter().chain(of_update) {
+        let prefix = match template {
+            _ if fields.kind == kind => &[],
+            Some(template) if fields.kind == pod::KIND.name => template.path(),
+            _ => continue,
+        };
+        for name in fields.names {
+            let path = [prefix, fields.parent, &[name]].concat();
+            let sent = values_at(new, &path);
+            if sent.is_empty() || old.is_some_and(|old| !values_at(old, &path).is_empty()) {
+                continue;
+            }
+            if !sent.into_iter().all(is_empty) {
+                warnings.push(format!("{} is dropped, as in Kubernetes: {}", path.join("."), fields.reason));
+            }
+            remove_at(new.as_map_mut(), &path);
+        }
+    }
+    warnings
+}
