@@ -78,8 +78,6 @@ pub enum OptionalPlugin {
     ServiceAccount,
     /// Gives a pod the priority of its class.
     Priority,
-    /// Lets a pod that requests resources tolerate memory pressure.
-    PodTolerationRestriction,
 }
 
 impl ApiServerSettings {

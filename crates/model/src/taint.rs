@@ -3,12 +3,15 @@
 
 use xebec_api::object::Object;
 
-use crate::{TaintEffect, TaintSpec, node, pod, taint_spec, toleration_spec};
+use crate::resources::qos_class;
+use crate::{QosClass, TaintEffect, TaintSpec, node, pod, taint_spec, toleration_spec};
 
 /// The taint of a node that reports that it is not ready.
 pub const NOT_READY: &str = "node.kubernetes.io/not-ready";
 /// The taint of a node that sends no heartbeats.
 pub const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
+/// The taint of a node that is short of memory.
+pub const MEMORY_PRESSURE: &str = "node.kubernetes.io/memory-pressure";
 /// The default duration for which pods tolerate these two taints.
 pub const DEFAULT_TOLERATION_SECONDS: i64 = 300;
 
@@ -93,6 +96,23 @@ impl Toleration {
     }
 }
 
+/// The tolerations by which a pod gets a node. Memory pressure keeps away only the pods that request nothing, since
+/// the node would evict those first.
+#[must_use]
+pub fn placement_tolerations(pod: &Object) -> Vec<Toleration> {
+    let mut all = tolerations(pod);
+    if qos_class(pod) != QosClass::BestEffort {
+        all.push(Toleration {
+            key: MEMORY_PRESSURE.to_owned(),
+            operator: "Exists".to_owned(),
+            value: String::new(),
+            effect: TaintEffect::NoSchedule.as_str().to_owned(),
+            seconds: None,
+        });
+    }
+    all
+}
+
 /// The tolerations of a pod.
 #[must_use]
 pub fn tolerations(pod: &Object) -> Vec<Toleration> {
@@ -132,5 +152,17 @@ mod tests {
         ]
         .map(|toleration| toleration.tolerates(&taint));
         assert_eq!(answers, [true, true, true, true, false, false, false, false]);
+    }
+
+    #[test]
+    fn only_pods_with_requests_tolerate_memory_pressure() {
+        let taint = Taint::new(MEMORY_PRESSURE, TaintEffect::NoSchedule);
+        for (requests, expected) in [(serde_json::json!({}), false), (serde_json::json!({"cpu": "1m"}), true)]
+        {
+            let pod = Object::from_typed(
+                &serde_json::json!({"spec": {"containers": [{"resources": {"requests": requests}}]}}),
+            );
+            assert_eq!(placement_tolerations(&pod).iter().any(|it| it.tolerates(&taint)), expected);
+        }
     }
 }

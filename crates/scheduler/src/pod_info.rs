@@ -6,7 +6,7 @@ use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::pod::spec::affinity::node_affinity;
 use xebec_model::pod::{is_terminal, node_name, spec, status};
 use xebec_model::resources::Resources;
-use xebec_model::taint::{Toleration, tolerations};
+use xebec_model::taint::{Toleration, placement_tolerations};
 use xebec_model::{PreemptionPolicy, WhenUnsatisfiable, object};
 
 use crate::devices::PodDeviceClaims;
@@ -99,7 +99,7 @@ impl PodInfo {
             preferred_spread,
             volume_claims: ClaimUse::from_pod(pod),
             device_claims: PodDeviceClaims::from_pod(pod),
-            tolerations: tolerations(rules),
+            tolerations: placement_tolerations(rules),
             requests,
             ports,
             owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),

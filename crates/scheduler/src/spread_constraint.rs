@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use xebec_api::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::taint::{Toleration, tolerations};
+use xebec_model::taint::{Toleration, placement_tolerations};
 use xebec_model::topology_spread_constraint::{
     LABEL_SELECTOR, MATCH_LABEL_KEYS, MAX_SKEW, MIN_DOMAINS, NODE_AFFINITY_POLICY, NODE_TAINTS_POLICY,
     TOPOLOGY_KEY, WHEN_UNSATISFIABLE,
@@ -54,7 +54,7 @@ impl SpreadConstraint {
         let shared = SharedRules {
             keys: matching.iter().map(|constraint| TOPOLOGY_KEY.get(constraint).to_owned()).collect(),
             affinity: Arc::new(NodeAffinity::from_pod(pod)),
-            tolerations: tolerations(pod).into(),
+            tolerations: placement_tolerations(pod).into(),
         };
         matching.iter().map(|constraint| Self::new(pod, constraint, &shared)).collect()
     }

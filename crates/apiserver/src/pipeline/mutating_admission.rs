@@ -27,8 +27,8 @@ pub(crate) fn run(
         account_token::add(admission, new)?;
     }
     if row.storage_name() == "pods" {
-        if admission.settings.runs(OptionalPlugin::PodTolerationRestriction) {
-            memory_toleration::add(new, old);
+        if let Some(old) = old {
+            memory_toleration::restore(new, old);
         }
         node_tolerations::add(new, old);
         token_volume::restore(new, old);

@@ -61,11 +61,7 @@ async fn limit_ranges_apply_to_pods() {
     assert_eq!(created.get(&["spec", "containers"]).expect("containers")[0]["resources"], resources);
     assert_eq!(created.text(&["status", "qosClass"]), "Burstable", "computed from the default resources");
     let lost = |key: &str| json!({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300});
-    let tolerated = json!([
-        lost("node.kubernetes.io/not-ready"),
-        lost("node.kubernetes.io/unreachable"),
-        {"key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule"},
-    ]);
+    let tolerated = json!([lost("node.kubernetes.io/not-ready"), lost("node.kubernetes.io/unreachable"),]);
     assert_eq!(created.get(&["spec", "tolerations"]), Some(&tolerated));
     let output = created.annotation("kubernetes.io/limit-ranger");
     assert_eq!(

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use reqwest::Url;
 use tokio_util::sync::CancellationToken;
@@ -136,8 +137,11 @@ impl EnvtestSettings {
     pub(crate) fn client_port(&self) -> Result<PortTls, MasterError> {
         let certificate =
             ServingCertificate::foreign(&read(&self.key_file)?, &read(&self.certificate_file)?)?;
-        let client_ca_file = self.client_ca_file.as_ref().ok_or_else(|| missing("client-ca-file"))?;
-        let trust = TrustedAuthorities::from_pem(&read(client_ca_file)?)?;
+        let trust = match &self.client_ca_file {
+            Some(file) => TrustedAuthorities::from_pem(&read(file)?)?,
+            // It refuses every certificate.
+            None => Arc::default(),
+        };
         Ok(PortTls { port: MasterPort::Client, certificate, trust })
     }
 
@@ -169,8 +173,7 @@ fn take_node_ports(flags: &mut Flags) -> Result<Option<RangeInclusive<u16>>, Mas
 
 fn take_disabled_plugins(flags: &mut Flags) -> Vec<OptionalPlugin> {
     let find = |name: &str| serde_json::from_value::<OptionalPlugin>(name.into()).ok();
-    // kube-apiserver runs this one only on request.
-    let mut disabled = vec![OptionalPlugin::PodTolerationRestriction];
+    let mut disabled = Vec::new();
     flags.accept("disable-admission-plugins", |name| {
         disabled.extend(find(name));
         find(name).is_some()

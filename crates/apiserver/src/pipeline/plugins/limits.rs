@@ -7,7 +7,6 @@ use xebec_kinds::object_part::ObjectPart;
 use xebec_model::pod;
 use xebec_model::resources::qos_class;
 
-use super::memory_toleration;
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;
 
@@ -25,8 +24,6 @@ pub(crate) fn give_defaults(
     if limit_range::apply_defaults(&ranges(admission)?, new) {
         let class = qos_class(new);
         pod::status::QOS_CLASS.set(new, class);
-        // With the default requests the pod is no longer `BestEffort`.
-        memory_toleration::add(new, None);
     }
     Ok(())
 }

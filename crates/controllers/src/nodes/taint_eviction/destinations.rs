@@ -4,7 +4,7 @@
 use xebec_api::object::Object;
 use xebec_model::TaintEffect;
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::taint::{Taint, taints, tolerations};
+use xebec_model::taint::{Taint, placement_tolerations, taints};
 
 /// The nodes that could take pods. Reads only as many as the questions need, and none twice.
 pub(super) struct DestinationNodes<'a> {
@@ -20,7 +20,7 @@ impl<'a> DestinationNodes<'a> {
     /// Whether the pod's node affinity and tolerations allow one of the nodes.
     pub(super) fn admit(&mut self, pod: &Object) -> bool {
         let affinity = NodeAffinity::from_pod(pod);
-        let tolerations = tolerations(pod);
+        let tolerations = placement_tolerations(pod);
         let is_tolerated = |taint: &Taint| {
             taint.effect == TaintEffect::PreferNoSchedule
                 || tolerations.iter().any(|toleration| toleration.tolerates(taint))
