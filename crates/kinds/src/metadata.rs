@@ -37,7 +37,7 @@ const STRICT_FINALIZER_GROUPS: [&str; 16] = [
 /// All violations of a new object. `metadata.name` is already set, even if it is generated.
 #[must_use]
 pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
-    let mut errors = Vec::new();
+    let mut errors = validate_name_prefix(row, object);
     let metadata = FieldRef::in_object(object, object::METADATA);
     validate_name(row, &metadata, &mut errors);
     validate_namespace(row, &metadata, &mut errors);
@@ -65,6 +65,7 @@ pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
             new.validate_immutable(&old, &mut errors);
         }
     }
+
     if old.is_terminating() {
         reject_new_finalizers(&new_meta, old_meta.part(), &mut errors);
     }
@@ -139,16 +140,22 @@ fn invalid_entry(map: &FieldRef<'_, Map<Text>>, key: &str, why: &str) -> FieldEr
 
 fn validate_name(row: &Resource, metadata: &FieldRef<'_, ObjectMeta>, errors: &mut Vec<FieldError>) {
     let name = metadata.at(meta::NAME);
-    let base = metadata.at(meta::GENERATE_NAME);
-    if !base.text().is_empty() {
-        let example = name::generated(base.text(), "aaaaa");
-        errors.extend(row.strategy.validate_name(&example).err().map(|why| base.invalid(&why)));
-    }
+
     if name.text().is_empty() {
         errors.push(name.required("name or generateName is required"));
     } else {
         errors.extend(row.strategy.validate_name(name.text()).err().map(|why| name.invalid(&why)));
     }
+}
+
+/// The violation of `generateName`, which an update may change.
+#[must_use]
+pub fn validate_name_prefix(row: &Resource, object: &Object) -> Vec<FieldError> {
+    let Some(prefix) = object::metadata::GENERATE_NAME.non_empty(object) else { return Vec::new() };
+    let problem = row.strategy.validate_name(&name::generated(prefix, "aaaaa")).err();
+    Vec::from_iter(
+        problem.map(|why| FieldRef::in_object(object, object::metadata::GENERATE_NAME).invalid(&why)),
+    )
 }
 
 fn validate_namespace(row: &Resource, metadata: &FieldRef<'_, ObjectMeta>, errors: &mut Vec<FieldError>) {

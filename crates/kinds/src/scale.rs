@@ -1,7 +1,7 @@
 //! The `autoscaling/v1` Scale of an object: for every kind with `spec.replicas`, and for custom kinds
 //! whose definition names the fields.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::object::metadata;
@@ -34,8 +34,12 @@ pub fn from_object(row: &Resource, object: &Object) -> Object {
             selector(object).to_string(),
         ),
     };
-    scale::spec::REPLICAS.set(&mut scale, desired);
-    scale::STATUS.set(&mut scale, json!({"replicas": observed, "selector": selector}));
+    scale::SPEC.ensure(&mut scale);
+    if desired != 0 {
+        scale::spec::REPLICAS.set(&mut scale, desired);
+    }
+    scale::status::REPLICAS.set(&mut scale, observed);
+    scale::status::SELECTOR.set_or_omit(&mut scale, selector);
     scale
 }
 

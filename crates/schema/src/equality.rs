@@ -88,7 +88,7 @@ pub(crate) fn is_zero(field: Option<&FieldSchema>, value: &Value) -> bool {
 }
 
 /// A value of a schema type, such as `api.core.v1.PodSpec`, without zeros and without empty structs such
-/// as `affinity: {}`. The rules for immutable fields let clients add and remove both.
+/// as `affinity: {}`. Some rules for immutable fields let clients add and remove both.
 #[must_use]
 pub fn without_zeros(type_name: &str, value: &Value) -> Value {
     let schema = schema_table::get(type_name).filter(|schema| schema.scalar.is_none());

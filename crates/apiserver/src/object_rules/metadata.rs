@@ -14,13 +14,12 @@ use crate::clock::{IdGenerator, suffix};
 use crate::pipeline::AdmissionContext;
 
 /// Fields that the server sets and that updates preserve.
-const SYSTEM_FIELDS: [Field<Object, Json>; 6] = [
+const SYSTEM_FIELDS: [Field<Object, Json>; 5] = [
     metadata::UID.untyped(),
     metadata::CREATION_TIMESTAMP.untyped(),
     metadata::DELETION_TIMESTAMP.untyped(),
     metadata::DELETION_GRACE_PERIOD_SECONDS.untyped(),
     metadata::GENERATION.untyped(),
-    metadata::GENERATE_NAME.untyped(),
 ];
 
 /// How many names are tried for one `generateName`.
@@ -96,6 +95,7 @@ pub(crate) fn on_update(admission: &AdmissionContext<'_>, new: &mut Object, old:
 /// Restores the fields that a webhook or policy cannot change.
 pub(crate) fn on_mutation(admission: &AdmissionContext<'_>, mutated: &mut Object, before: &Object) {
     on_update(admission, mutated, before);
+    metadata::GENERATE_NAME.copy(before, mutated);
     metadata::RESOURCE_VERSION.copy(before, mutated);
     metadata::MANAGED_FIELDS.copy(before, mutated);
 }

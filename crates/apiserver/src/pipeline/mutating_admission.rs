@@ -1,8 +1,11 @@
 //! Stage 5: adds or restores the fields that the server sets.
 
-use xebec_api::error::{ApiError, Reason};
+use std::collections::HashSet;
+
+use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_model::messages::pod_rejection::missing_account;
+use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::pod::spec;
 use xebec_state::Key;
 
@@ -16,6 +19,7 @@ pub(crate) fn run(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
+    drop_repeated_owners(new);
     match old {
         None => row.strategy.prepare_create(new),
         Some(old) => {
@@ -39,6 +43,14 @@ pub(crate) fn run(
     Ok(())
 }
 
+/// Operators append their reference without looking. Kubernetes keeps one of those that are equal.
+fn drop_repeated_owners(object: &mut Object) {
+    if OWNER_REFERENCES.get(object).len() > 1 {
+        let mut seen = HashSet::new();
+        OWNER_REFERENCES.retain(object, |owner| seen.insert(owner.json().clone()));
+    }
+}
+
 /// The ServiceAccount of a pod must exist. `default` is created automatically.
 fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) -> Result<(), ApiError> {
     let namespace = pod.namespace();
@@ -50,6 +62,11 @@ fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) ->
 }
 
 fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
+    if admission.ctx.is_from_client() && !spec::EPHEMERAL_CONTAINERS.get(pod).is_empty() {
+        let detail = "Forbidden: cannot be set on create; use the subresource ephemeralcontainers";
+        let cause = FieldError::new("FieldValueForbidden", spec::EPHEMERAL_CONTAINERS.to_string(), detail);
+        return Err(ApiError::invalid("", pod.kind(), pod.name(), vec![cause]));
+    }
     // The mirror pod of a node has no account.
     if admission.ctx.user.node().is_none() && admission.settings.runs(OptionalPlugin::ServiceAccount) {
         give_account(admission, pod)?;

@@ -77,7 +77,11 @@ pub(crate) fn run(
     let row = &admission.target.row;
     let mut causes = match old {
         None => metadata::validate(row, new),
-        Some(old) => metadata::validate_update(new, old),
+        Some(old) => {
+            let of_prefix =
+                added_violations(new, Some(old), |object| metadata::validate_name_prefix(row, object));
+            [metadata::validate_update(new, old), of_prefix].concat()
+        }
     };
     // The stored object may predate a default or the normal form. Neither is a change.
     let mut defaulted = old.cloned();

@@ -66,6 +66,9 @@ impl ApiServer {
                     _ => stored_form::decode(target, old.clone()),
                 };
                 let mut request = apply(base, patch, old.resource_version())?;
+                if request.name().is_empty() {
+                    return Err(bad_request("metadata.name: a patch may not remove the name of its object"));
+                }
                 update::check_body(ctx, &mut request, target, BodyKind::Patch)?;
                 let request = stored_form::encode(target, request, Some(&old))?;
                 update::decide(&admission, request, &old, FieldOwners::Compared).await

@@ -1,6 +1,6 @@
 //! The kinds through which CSI drivers and the cluster talk.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use xebec_api::error::FieldError;
@@ -51,6 +51,7 @@ impl Strategy for CsiDriver {
             driver::STORAGE_CAPACITY,
             driver::REQUIRES_REPUBLISH,
             driver::SE_LINUX_MOUNT,
+            driver::PREVENT_POD_SCHEDULING_IF_MISSING,
         ] {
             field.set_default(object, false);
         }
@@ -109,6 +110,26 @@ impl Strategy for CsiNode {
             driver.at(csi_node_driver::allocatable::COUNT).validate_not_negative(&mut errors);
             for key in driver.items(csi_node_driver::TOPOLOGY_KEYS) {
                 key.require(name::qualified, &mut errors);
+            }
+        }
+        errors
+    }
+
+    /// Of a driver's entry only the limit may change.
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        let stored: BTreeMap<_, _> = csi_node::spec::DRIVERS
+            .get(old)
+            .map(|driver| (csi_node_driver::NAME.get(driver), driver))
+            .collect();
+        let mut errors = Vec::new();
+        for driver in FieldRef::in_object(new, csi_node::spec::DRIVERS).elements() {
+            let Some(before) = stored.get(driver.get(csi_node_driver::NAME)) else { continue };
+            let is_same = driver.get(csi_node_driver::NODE_ID) == csi_node_driver::NODE_ID.get(before)
+                && driver.get(csi_node_driver::TOPOLOGY_KEYS).eq(csi_node_driver::TOPOLOGY_KEYS.get(before));
+            if !is_same {
+                errors.push(driver.forbidden(
+                    "nodeID and topologyKeys are immutable: remove the driver, then add it again",
+                ));
             }
         }
         errors

@@ -21,6 +21,9 @@ impl Strategy for DaemonSet {
         update_strategy::TYPE.set_default(object, DaemonSetUpdateType::RollingUpdate);
         if update_strategy::TYPE.is(object, DaemonSetUpdateType::RollingUpdate) {
             update_strategy::rolling_update::MAX_UNAVAILABLE.set_default(object, 1);
+        }
+        if update_strategy::ROLLING_UPDATE.is_set(object) {
+            update_strategy::rolling_update::MAX_UNAVAILABLE.set_default(object, 0);
             update_strategy::rolling_update::MAX_SURGE.set_default(object, 0);
         }
         pod_template::default_fields(object, spec::TEMPLATE);

@@ -1,12 +1,13 @@
 //! DeviceTaintRules.
 
+use jiff::Timestamp;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::{name, time};
 use xebec_model::device_taint_rule::spec::taint;
 use xebec_model::{device_taint, device_taint_rule, object};
 
-use super::defaults::set_empty_status;
+use super::defaults::{keep_if_omitted, set_empty_status};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -22,11 +23,12 @@ impl Strategy for DeviceTaintRule {
     }
 
     /// Tolerations count from the time at which the taint got its effect.
-    fn prepare_update(&self, new: &mut Object, old: &Object) {
+    fn record_change_time(&self, new: &mut Object, old: &Object, now: Timestamp) {
+        keep_if_omitted(new, old, taint::TIME_ADDED);
         if taint::EFFECT.json(new) != taint::EFFECT.json(old)
             && taint::TIME_ADDED.json(new) == taint::TIME_ADDED.json(old)
         {
-            taint::TIME_ADDED.remove(new);
+            taint::TIME_ADDED.set(new, now);
         }
     }
 
@@ -61,8 +63,8 @@ mod tests {
         for (effect, keeps_time) in [("None", true), ("NoExecute", false)] {
             let mut new = old.clone();
             new.set(taint::EFFECT.path(), effect);
-            DeviceTaintRule.prepare_update(&mut new, &old);
-            assert_eq!(new.get(taint::TIME_ADDED.path()).is_some(), keeps_time, "{effect}");
+            DeviceTaintRule.record_change_time(&mut new, &old, Timestamp::UNIX_EPOCH);
+            assert_eq!(taint::TIME_ADDED.json(&new) == taint::TIME_ADDED.json(&old), keeps_time, "{effect}");
         }
     }
 }

@@ -105,6 +105,5 @@ fn validate_ports(object: &Object, errors: &mut Vec<FieldError>) {
         name_field.validate_unless_empty(name::dns_label, errors);
         name_field.reject_duplicate(&mut names, errors);
         port.at(endpoint_port::PROTOCOL).require_choice(errors);
-        port.at(endpoint_port::PORT).validate_port(errors);
     }
 }

@@ -6,6 +6,7 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Field, Map};
+use xebec_model::object::metadata;
 use xebec_model::{LimitRangeItem, limit_range, limit_range_item as item, limit_range_spec};
 
 use super::cell_format::name_and_creation_time;
@@ -18,6 +19,12 @@ type Amounts = Field<LimitRangeItem, Map<Quantity>>;
 pub(crate) struct LimitRange;
 
 impl Strategy for LimitRange {
+    /// As in Kubernetes, this kind needs no name.
+    fn prepare_create(&self, object: &mut Object) {
+        let uid = object.uid().to_owned();
+        metadata::NAME.set_default(object, uid);
+    }
+
     fn default_fields(&self, object: &mut Object) {
         let items = limit_range_spec::LIMITS.items_mut(limit_range::SPEC.ensure(object));
         for item in items.filter(|item| item::TYPE.get(item) == "Container") {

@@ -65,10 +65,7 @@ impl Strategy for PersistentVolume {
         let mut errors = Vec::new();
         validate_access_modes(&spec.at(persistent_volume_spec::ACCESS_MODES), &mut errors);
         validate_capacity(&spec.at(persistent_volume_spec::CAPACITY), &mut errors);
-        validate_reclaim_policy(
-            &spec.at(persistent_volume_spec::PERSISTENT_VOLUME_RECLAIM_POLICY),
-            &mut errors,
-        );
+        spec.at(persistent_volume_spec::PERSISTENT_VOLUME_RECLAIM_POLICY).validate_choice(&mut errors);
         spec.at(persistent_volume_spec::VOLUME_MODE).validate_choice(&mut errors);
         spec.at(persistent_volume_spec::STORAGE_CLASS_NAME)
             .validate_unless_empty(name::dns_subdomain, &mut errors);
@@ -127,15 +124,6 @@ fn validate_capacity(capacity: &FieldRef<'_, Map<Quantity>>, errors: &mut Vec<Fi
         } else if amount.quantity().is_some_and(|amount| amount.is_zero() || amount.is_negative()) {
             errors.push(amount.invalid("must be greater than zero"));
         }
-    }
-}
-
-fn validate_reclaim_policy(policy: &FieldRef<'_, ReclaimPolicy>, errors: &mut Vec<FieldError>) {
-    if policy.is(ReclaimPolicy::Recycle) {
-        errors
-            .push(policy.forbidden("Recycle is deprecated and not supported: use Retain, or a StorageClass"));
-    } else {
-        policy.validate_one_of(&["Delete", "Retain"], errors);
     }
 }
 

@@ -4,7 +4,7 @@ use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::field::{Choice, List};
+use xebec_model::field::{Choice, List, is_empty};
 use xebec_model::persistent_volume_claim::{self, spec, status};
 use xebec_model::storage::{CLAIM_PROTECTION, capacity_bytes, class_name, requested_bytes};
 use xebec_model::{
@@ -32,10 +32,12 @@ impl Strategy for PersistentVolumeClaim {
     fn prepare_create(&self, object: &mut Object) {
         persistent_volume_claim::STATUS.set(object, json!({"phase": ClaimPhase::Pending}));
         add_finalizer(object, CLAIM_PROTECTION);
+        drop_empty_source(object);
         mirror_data_source(object);
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {
+        drop_empty_source(new);
         if spec::DATA_SOURCE.is_set(old) && spec::DATA_SOURCE_REF.is_set(old) {
             mirror_data_source(new);
         }
@@ -158,6 +160,13 @@ fn immutable_part(claim: &Object, old: &Object) -> PersistentVolumeClaimSpec {
         persistent_volume_claim_spec::resources::REQUESTS.remove(&mut fixed);
     }
     fixed
+}
+
+/// Charts write `dataSource: {}` for none. Kubernetes also drops a misspelled source, but then the volume would be empty.
+fn drop_empty_source(claim: &mut Object) {
+    if spec::DATA_SOURCE.json(claim).is_some_and(is_empty) {
+        spec::DATA_SOURCE.remove(claim);
+    }
 }
 
 /// Drivers read either `dataSource` or `dataSourceRef`, so a claim with one gets the other too.

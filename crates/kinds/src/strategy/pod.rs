@@ -53,9 +53,6 @@ impl Strategy for Pod {
         }
         default_pod_level_requests(object);
         sync_addresses(object);
-        if !status::PHASE.is_set(object) {
-            status::PHASE.set(object, PodPhase::Pending);
-        }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {

@@ -61,7 +61,9 @@ fn validate_required_keys(object: &Object, errors: &mut Vec<FieldError>) {
         _ => &[],
     };
     for key in needed {
-        if !secret::DATA.get(object).contains_key(key) {
+        let data = secret::DATA.get(object);
+        // The other keys may be placeholders that a program fills later.
+        if !data.contains_key(key) || (*key == "ssh-privatekey" && data.text(key).is_empty()) {
             errors.push(FieldError::required(format!("data[{key}]"), "Required value"));
         }
     }

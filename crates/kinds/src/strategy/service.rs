@@ -86,7 +86,11 @@ fn default_policies(service: &mut Object) {
     if is_externally_accessible(service) {
         spec::EXTERNAL_TRAFFIC_POLICY.set_default(service, TrafficPolicy::Cluster);
     }
-    if !spec::TYPE.is(service, ServiceType::ExternalName) {
+    if spec::TYPE.is(service, ServiceType::ExternalName) {
+        if spec::INTERNAL_TRAFFIC_POLICY.find(service).is_some() {
+            spec::INTERNAL_TRAFFIC_POLICY.remove(service);
+        }
+    } else {
         spec::INTERNAL_TRAFFIC_POLICY.set_default(service, TrafficPolicy::Cluster);
     }
     if spec::TYPE.is(service, ServiceType::LoadBalancer) {

@@ -1,5 +1,6 @@
 //! The rules that relate the fields of a type to each other, or to the object around it.
 
+mod api_settings;
 mod containers;
 mod devices;
 mod namespace_limits;
@@ -12,7 +13,7 @@ mod volumes;
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_model::{object, pod};
+use xebec_model::{object, pod, workload};
 
 use super::located_value::LocatedValue;
 use crate::field_ref::FieldRef;
@@ -36,6 +37,7 @@ pub(super) fn check_part(
     match type_name {
         "AppArmorProfile" | "SeccompProfile" => pod_security::check_profile(&part.typed(), errors),
         "CSIVolumeSource" => volumes::check_csi(&part.typed(), errors),
+        "CustomResourceDefinitionVersion" => api_settings::check_version(&part.typed(), errors),
         "DeviceSubRequest" | "ExactDeviceRequest" => devices::check_request(&part.typed(), errors),
         "DeviceToleration" => devices::check_toleration(&part.typed(), errors),
         "DownwardAPIVolumeFile" => volumes::check_downward_file(&part.typed(), errors),
@@ -62,6 +64,11 @@ pub(super) fn check_part(
         "PodStatus" => statuses::check_pod(&part.typed(), errors),
         "PodTemplateSpec" => pod_annotations::check_template(&part.typed(), errors),
         "ProjectedVolumeSource" => volumes::check_projected_paths(&part.typed(), errors),
+        "QueuingConfiguration" => api_settings::check_queuing(&part.typed(), errors),
+        "ReplicationControllerSpec" => {
+            FieldRef::in_object(object, workload::spec::template::spec::ACTIVE_DEADLINE_SECONDS)
+                .forbid("activeDeadlineSeconds is not allowed here", errors)
+        }
         "ResourceClaimStatus" => statuses::check_claim(object, errors),
         "ResourceFieldSelector" => containers::check_resource_field(&part.typed(), errors),
         "ResourceQuotaSpec" => namespace_limits::check_quota(&part.typed(), errors),

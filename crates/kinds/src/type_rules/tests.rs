@@ -122,3 +122,13 @@ fn a_status_has_only_the_rules_that_name_it() {
     "#]]
     .assert_eq(&found.concat());
 }
+
+#[test]
+fn a_schema_with_a_separate_status_may_not_relate_its_top_level_fields() {
+    for (subresources, is_refused) in [(json!({}), false), (json!({"status": {}}), true)] {
+        let version =
+            json!({"subresources": subresources, "schema": {"openAPIV3Schema": {"minProperties": 1}}});
+        let found = violations("CustomResourceDefinition", &json!({"spec": {"versions": [version]}}));
+        assert_eq!(found.contains("minProperties is not allowed"), is_refused, "{found}");
+    }
+}

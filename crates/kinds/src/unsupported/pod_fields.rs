@@ -78,13 +78,25 @@ pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
         types: "core.v1.Volume",
         supported: "\
-            configMap csi downwardAPI emptyDir ephemeral hostPath image name nfs persistentVolumeClaim secret",
-        partial: "projected",
+            configMap csi downwardAPI ephemeral hostPath image name nfs persistentVolumeClaim secret",
+        partial: "emptyDir projected",
         unsupported: &[
             DRIVER_VOLUMES,
             REMOVED_VOLUMES,
             refused("gitRepo", NonZero, "the pod waits; clone in an init container"),
         ],
+    },
+    TypeSupport {
+        types: "core.v1.EmptyDirVolumeSource",
+        supported: "mode sizeLimit",
+        partial: "",
+        unsupported: &[refused(
+            "medium",
+            AllBut(
+                "Memory HugePages HugePages-64Ki HugePages-2Mi HugePages-32Mi HugePages-512Mi HugePages-1Gi",
+            ),
+            "the pod waits; use Memory, HugePages or none",
+        )],
     },
     TypeSupport {
         types: "core.v1.ProjectedVolumeSource",

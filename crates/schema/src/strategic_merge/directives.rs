@@ -88,7 +88,11 @@ pub(super) fn without_directives(patch: &Value) -> Option<Value> {
 
 /// Like [`without_directives`], for a list. The result exists even if it is empty.
 pub(super) fn list_without_directives(patch: &[Value]) -> Vec<Value> {
-    patch.iter().filter(|item| !is_replace_marker(item)).filter_map(without_directives).collect()
+    let items = patch.iter().filter(|item| !is_replace_marker(item));
+    // A null deletes a field, but in a list it is an item.
+    items
+        .filter_map(|item| if item.is_null() { Some(Value::Null) } else { without_directives(item) })
+        .collect()
 }
 
 /// Like [`without_directives`], for a map. The result exists even if it is empty.

@@ -4,6 +4,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::limit_range;
 use xebec_kinds::object_part::ObjectPart;
+use xebec_model::object::metadata;
 use xebec_model::pod;
 use xebec_model::resources::qos_class;
 
@@ -12,18 +13,25 @@ use crate::store::lookup;
 
 const RANGES: &str = "limitranges";
 
-/// Sets the default requests and limits of a new pod.
+/// Sets the default requests and limits of a new or resized pod.
 pub(crate) fn give_defaults(
     admission: &AdmissionContext<'_>,
     new: &mut Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    if old.is_some() || admission.target.row.storage_name() != "pods" {
+    let sets_resources = old.is_none() || admission.target.part() == Some(ObjectPart::Resize);
+    if !sets_resources || admission.target.row.storage_name() != "pods" {
         return Ok(());
     }
     if limit_range::apply_defaults(&ranges(admission)?, new) {
-        let class = qos_class(new);
-        pod::status::QOS_CLASS.set(new, class);
+        match old {
+            // A resize changes nothing but resources.
+            Some(old) => metadata::ANNOTATIONS.copy(old, new),
+            None => {
+                let class = qos_class(new);
+                pod::status::QOS_CLASS.set(new, class);
+            }
+        }
     }
     Ok(())
 }

@@ -4,6 +4,8 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_model::field::is_empty;
+use xebec_model::object::metadata;
 use xebec_model::subject_access_review::spec::{self, non_resource_attributes, resource_attributes};
 use xebec_state::State;
 
@@ -16,6 +18,7 @@ pub(super) fn evaluate(
     user: &User,
     review: &Object,
 ) -> Result<Value, ApiError> {
+    refuse_parts_without_effect(review)?;
     let allowed =
         match (spec::RESOURCE_ATTRIBUTES.is_set(review), spec::NON_RESOURCE_ATTRIBUTES.is_set(review)) {
             (true, false) => {
@@ -45,6 +48,23 @@ pub(super) fn evaluate(
             }
         };
     Ok(json!({"allowed": allowed}))
+}
+
+fn refuse_parts_without_effect(review: &Object) -> Result<(), ApiError> {
+    let labels =
+        [metadata::LABELS.untyped(), metadata::ANNOTATIONS.untyped(), metadata::FINALIZERS.untyped()];
+    let selectors =
+        [resource_attributes::FIELD_SELECTOR.untyped(), resource_attributes::LABEL_SELECTOR.untyped()];
+    let needless = labels.into_iter().filter(|field| !is_empty(field.get(review)));
+    let blank = selectors.into_iter().filter(|field| field.json(review).is_some_and(is_empty));
+    let mut causes: Vec<_> = needless
+        .map(|field| FieldError::invalid(field.to_string(), "Invalid value: must be empty"))
+        .collect();
+    causes.extend(blank.map(|field| FieldError::required(field.to_string(), "requirements or rawSelector")));
+    if causes.is_empty() {
+        return Ok(());
+    }
+    Err(ApiError::invalid("authorization.k8s.io", review.kind(), "", causes))
 }
 
 /// The user that a SubjectAccessReview is about.

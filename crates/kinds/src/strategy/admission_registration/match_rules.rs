@@ -32,7 +32,7 @@ pub(super) fn validate_match_resources(
     ] {
         for rule in resources.items(field) {
             let names = rule.items(rule::RESOURCE_NAMES);
-            names.iter().for_each(|name| name.validate(name::path_segment, errors));
+            names.iter().for_each(|name| name.validate_unless_empty(name::path_segment, errors));
             validate_unique(names, errors);
             validate_rule(&rule, operations, errors);
         }

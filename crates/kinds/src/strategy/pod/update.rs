@@ -10,12 +10,14 @@ use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::{PodSpec, TolerationSpec, container, pod, pod_scheduling_gate, pod_spec, toleration_spec};
-use xebec_schema::equality::without_zeros;
+use xebec_schema::equality::{is_same_field, without_zeros};
+use xebec_schema::schema_table;
 
 use crate::admission::pod_resize::CONTAINER_LISTS;
 use crate::field_ref::FieldRef;
 use crate::strategy::defaults::keep_if_omitted;
 
+const POD_SPEC: &str = "api.core.v1.PodSpec";
 const FORBIDDEN: &str = "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
 /// Restores fields that the server set after creation and that a manifest does not contain.
@@ -27,6 +29,8 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
         pod::spec::PRIORITY.untyped(),
         pod::spec::PRIORITY_CLASS_NAME.untyped(),
         pod::spec::PREEMPTION_POLICY.untyped(),
+        // Older clients do not know this field.
+        pod::spec::RESOURCES.untyped(),
     ] {
         keep_if_omitted(new, old, field);
     }
@@ -64,7 +68,8 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
         if fixes_negative_grace {
             pod_spec::TERMINATION_GRACE_PERIOD_SECONDS.remove(&mut spec);
         }
-        without_zeros("api.core.v1.PodSpec", spec.json())
+        // Without its mutable parts, the affinity of a gated pod may be empty.
+        if is_gated { without_zeros(POD_SPEC, spec.json()) } else { spec.into() }
     };
     let changed = changed_fields(&immutable_part(new.part()), &immutable_part(old.part()));
     if !changed.is_empty() {
@@ -137,6 +142,8 @@ fn changed_fields(new: &Value, old: &Value) -> Vec<String> {
         [new, old].into_iter().filter_map(Value::as_object).flat_map(Map::keys).collect();
     names.sort();
     names.dedup();
-    let changed = names.into_iter().filter(|name| new.get(name) != old.get(name));
+    let schema = schema_table::get(POD_SPEC).expect("the table has the type");
+    let changed =
+        names.into_iter().filter(|name| !is_same_field(schema.field(name), new.get(name), old.get(name)));
     changed.map(|name| format!("spec.{name}")).collect()
 }

@@ -69,15 +69,6 @@ fn validate_source(volume: &FieldRef<'_, Volume>, errors: &mut Vec<FieldError>) 
         validate_downward_items(&source, errors);
     } else if kind == volume::PROJECTED.name() {
         validate_projected(&volume.at(volume::PROJECTED), errors);
-    } else if kind == volume::EMPTY_DIR.name() {
-        validate_medium(&volume.at(volume::empty_dir::MEDIUM), errors);
-    }
-}
-
-/// Huge pages may have a size, as in `HugePages-2Mi`.
-fn validate_medium(medium: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
-    if !medium.text().starts_with("HugePages-") {
-        medium.validate_one_of(&["HugePages", "Memory"], errors);
     }
 }
 

@@ -92,7 +92,7 @@ fn volumes_and_their_drivers() {
     assert_eq!(defaulted(&volume, "/status"), json!({"phase": "Pending"}));
     let driver = json!({"attachRequired": true, "fsGroupPolicy": "ReadWriteOnceWithFSType", "podInfoOnMount": false,
         "requiresRepublish": false, "seLinuxMount": false, "storageCapacity": false,
-        "volumeLifecycleModes": ["Persistent"]});
+        "preventPodSchedulingIfMissing": false, "volumeLifecycleModes": ["Persistent"]});
     assert_eq!(defaulted(&manifest("storage.k8s.io/v1", "CSIDriver", &json!({})), "/spec"), driver);
 }
 

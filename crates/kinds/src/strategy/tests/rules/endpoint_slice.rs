@@ -19,7 +19,6 @@ fn endpoint_slices() {
         endpoints[2].addresses[0]: Invalid value: "::1": must be a valid IPv4 address
         endpoints[2].addresses[0]: Invalid value: "::1": may not be in the loopback range (127.0.0.0/8, ::1/128)
         ports[1].name: Duplicate value: ""
-        ports[1].port: Invalid value: 70000: must be between 1 and 65535, inclusive
     "#]]
     .assert_eq(&create_errors(&slice));
 }

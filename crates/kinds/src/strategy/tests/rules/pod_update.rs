@@ -36,7 +36,7 @@ fn changed(old: Value, new: Value) -> String {
 
 #[test]
 fn equivalent_notation_is_not_a_change() {
-    let empty = json!({"nodeSelector": {}, "tolerations": [], "schedulerName": "", "hostNetwork": false, "affinity": {}});
+    let empty = json!({"nodeSelector": {}, "tolerations": [], "schedulerName": "", "hostNetwork": false});
     assert_eq!(changed(json!({}), empty.clone()), "");
     assert_eq!(changed(empty, json!({})), "");
 }

@@ -69,11 +69,11 @@ fn volumes() {
     expect![[r#"
         spec.capacity: Unsupported value: "cpu": supported values: "storage"
         spec.capacity[storage]: Invalid value: "0": must be greater than zero
-        spec.persistentVolumeReclaimPolicy: Forbidden: Recycle is deprecated and not supported: use Retain, or a StorageClass
         spec.nodeAffinity: Required value: Local volume requires node affinity
         spec.nfs: Forbidden: may not specify more than 1 volume type
         spec.local.path: Invalid value: "/a/../b": must not contain '..'
-    "#]].assert_eq(&create_errors(&volume(invalid)));
+    "#]]
+    .assert_eq(&create_errors(&volume(invalid)));
     let old = volume(json!({"csi": {"driver": "d", "volumeHandle": "h"}}));
     let mut new = old.clone();
     new["spec"]["csi"]["controllerExpandSecretRef"] = json!({"namespace": "a", "name": "b"});
