@@ -69,7 +69,9 @@ impl ExternalVolumes {
 
     /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.
     pub(crate) async fn remember_volumes_in_use(self: Arc<Self>) {
-        let records = self.records.list().unwrap_or_else(|error| {
+        let volumes = self.clone();
+        let listed = spawn_blocking(move || volumes.records.list().map_err(|error| error.to_string())).await;
+        let records = listed.map_err(|error| error.to_string()).flatten().unwrap_or_else(|error| {
             tracing::warn!(%error, "failed to list the volumes of running pods");
             Vec::new()
         });
@@ -81,8 +83,12 @@ impl ExternalVolumes {
                     tracing::warn!(%error, "failed to remember the volume of a running pod");
                 }
             });
-            if timeout(ADOPTION_PATIENCE, adoption).await.is_err() {
-                tracing::warn!(path = %path.display(), "the volume of a running pod does not answer");
+            match timeout(ADOPTION_PATIENCE, adoption).await {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => tracing::warn!(%error, "failed to remember the volume of a running pod"),
+                Err(_) => {
+                    tracing::warn!(path = %path.display(), "the volume of a running pod does not answer")
+                }
             }
         }
     }
