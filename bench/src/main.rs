@@ -166,6 +166,10 @@ impl BenchOptions {
 /// Builds the peers first, since the sandbox has no network.
 fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
     let subjects = options.chosen_subjects();
+    if subjects.iter().any(|subject| matches!(subject, Subject::Dns | Subject::Ingress)) {
+        let has_go = std::process::Command::new("go").arg("version").output().is_ok();
+        anyhow::ensure!(has_go, "the subjects dns and ingress build programs with Go: install it");
+    }
     if subjects.contains(&Subject::Dns) {
         dns::ensure_coredns();
     }
