@@ -110,7 +110,9 @@ impl ApiServer {
             let node = Key::new("nodes", "", &binding.node);
             let write = WriteRequest::new(self.admission_control(), ctx, &target);
             let outcome = bind(&write.on(state), binding, &node).map(|(pod, at)| {
-                nodes.insert(&binding.node, node);
+                if !ctx.is_from_client() {
+                    nodes.insert(&binding.node, node);
+                }
                 transaction.preconditions.push(Precondition::AtRevision(target.key(), at));
                 transaction.operations.push(codec::put(target.key(), &pod));
             });
@@ -143,7 +145,8 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     if !bound.is_empty() {
         return conflict(format!("pod {} is already assigned to node {bound:?}", old.name()));
     }
-    if admission.state.get(node).is_none() {
+    // As in Kubernetes, a client may name any node. The scheduler must learn that its node has gone.
+    if !admission.ctx.is_from_client() && admission.state.get(node).is_none() {
         return Err(ApiError::new(Reason::NotFound, format!("nodes {:?} not found", binding.node)));
     }
     let read_at = revision(&old);

@@ -121,8 +121,8 @@ pub(super) async fn decide(
     metadata::on_create(admission, &mut object, identity);
     owners.record(admission, &mut object, None).await;
     pipeline::admit(admission, &mut object, None).await?;
-    // As in Kubernetes, a refusal by admission comes first.
-    if has_version {
+    // As in Kubernetes, a refusal by admission comes first, and a dry run ends before this check.
+    if has_version && !admission.ctx.dry_run {
         return Err(bad_request("resourceVersion should not be set on objects to be created"));
     }
     let row = &admission.target.row;
