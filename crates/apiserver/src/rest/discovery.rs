@@ -44,9 +44,13 @@ pub(super) fn routes() -> Router<Arc<RestApi>> {
 }
 
 async fn core(request: Request) -> Response {
+    // The client has reached this master there, whatever lies between them.
+    let host = || request.headers().get(http::header::HOST)?.to_str().ok();
+    let address =
+        request.uri().authority().map(|authority| authority.as_str()).or_else(host).unwrap_or_default();
     let plain = || {
         json!({"kind": "APIVersions", "versions": ["v1"],
-            "serverAddressByClientCIDRs": [{"clientCIDR": "0.0.0.0/0", "serverAddress": ""}]})
+            "serverAddressByClientCIDRs": [{"clientCIDR": "0.0.0.0/0", "serverAddress": address}]})
     };
     let catalog = Catalog::new(&KindRegistry::default(), Vec::new(), false);
     negotiate_form(&request, catalog.group("").map(|group| ("", group)).as_slice(), plain)

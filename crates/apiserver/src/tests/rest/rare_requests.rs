@@ -66,3 +66,10 @@ async fn system_priority_classes_exist_and_stay() {
     assert_eq!(rest.call(TestRequest::new("DELETE", path)).await.code, 403);
     assert_eq!(rest.get(path).await.json()["value"], 2_000_001_000);
 }
+
+#[tokio::test]
+async fn api_versions_name_the_address_of_the_server() {
+    let rest = RestFixture::new().await;
+    let versions = rest.call(TestRequest::new("GET", "/api").header("host", "a.test:6443")).await.json();
+    assert_eq!(versions["serverAddressByClientCIDRs"][0]["serverAddress"], "a.test:6443");
+}
