@@ -94,7 +94,7 @@ impl ViolationSearch<'_> {
         map: &serde_json::Map<String, Value>,
         parent: &FieldPath<'_>,
     ) {
-        let all_rules = rule_table::of(schema);
+        let all_rules = rule_table::rules_for(schema);
         for rules in all_rules {
             let field = rules.field;
             let value = map.get(field.name).unwrap_or(&Value::Null);

@@ -55,7 +55,7 @@ pub struct ZeroValue {
 /// Adds the written fields to an object. One of a custom kind stays as it is.
 pub fn add_to(object: &mut Object) {
     if let Some(schema) = schema_table::for_kind(object.api_version(), object.kind()) {
-        WrittenFields::of(schema).add_to(object.as_map_mut());
+        WrittenFields::for_type(schema).add_to(object.as_map_mut());
     }
 }
 
@@ -69,7 +69,7 @@ pub fn completed(mut object: Object) -> Value {
 impl WrittenFields {
     /// Those of a type of the schema table.
     #[must_use]
-    pub fn of(schema: &TypeSchema) -> &'static Self {
+    pub fn for_type(schema: &TypeSchema) -> &'static Self {
         &TYPES[schema.name]
     }
 
@@ -191,7 +191,7 @@ mod tests {
     fn written_fields_change_the_meaning_of_no_type() {
         for schema in schema_table::all() {
             let mut written = Map::new();
-            WrittenFields::of(schema).add_to(&mut written);
+            WrittenFields::for_type(schema).add_to(&mut written);
             assert!(is_equivalent(schema, &written, &Map::new()), "{}: {written:?}", schema.name);
         }
     }

@@ -13,7 +13,7 @@ use kube::{Client, Resource as _};
 use serde_json::{Value, json};
 use xebec_tests::control_plane::{ControlPlane, xebec_programs};
 
-use self::changes::Schemas;
+use self::changes::OpenApiSchemas;
 use crate::samples::{self, text};
 
 const KNOWN_DIFFERENCES: &str = include_str!("answers/differences.txt");
@@ -41,8 +41,8 @@ async fn changed_objects_get_the_same_answers() {
         Client::try_from(Kubeconfig::read_from(plane.kubeconfig()).expect("a kubeconfig")).expect("a client")
     });
     let mut document = send(&kubernetes, "GET", "/openapi/v2", &Value::Null).await.expect("the schemas");
-    let schemas = Schemas(document["definitions"].take());
-    let mut comparison = Comparison { kubernetes, xebec, requests: 0, differences: Vec::new() };
+    let schemas = OpenApiSchemas(document["definitions"].take());
+    let mut comparison = ServerComparison { kubernetes, xebec, requests: 0, differences: Vec::new() };
     for sample in samples::all() {
         comparison.try_changes(&schemas, &sample).await;
     }
@@ -50,15 +50,15 @@ async fn changed_objects_get_the_same_answers() {
     assert_all_are_known(&comparison.differences);
 }
 
-struct Comparison {
+struct ServerComparison {
     kubernetes: Client,
     xebec: Client,
     requests: usize,
     differences: Vec<String>,
 }
 
-impl Comparison {
-    async fn try_changes(&mut self, schemas: &Schemas, sample: &Value) {
+impl ServerComparison {
+    async fn try_changes(&mut self, schemas: &OpenApiSchemas, sample: &Value) {
         let collection = collection_path(&self.kubernetes, sample).await;
         let changes = schemas.changes(sample);
         for change in &changes {

@@ -74,7 +74,7 @@ pub(super) fn write_object(out: &mut Vec<u8>, row: &Resource, entry: &ObjectEntr
     let start = out.len();
     stored_json::write_object(out, entry, TypeFields::Keep);
     if let Some(schema) = row.schema() {
-        let missing = find_missing(&out[start..], WrittenFields::of(schema));
+        let missing = find_missing(&out[start..], WrittenFields::for_type(schema));
         insert(out, &missing);
     }
 }
@@ -224,7 +224,7 @@ mod tests {
             object.as_map_mut().retain(|key, _| key != "apiVersion" && key != "kind");
             for attempt in ["searched", "remembered"] {
                 let start = json.len();
-                cache.write_item(&mut json, WrittenFields::of(schema), &entry);
+                cache.write_item(&mut json, WrittenFields::for_type(schema), &entry);
                 assert_eq!(Object::from_json(&json[start..]).expect("JSON"), object, "{attempt}");
             }
         }

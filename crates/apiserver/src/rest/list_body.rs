@@ -64,7 +64,7 @@ impl ListBody {
             head,
             items_key,
             page,
-            written_fields: schema.map(WrittenFields::of),
+            written_fields: schema.map(WrittenFields::for_type),
             completions,
         }
     }

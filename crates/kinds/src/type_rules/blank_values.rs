@@ -54,7 +54,7 @@ impl BlankValues {
             let path = &parent.child(PathSegment::Field(name));
             if !is_empty(value) {
                 self.visit(&field.shape, value, path);
-            } else if rule_table::of(schema)
+            } else if rule_table::rules_for(schema)
                 .iter()
                 .any(|rules| rules.field.name == name && rules.refuses_blank())
             {

@@ -20,9 +20,9 @@ type JsonMap = Map<String, Value>;
 pub(super) struct FieldRules {
     pub(super) field: &'static FieldSchema,
     /// Where the field must be set.
-    pub(super) presence: Enforcement,
+    pub(super) presence: RuleScope,
     /// Where it must have a value of its enum.
-    pub(super) choice: Enforcement,
+    pub(super) choice: RuleScope,
     /// Whether the rules of its type apply.
     pub(super) has_inner_rules: bool,
     /// Exactly one of a type's members must be set.
@@ -33,7 +33,7 @@ pub(super) struct FieldRules {
 
 /// Kubernetes enforces little of what the types of a status declare.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Enforcement {
+pub(super) enum RuleScope {
     Never,
     OutsideStatus,
     Always,
@@ -66,7 +66,7 @@ pub(super) enum ValueRule {
     Format(Format),
 }
 
-impl Enforcement {
+impl RuleScope {
     fn applies(self, is_status: bool) -> bool {
         self == Self::Always || (self == Self::OutsideStatus && !is_status)
     }
@@ -74,8 +74,8 @@ impl Enforcement {
 
 impl FieldRules {
     pub(super) fn has_effect(&self) -> bool {
-        self.presence != Enforcement::Never
-            || self.choice != Enforcement::Never
+        self.presence != RuleScope::Never
+            || self.choice != RuleScope::Never
             || self.has_inner_rules
             || self.is_union_member
             || !self.of_field.is_empty()
@@ -84,9 +84,8 @@ impl FieldRules {
 
     /// Go tells a blank pointer from a missing one, and finds no such value in its enum.
     pub(super) fn refuses_blank(&self) -> bool {
-        let is_choice = self.field.pointer
-            && self.choice != Enforcement::Never
-            && !self.field.values().any(str::is_empty);
+        let is_choice =
+            self.field.pointer && self.choice != RuleScope::Never && !self.field.values().any(str::is_empty);
         is_choice || self.of_field.iter().any(|rule| matches!(rule, FieldRule::NotBlank))
     }
 

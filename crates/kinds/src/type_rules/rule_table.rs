@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use xebec_model::object::STATUS;
 use xebec_schema::schema_table::{self, FieldSchema, JSON_SCHEMA, OBJECT_META, Scalar, Shape, TypeSchema};
 
-use super::field_rules::{Enforcement, FieldRule, FieldRules, ValueRule};
+use super::field_rules::{FieldRule, FieldRules, RuleScope, ValueRule};
 use super::formats;
 
 static RULES: LazyLock<HashMap<&str, Vec<FieldRules>>> = LazyLock::new(|| {
@@ -25,7 +25,7 @@ static RULES: LazyLock<HashMap<&str, Vec<FieldRules>>> = LazyLock::new(|| {
 });
 
 /// The fields of a type that have rules, or fields of their own.
-pub(super) fn of(schema: &TypeSchema) -> &'static [FieldRules] {
+pub(super) fn rules_for(schema: &TypeSchema) -> &'static [FieldRules] {
     &RULES[schema.name]
 }
 
@@ -39,8 +39,8 @@ fn declared_rules(field: &'static FieldSchema) -> FieldRules {
         |inner: &TypeSchema| matches!(inner.name, OBJECT_META | JSON_SCHEMA) || field.name == STATUS.name();
     let mut rules = FieldRules {
         field,
-        presence: if is_required { Enforcement::OutsideStatus } else { Enforcement::Never },
-        choice: if field.values().next().is_some() { Enforcement::OutsideStatus } else { Enforcement::Never },
+        presence: if is_required { RuleScope::OutsideStatus } else { RuleScope::Never },
+        choice: if field.values().next().is_some() { RuleScope::OutsideStatus } else { RuleScope::Never },
         has_inner_rules: inner.is_some_and(|inner| !is_checked_apart(inner)),
         is_union_member: false,
         of_field: Vec::new(),
@@ -75,12 +75,12 @@ fn add_line(table: &mut HashMap<&str, Vec<FieldRules>>, line: &'static str) -> O
 
 fn add_rule(rules: &mut FieldRules, word: &'static str) -> Option<()> {
     match word.split_once(':').unwrap_or((word, "")) {
-        ("required", _) => rules.presence = Enforcement::Always,
-        ("optional", _) => rules.presence = Enforcement::Never,
-        ("enum", _) => rules.choice = Enforcement::Always,
+        ("required", _) => rules.presence = RuleScope::Always,
+        ("optional", _) => rules.presence = RuleScope::Never,
+        ("enum", _) => rules.choice = RuleScope::Always,
         ("opaque", _) => {
             rules.has_inner_rules = false;
-            rules.choice = Enforcement::Never;
+            rules.choice = RuleScope::Never;
         }
         ("union", _) => rules.is_union_member = true,
         ("unique", key) => match rules.of_field.last_mut() {

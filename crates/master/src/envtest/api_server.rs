@@ -11,7 +11,7 @@ use xebec_api::ip::DualStackCidr;
 use xebec_apiserver::{ApiServerSettings, OptionalPlugin};
 
 use super::etcd;
-use super::flags::{Flags, invalid, missing};
+use super::flags::{UnreadFlags, invalid, missing};
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::leader::LeaderDuties;
@@ -79,7 +79,7 @@ pub async fn run_api_server(
     collects_garbage: bool,
     stop: CancellationToken,
 ) -> Result<(), MasterError> {
-    let mut flags = Flags::parse(args)?;
+    let mut flags = UnreadFlags::parse(args)?;
     let duties = if collects_garbage { LeaderDuties::ApiServerAndDeletions } else { LeaderDuties::ApiServer };
     let settings = EnvtestSettings::from_flags(&mut flags, duties)?;
     let address = flags.optional("bind-address")?.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST));
@@ -104,7 +104,7 @@ pub async fn run_api_server(
 }
 
 /// Takes the flags that change nothing.
-fn take_fixed_flags(flags: &mut Flags) {
+fn take_fixed_flags(flags: &mut UnreadFlags) {
     flags.ignore(&WITHOUT_EFFECT);
     flags.accept("allow-privileged", |value| value == "true");
     flags.accept("authorization-mode", |mode| matches!(mode, "Node" | "RBAC"));
@@ -117,7 +117,7 @@ fn take_fixed_flags(flags: &mut Flags) {
 }
 
 impl EnvtestSettings {
-    fn from_flags(flags: &mut Flags, duties: LeaderDuties) -> Result<Self, MasterError> {
+    fn from_flags(flags: &mut UnreadFlags, duties: LeaderDuties) -> Result<Self, MasterError> {
         let folder: PathBuf = flags.optional("cert-dir")?.unwrap_or_default();
         Ok(Self {
             duties,
@@ -162,7 +162,7 @@ impl EnvtestSettings {
     }
 }
 
-fn take_node_ports(flags: &mut Flags) -> Result<Option<RangeInclusive<u16>>, MasterError> {
+fn take_node_ports(flags: &mut UnreadFlags) -> Result<Option<RangeInclusive<u16>>, MasterError> {
     let name = "service-node-port-range";
     let Some(text) = flags.optional::<String>(name)? else { return Ok(None) };
     match text.split_once('-').map(|(first, last)| (first.parse(), last.parse())) {
@@ -171,7 +171,7 @@ fn take_node_ports(flags: &mut Flags) -> Result<Option<RangeInclusive<u16>>, Mas
     }
 }
 
-fn take_disabled_plugins(flags: &mut Flags) -> Vec<OptionalPlugin> {
+fn take_disabled_plugins(flags: &mut UnreadFlags) -> Vec<OptionalPlugin> {
     let find = |name: &str| serde_json::from_value::<OptionalPlugin>(name.into()).ok();
     let mut disabled = Vec::new();
     flags.accept("disable-admission-plugins", |name| {

@@ -13,7 +13,7 @@ use reqwest::Url;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use super::flags::{Flags, invalid, missing};
+use super::flags::{UnreadFlags, invalid, missing};
 use crate::error::MasterError;
 
 const FOLDER_PATH: &str = "/xebec/data-dir";
@@ -36,7 +36,7 @@ const WITHOUT_EFFECT: [&str; 8] = [
 /// # Errors
 /// [`MasterError`], with the flag that cannot be honoured.
 pub async fn run_etcd(args: Vec<String>, stop: CancellationToken) -> Result<(), MasterError> {
-    let mut flags = Flags::parse(args)?;
+    let mut flags = UnreadFlags::parse(args)?;
     let folder: Option<String> = flags.optional("data-dir")?;
     let url: Option<Url> = flags.optional(CLIENT_URLS)?;
     flags.ignore(&WITHOUT_EFFECT);

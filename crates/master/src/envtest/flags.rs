@@ -6,9 +6,9 @@ use std::str::FromStr;
 use crate::error::MasterError;
 
 /// The names and values of the flags that nobody has taken yet, in their order.
-pub(super) struct Flags(Vec<(String, String)>);
+pub(super) struct UnreadFlags(Vec<(String, String)>);
 
-impl Flags {
+impl UnreadFlags {
     /// Reads `--name=value`, `--name value` and `--name`, also with one dash.
     pub(super) fn parse(args: Vec<String>) -> Result<Self, MasterError> {
         let mut args = args.into_iter().filter(|arg| !arg.is_empty()).peekable();
@@ -84,8 +84,8 @@ pub(super) fn missing(name: &str) -> MasterError {
 mod tests {
     use super::*;
 
-    fn parse(line: &str) -> Flags {
-        Flags::parse(line.split(' ').map(str::to_owned).collect()).expect("flags")
+    fn parse(line: &str) -> UnreadFlags {
+        UnreadFlags::parse(line.split(' ').map(str::to_owned).collect()).expect("flags")
     }
 
     #[test]

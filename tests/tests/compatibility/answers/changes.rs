@@ -35,9 +35,9 @@ impl std::fmt::Display for FieldChange {
 }
 
 /// The `definitions` of `/openapi/v2`.
-pub(super) struct Schemas(pub(super) Value);
+pub(super) struct OpenApiSchemas(pub(super) Value);
 
-impl Schemas {
+impl OpenApiSchemas {
     /// Changes of every field, set or not, of every struct that the object has.
     pub(super) fn changes(&self, object: &Value) -> Vec<FieldChange> {
         let (group, version) = text(&object["apiVersion"]).rsplit_once('/').unwrap_or(("", "v1"));
