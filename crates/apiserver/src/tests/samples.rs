@@ -154,7 +154,7 @@ fn body(row: &Resource) -> Value {
 
 /// A valid status for the kind.
 pub(super) fn status(row: &Resource, name: &str) -> Value {
-    let conditions = json!([{"type": "Failed", "status": "True", "reason": "R", "message": "m",
+    let mut conditions = json!([{"type": "Failed", "status": "True", "reason": "R", "message": "m",
         "lastTransitionTime": "2026-11-24T10:00:00Z"}]);
     if matches!(
         row.kind(),
@@ -165,6 +165,10 @@ pub(super) fn status(row: &Resource, name: &str) -> Value {
             | "ServiceCIDR"
             | "StorageVersionMigration"
     ) {
+        return json!({"conditions": conditions});
+    }
+    if row.kind() == "CertificateSigningRequest" {
+        conditions[0]["lastUpdateTime"] = conditions[0]["lastTransitionTime"].clone();
         return json!({"conditions": conditions});
     }
     let candidates = [
