@@ -10,6 +10,7 @@ mod manifests;
 mod node_spread;
 mod pod_templates;
 mod privileges;
+mod second_family;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -18,11 +18,11 @@ use xebec_service_routes::load_balancer::IN_USE_SINCE;
 
 use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_service, spread_deployment};
 use super::pod_templates::ensure_workload;
-use super::{node_spread, privileges};
+use super::{node_spread, privileges, second_family};
 use crate::ensure::{ensure, object};
 use crate::network::gateway::has_served_gateway;
 use crate::plan::Plan;
-use crate::resources::{DAEMON_SETS, DEPLOYMENTS, INGRESS_CLASSES, NODES, SERVICE_ACCOUNTS, SERVICES};
+use crate::resources::{DAEMON_SETS, DEPLOYMENTS, INGRESS_CLASSES, NODES, PODS, SERVICE_ACCOUNTS, SERVICES};
 use crate::view::{ClusterSettings, ClusterView};
 
 const NAME: &str = "ingress";
@@ -84,13 +84,21 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
     ensure(view, SERVICES, service(view.settings()), plan);
     ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
+    let earlier_writes = plan.actions.len();
     ensure_workload(
         view,
         DEPLOYMENTS,
         spread_deployment(NAME, REPLICAS, &json!(1), server_spec(view.settings())),
         plan,
     );
-    node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
+    // One pod goes at a time, and none beside a change of the template.
+    if plan.actions.len() == earlier_writes
+        && let Some(pod) = second_family::pod_without(view, now, NAME)
+    {
+        plan.delete(PODS, &pod);
+    } else {
+        node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
+    }
     let is_in_use = settings.annotation(IN_USE_SINCE).is_some() || has_served_gateway(view);
     if needs_true_peers(&settings) || (is_in_use && view.names(NODES).len() > REPLICAS as usize) {
         ensure_workload(

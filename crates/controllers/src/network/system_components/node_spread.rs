@@ -23,7 +23,7 @@ use crate::view::ClusterView;
 use crate::{conditions, pods};
 
 /// The label with the name of the app.
-const APP_LABEL: &str = "k8s-app";
+pub(super) const APP_LABEL: &str = "k8s-app";
 /// The time after which a ready pod counts as stable.
 const STABLE_AFTER: Duration = Duration::from_secs(30);
 

@@ -251,3 +251,23 @@ fn disabled_parts_leave_and_return() {
     let service = cluster.get(SERVICES, "kube-system", "kube-dns").expect("the Service exists");
     assert_eq!(service.get(&["spec", "selector"]), Some(&json!({"k8s-app": "kube-dns"})));
 }
+
+#[test]
+fn ingress_pods_of_a_rollout_that_lack_ipv6_are_replaced_one_by_one() {
+    let mut cluster = TestCluster::new();
+    cluster.settings.pod_cidr = "10.42.0.0/16,fd42::/48".parse().expect("two ranges");
+    cluster.put_node("n1");
+    let all: [&dyn Controller; 3] = [
+        &SystemComponents,
+        &crate::workloads::deployment::Deployment,
+        &crate::workloads::replica_set::ReplicaSet,
+    ];
+    // This node never gives the second address, and the replacements come after the rollout.
+    for expected in [1, 1, 0] {
+        cluster.heartbeat_all_except(&[]);
+        cluster.reconcile_until_stable(&all);
+        cluster.advance(180);
+        let written = cluster.run_controllers(&[&SystemComponents]);
+        assert_eq!(written.matches("delete Pod ingress-").count(), expected, "{written}");
+    }
+}
