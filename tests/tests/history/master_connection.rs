@@ -51,6 +51,11 @@ impl MasterConnection {
         Self(client(masters, name).channel().await.expect("the master is reachable"))
     }
 
+    /// A connection that outlasts a stall of its master.
+    pub(crate) async fn open_patient(masters: &Masters, name: &str) -> Self {
+        Self(client(masters, name).patient(None).channel().await.expect("the master is reachable"))
+    }
+
     pub(crate) async fn send(
         &self,
         protocol: Protocol,
@@ -135,7 +140,7 @@ fn classify_transport_error(error: &(dyn Error + 'static)) -> RequestError {
     if causes.any(|error| error.is::<ConnectError>()) {
         return RequestError::NotExecuted(error.to_string());
     }
-    RequestError::Unknown(error.to_string())
+    RequestError::Unknown(format!("{error:?}"))
 }
 
 fn rest_request(request: &ObjectRequest) -> Request<Body> {
