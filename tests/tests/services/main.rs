@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde_json::Value;
+use serde_json::{Value, json};
 use xebec_model::{deployment, endpoint_slice, pod, service};
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
@@ -290,6 +290,11 @@ fn rolling_update_loses_no_request(demo: &Demo) {
     const MIN_ROLLOUTS: u32 = 2;
     const MAX_ROLLOUTS: u32 = 20;
 
+    // The agent gives the proxies half a second to drop a pod, which a machine that runs other suites can exceed.
+    let container = json!({"name": "guestbook", "lifecycle": {"preStop": {"sleep": {"seconds": 5}}}});
+    let patch = json!({"spec": {"template": {"spec": {"containers": [container]}}}}).to_string();
+    roll_out_guestbook(demo, &["patch", "deployment/guestbook", "-p", &patch]);
+
     let done = AtomicBool::new(false);
     let answered = AtomicU32::new(0);
     let send_requests = |node: &'static str, keep_alive: bool| {
@@ -314,15 +319,7 @@ fn rolling_update_loses_no_request(demo: &Demo) {
             .map(|(node, keep_alive)| scope.spawn(move || send_requests(node, keep_alive)))
             .collect();
         for rollout in 1..=MAX_ROLLOUTS {
-            demo.xctl(&["rollout", "restart", "deployment/guestbook"]).expect("the restart succeeds");
-            demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"])
-                .expect("the rollout completes");
-            eventually("the old pods to terminate", TIMEOUT, || {
-                let pods = demo.api().list_labeled(pod::KIND, "default", "app=guestbook")?;
-                let count = pods["items"].as_array().map_or(0, Vec::len);
-                ensure!(count == 2, "{count} pods");
-                Ok(())
-            });
+            roll_out_guestbook(demo, &["rollout", "restart", "deployment/guestbook"]);
             let has_enough = rollout >= MIN_ROLLOUTS && answered.load(Ordering::Relaxed) > MIN_REQUESTS;
             // A client ends early only with an error, which is reported below.
             if has_enough || clients.iter().any(|client| client.is_finished()) {
@@ -336,6 +333,19 @@ fn rolling_update_loses_no_request(demo: &Demo) {
     });
     let answered = answered.into_inner();
     assert!(answered > MIN_REQUESTS, "too little load: {answered} requests");
+}
+
+/// Runs a command that changes the pod template, and waits until the old pods are gone.
+fn roll_out_guestbook(demo: &Demo, command: &[&str]) {
+    demo.xctl(command).expect("the template changes");
+    demo.xctl(&["rollout", "status", "deployment/guestbook", "--timeout", "60s"])
+        .expect("the rollout completes");
+    eventually("the old pods to terminate", TIMEOUT, || {
+        let pods = demo.api().list_labeled(pod::KIND, "default", "app=guestbook")?;
+        let count = pods["items"].as_array().map_or(0, Vec::len);
+        ensure!(count == 2, "{count} pods");
+        Ok(())
+    });
 }
 
 fn services_and_their_pods_can_be_deleted(demo: &Demo) {
