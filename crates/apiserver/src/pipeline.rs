@@ -47,8 +47,8 @@ pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
     device_access, external_ips, ingress_class, limits, node_restriction, param_access, pod_certificates,
-    pod_security, policy_expressions, pull_secrets, requestor, resize, runtime_class, signer_access,
-    signing_request, storage_class,
+    pod_security, pod_totals, policy_expressions, pull_secrets, requestor, resize, runtime_class,
+    signer_access, signing_request, storage_class,
 };
 use crate::authorizer::RBAC_GROUP;
 use crate::object_rules::metadata;
@@ -77,6 +77,7 @@ pub(crate) async fn admit(
     if let Some(dynamic) = &mut dynamic {
         dynamic.mutate(new, old, &|new| mutate(admission, new, old)).await?;
     }
+    pod_totals::set(admission, new, old);
     let has_long_rules =
         admission.target.row.custom.is_some() && received_body::is_long_for_cel(new.as_map().values());
     long_work::run(has_long_rules, || validation::run(admission, new, old, blanks))?;

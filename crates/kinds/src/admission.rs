@@ -3,6 +3,7 @@
 
 pub mod disruption;
 pub mod limit_range;
+pub mod pod_level_resources;
 pub mod pod_resize;
 pub mod pod_security;
 pub mod quota;

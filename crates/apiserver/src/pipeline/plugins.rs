@@ -11,6 +11,7 @@ pub(super) mod node_tolerations;
 pub(super) mod param_access;
 pub(super) mod pod_certificates;
 pub(super) mod pod_security;
+pub(super) mod pod_totals;
 pub(super) mod policy_expressions;
 pub(super) mod priority;
 pub(super) mod pull_secrets;

@@ -13,6 +13,7 @@ use xebec_model::{
     object, persistent_volume_claim, pod, resource_requirements as requirements,
 };
 
+use super::pod_level_resources::is_pod_level;
 use super::quota::ResourceList;
 
 /// The annotation that lists the defaults that a pod received.
@@ -127,12 +128,16 @@ fn container_resources(container: &Container, field: Requirement) -> ResourceLis
     amounts(&field.get(container::RESOURCES.get(container)))
 }
 
+/// The requests or limits of all containers of a pod.
+pub(super) fn container_total(pod: &Object, field: Requirement) -> ResourceList {
+    sum_containers(pod, |container| container_resources(container, field), add, raise_to)
+}
+
 /// The requests or limits of a whole pod. Those in the pod's own `resources` take precedence over the
 /// sum of its containers.
 pub(super) fn total(pod: &Object, field: Requirement) -> ResourceList {
-    let mut total = sum_containers(pod, |container| container_resources(container, field), add, raise_to);
+    let mut total = container_total(pod, field);
     let pod_level = amounts(&field.get(pod::spec::RESOURCES.get(pod)));
-    let is_pod_level = |name: &str| matches!(name, "cpu" | "memory") || name.starts_with("hugepages-");
     total.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
     total
 }

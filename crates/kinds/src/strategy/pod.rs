@@ -9,9 +9,8 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
 use xebec_model::pod::{self, spec, status};
-use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
+use xebec_model::resources::qos_class;
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{ConditionStatus, PodPhase, object, owner_reference, pod_ip, stateful_set};
 
@@ -27,7 +26,6 @@ pub(crate) struct Pod;
 
 impl Strategy for Pod {
     fn prepare_create(&self, object: &mut Object) {
-        // The QoS class treats limits as requests, so it does not depend on the defaults.
         pod::STATUS.set(object, json!({"phase": PodPhase::Pending, "qosClass": qos_class(object)}));
         if !spec::SCHEDULING_GATES.get(object).is_empty() {
             // Nothing else sets a condition while the pod has scheduling gates.
@@ -51,7 +49,6 @@ impl Strategy for Pod {
         if spec::TERMINATION_GRACE_PERIOD_SECONDS.get(object) < 0 {
             spec::TERMINATION_GRACE_PERIOD_SECONDS.set(object, 1);
         }
-        default_pod_level_requests(object);
         sync_addresses(object);
     }
 
@@ -161,23 +158,4 @@ fn sync_addresses(pod: &mut Object) {
         (None, Some(first)) => status::POD_IP.set(pod, first.to_owned()),
         _ => {}
     }
-}
-
-/// Defaults pod-level requests to the containers' total, or else to the pod-level limits.
-fn default_pod_level_requests(pod: &mut Object) {
-    if spec::resources::LIMITS.get(pod).is_empty() {
-        return;
-    }
-    let requested = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
-    let amount = |amount: i128| i64::try_from(amount).unwrap_or(i64::MAX);
-    let requested = [
-        ("cpu", Quantity::from_millis(amount(requested.cpu_millis))),
-        ("memory", Quantity::from_bytes(amount(requested.memory_bytes))),
-    ];
-    for (name, quantity) in requested.into_iter().filter(|(_, quantity)| !quantity.is_zero()) {
-        if spec::resources::REQUESTS.get(pod).json(name).is_none_or(|request| request == "") {
-            spec::resources::REQUESTS.insert(pod, name, quantity);
-        }
-    }
-    pod_spec::requests_from_limits(spec::RESOURCES.ensure(pod));
 }

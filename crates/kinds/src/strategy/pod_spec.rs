@@ -187,7 +187,7 @@ pub(super) fn default_pod_fields(spec: &mut PodSpec) {
 }
 
 /// Sets missing requests to the limits.
-pub(super) fn requests_from_limits(resources: &mut ResourceRequirements) {
+fn requests_from_limits(resources: &mut ResourceRequirements) {
     let requests = resource_requirements::REQUESTS.get(resources);
     let limits = resource_requirements::LIMITS.get(resources).untyped();
     let missing = limits.filter(|(name, _)| requests.json(name).is_none_or(|request| request == ""));

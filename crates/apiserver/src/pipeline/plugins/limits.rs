@@ -5,8 +5,6 @@ use xebec_api::object::Object;
 use xebec_kinds::admission::limit_range;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::object::metadata;
-use xebec_model::pod;
-use xebec_model::resources::qos_class;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;
@@ -23,15 +21,10 @@ pub(crate) fn give_defaults(
     if !sets_resources || admission.target.row.storage_name() != "pods" {
         return Ok(());
     }
-    if limit_range::apply_defaults(&ranges(admission)?, new) {
-        match old {
-            // A resize changes nothing but resources.
-            Some(old) => metadata::ANNOTATIONS.copy(old, new),
-            None => {
-                let class = qos_class(new);
-                pod::status::QOS_CLASS.set(new, class);
-            }
-        }
+    let has_changed = limit_range::apply_defaults(&ranges(admission)?, new);
+    if has_changed && let Some(old) = old {
+        // A resize changes nothing but resources.
+        metadata::ANNOTATIONS.copy(old, new);
     }
     Ok(())
 }

@@ -1,17 +1,17 @@
-//! Validates `spec.resources` and huge pages. Only new pods are checked: those that earlier versions
+//! Validates `spec.resources` and huge pages. Only new and resized pods are checked: those that earlier versions
 //! stored must stay writable.
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::Map;
+use xebec_model::resources::{Resources, container_requests, sum_containers};
 use xebec_model::{ResourceRequirements, container, pod, pod_spec, resource_requirements};
 
-use super::{resize, resources};
+use super::resources;
+use crate::admission::pod_level_resources::{HUGE_PAGES_PREFIX, is_pod_level};
 use crate::admission::pod_resize::CONTAINER_LISTS;
 use crate::field_ref::FieldRef;
-
-const HUGE_PAGES_PREFIX: &str = "hugepages-";
 
 /// All violations of a new pod.
 pub(in crate::strategy) fn validate(pod: &Object) -> Vec<FieldError> {
@@ -21,14 +21,7 @@ pub(in crate::strategy) fn validate(pod: &Object) -> Vec<FieldError> {
         resources::validate(&own, &mut errors);
         validate_names(&own, &mut errors);
         validate_huge_pages(&own, &mut errors);
-        resize::validate_pod_requests(pod, &mut errors);
-        for container in spec.items(pod_spec::CONTAINERS) {
-            validate_within_pod(
-                &container.at(container::resources::LIMITS),
-                &own.at(resource_requirements::LIMITS),
-                &mut errors,
-            );
-        }
+        validate_room(pod, &mut errors);
     }
     for container in CONTAINER_LISTS.into_iter().flat_map(|list| spec.items(list)) {
         validate_huge_pages(&container.at(container::RESOURCES), &mut errors);
@@ -47,8 +40,32 @@ fn validate_names(own: &FieldRef<'_, ResourceRequirements>, errors: &mut Vec<Fie
         .iter()
         .flat_map(|list| list.entries())
     {
-        if !matches!(name, "cpu" | "memory") && !name.starts_with(HUGE_PAGES_PREFIX) {
+        if !is_pod_level(name) {
             errors.push(FieldError::not_supported(amount.path, name, &["cpu", HUGE_PAGES_PREFIX, "memory"]));
+        }
+    }
+}
+
+/// The pod's own resources must have room for its containers.
+pub(super) fn validate_room(pod: &Object, errors: &mut Vec<FieldError>) {
+    validate_pod_requests(pod, errors);
+    let pod_limits = FieldRef::in_object(pod, pod::spec::resources::LIMITS);
+    for container in FieldRef::in_object(pod, pod::SPEC).items(pod_spec::CONTAINERS) {
+        validate_within_pod(&container.at(container::resources::LIMITS), &pod_limits, errors);
+    }
+}
+
+/// A pod's own requests are counted instead of those of its containers, so they must cover them.
+fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
+    let requests = FieldRef::in_object(pod, pod::spec::resources::REQUESTS);
+    let own = Resources::from_quantities(pod::spec::resources::REQUESTS.get(pod));
+    let sum = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
+    for (name, is_short) in
+        [("cpu", own.cpu_millis < sum.cpu_millis), ("memory", own.memory_bytes < sum.memory_bytes)]
+    {
+        let request = requests.key(name);
+        if request.is_set() && is_short {
+            errors.push(request.invalid("must be greater than or equal to aggregate container requests"));
         }
     }
 }

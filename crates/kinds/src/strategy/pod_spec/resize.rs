@@ -6,13 +6,13 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Field, List, Map};
-use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
+use xebec_model::resources::qos_class;
 use xebec_model::{
     Container, ContainerResizePolicy, PodSpec, ResourceRequirements, RestartPolicy, container,
     container_resize_policy as resize_policy, pod, pod_spec, resource_requirements,
 };
 
-use super::resources;
+use super::{pod_resources, resources};
 use crate::admission::pod_resize::{CONTAINER_LISTS, RESIZABLE};
 use crate::field_ref::FieldRef;
 
@@ -31,30 +31,18 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
     }
     let own = spec.at(pod_spec::RESOURCES);
     let old_own = old_spec.at(pod_spec::RESOURCES);
+    if own.is_set() && own.is_empty() && !old_own.is_set() {
+        errors.push(own.required("give the pod requests or limits, or leave the field out"));
+    }
     if own.value != old_own.value {
         resources::validate(&own, &mut errors);
         validate_change(&own, &old_own, &mut errors);
     }
-    validate_pod_requests(new, &mut errors);
+    pod_resources::validate_room(new, &mut errors);
     for list in CONTAINER_LISTS {
         validate_containers(list, &spec, &old_spec, &mut errors);
     }
     errors
-}
-
-/// A pod's own requests are counted instead of those of its containers, so they must cover them.
-pub(super) fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
-    let requests = FieldRef::in_object(pod, pod::spec::resources::REQUESTS);
-    let own = Resources::from_quantities(pod::spec::resources::REQUESTS.get(pod));
-    let sum = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
-    for (name, is_short) in
-        [("cpu", own.cpu_millis < sum.cpu_millis), ("memory", own.memory_bytes < sum.memory_bytes)]
-    {
-        let request = requests.key(name);
-        if request.is_set() && is_short {
-            errors.push(request.invalid("must be greater than or equal to aggregate container requests"));
-        }
-    }
 }
 
 fn validate_containers(

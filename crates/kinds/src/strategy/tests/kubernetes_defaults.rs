@@ -205,20 +205,6 @@ fn stateful_sets() {
 }
 
 #[test]
-fn pod_level_limits_default_the_requests_to_those_of_the_containers() {
-    let container = json!({"name": "a", "image": "b:1", "resources": {"requests": {"cpu": "1500m"}}});
-    let request = |resources: Value| {
-        let spec = json!({"containers": [container], "resources": resources});
-        defaulted(&manifest("v1", "Pod", &spec), "/spec/resources/requests")
-    };
-    let limits = json!({"cpu": "2", "memory": "1G"});
-    assert_eq!(request(json!({"limits": limits})), json!({"cpu": "1500m", "memory": "1G"}));
-    let requests = json!({"cpu": "1"});
-    assert_eq!(request(json!({"limits": limits, "requests": requests})), json!({"cpu": "1", "memory": "1G"}));
-    assert_eq!(request(json!({"requests": requests})), requests);
-}
-
-#[test]
 fn latest_images_are_always_pulled() {
     for (image, policy) in [
         ("web", "Always"),
