@@ -12,13 +12,15 @@ use xebec_api::time::rfc3339;
 use xebec_apply::{Conversion, FieldManager, FieldSet, KindVersions, MergeSchema, WriteScope};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
-use xebec_model::object;
 use xebec_model::object::metadata::MANAGED_FIELDS;
+use xebec_model::{certificate_signing_request, object};
 
 use crate::pipeline::{AdmissionContext, defaulting};
 
 static WITHOUT_STATUS: LazyLock<WriteScope> =
     LazyLock::new(|| WriteScope::Except(FieldSet::from_path(object::STATUS.path())));
+static ONLY_METADATA: LazyLock<WriteScope> =
+    LazyLock::new(|| WriteScope::Only(FieldSet::from_path(object::METADATA.path())));
 
 /// Where the `managedFields` of a write come from.
 pub(crate) enum FieldOwners {
@@ -86,6 +88,10 @@ pub(crate) fn merge_schema(row: &Resource) -> MergeSchema {
 
 /// What the write of a whole object can change.
 pub(crate) fn object_scope(row: &Resource) -> &'static WriteScope {
+    // The spec of such a request never changes, so nobody can conflict over it.
+    if row.built_in_kind() == Some(certificate_signing_request::KIND.name) {
+        return &ONLY_METADATA;
+    }
     if row.has_subresource("status") { &WITHOUT_STATUS } else { &WriteScope::Everything }
 }
 

@@ -88,3 +88,21 @@ async fn node_asks_only_for_its_own_identity() {
         assert!(message.contains(expected), "{signer} for {name}: {message}");
     }
 }
+
+#[tokio::test]
+async fn a_spec_stays_as_it_was_created_and_has_no_owner() {
+    let api = api().await;
+    let request = encoded_request("dev");
+    for signer in ["a.test/first", "a.test/second"] {
+        let spec = json!({"request": request, "usages": ["client auth"], "signerName": signer});
+        let sent = json!({"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "spec": spec});
+        let stored = api
+            .0
+            .force_apply(&admin(), &target("csr", "a"), object(sent))
+            .await
+            .expect("applied")
+            .into_value();
+        assert_eq!(stored["spec"]["signerName"], "a.test/first");
+        assert!(!stored["metadata"].to_string().contains("f:spec"), "{stored}");
+    }
+}
