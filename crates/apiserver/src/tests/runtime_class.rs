@@ -34,7 +34,8 @@ async fn pods_get_overhead_and_node_selector_of_their_runtime_class() {
     let api = with_classes().await;
     let own = json!({
         "nodeSelector": {"disk": "ssd"},
-        "tolerations": [{"key": "sandbox", "operator": "Exists", "effect": "NoSchedule"}, {"key": "old", "value": "1"}],
+        "tolerations": [{"key": "sandbox", "operator": "Exists", "effect": "NoSchedule"}, {"key": "old", "value": "1"},
+            {"key": "old", "value": "1", "effect": "NoSchedule"}],
         "overhead": {"cpu": "0.25", "memory": "65536Ki"},
     });
     let created = api.create("pods", pod_with_class("sandbox", own)).await;

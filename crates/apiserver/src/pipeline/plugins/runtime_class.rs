@@ -11,7 +11,7 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::Entries;
 use xebec_model::pod::spec;
-use xebec_model::runtime_class::{overhead, scheduling};
+use xebec_model::runtime_class::{SCHEDULING, overhead, scheduling};
 use xebec_model::toleration_spec::{EFFECT, KEY, OPERATOR, TOLERATION_SECONDS, VALUE};
 use xebec_model::{TaintEffect, TolerationSpec};
 
@@ -19,6 +19,8 @@ use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;
 
 const CLASSES: &str = "node.k8s.io/runtimeclasses";
+/// A pod can have thousands of tolerations. Only this many of the last ones are compared with all others.
+const MAX_COMPARED_TOLERATIONS: usize = 64;
 
 /// Applies the class to a new pod, or refuses the pod.
 pub(crate) fn apply(
@@ -86,21 +88,19 @@ fn merge_node_selector(pod: &mut Object, class: &Object) -> Result<(), String> {
     Ok(())
 }
 
-/// Merges the tolerations of the pod and the class, without those that the other has made redundant. `None` if
-/// the class has none. A pod's own are not compared with each other, because it can have thousands.
+/// The tolerations of the pod and the class, without those that another makes redundant. `None` if the class says
+/// nothing about scheduling.
 fn merged_tolerations(pod: &Object, class: &Object) -> Option<Vec<TolerationSpec>> {
-    let needed: Vec<_> = scheduling::TOLERATIONS.get(class).collect();
-    if needed.is_empty() {
-        return None;
-    }
-    let is_widened = |own: &TolerationSpec| needed.iter().any(|other| *other != own && covers(other, own));
-    let mut merged: Vec<_> = spec::TOLERATIONS.get(pod).filter(|own| !is_widened(own)).cloned().collect();
-    for toleration in &needed {
-        if !is_widened(toleration) && !merged.iter().any(|other| covers(other, toleration)) {
-            merged.push((*toleration).clone());
-        }
-    }
-    Some(merged)
+    SCHEDULING.find(class)?;
+    let needed = scheduling::TOLERATIONS.get(class);
+    let all: Vec<_> = spec::TOLERATIONS.get(pod).chain(needed).collect();
+    let first_compared = all.len().saturating_sub(MAX_COMPARED_TOLERATIONS);
+    let is_redundant = |index: usize| {
+        // Of two that cover each other, the first stays.
+        (first_compared..all.len())
+            .any(|other| covers(all[other], all[index]) && (other < index || !covers(all[index], all[other])))
+    };
+    Some((0..all.len()).filter(|index| !is_redundant(*index)).map(|index| all[index].clone()).collect())
 }
 
 /// Whether `wide` tolerates everything that `narrow` tolerates.
