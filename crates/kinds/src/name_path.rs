@@ -8,17 +8,27 @@ const ANY_KEY: &str = "*";
 
 /// All values at a path.
 pub(crate) fn values_at<'a>(object: &'a Object, path: &[impl AsRef<str>]) -> Vec<&'a Value> {
-    let mut parents = vec![object.as_map()];
     let mut values = Vec::new();
-    for name in path {
-        let entries = parents.into_iter().flatten().filter(|(key, _)| is_named(key, name.as_ref()));
-        values = entries.map(|(_, value)| value).collect();
-        let items = values
-            .iter()
-            .flat_map(|value| value.as_array().map_or(std::slice::from_ref(*value), Vec::as_slice));
-        parents = items.filter_map(Value::as_object).collect();
-    }
+    collect_at(object.as_map(), path, &mut values);
     values
+}
+
+#[allow(clippy::disallowed_methods, reason = "the names come from tables")]
+fn collect_at<'a>(map: &'a Map<String, Value>, path: &[impl AsRef<str>], values: &mut Vec<&'a Value>) {
+    let [name, rest @ ..] = path else { return };
+    let enter = |value: &'a Value| {
+        if rest.is_empty() {
+            return values.push(value);
+        }
+        let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+        for item in items.iter().filter_map(Value::as_object) {
+            collect_at(item, rest, values);
+        }
+    };
+    match name.as_ref() {
+        ANY_KEY => map.values().for_each(enter),
+        name => map.get(name).into_iter().for_each(enter),
+    }
 }
 
 /// Removes all values at a path.

@@ -15,6 +15,7 @@ mod formats;
 mod located_value;
 mod relations;
 mod rule_table;
+mod struct_walk;
 #[cfg(test)]
 mod tests;
 
@@ -27,6 +28,7 @@ use xebec_schema::schema_table::{Shape, TypeSchema};
 
 pub use self::blank_values::BlankValues;
 use self::located_value::LocatedValue;
+use self::struct_walk::for_each_struct;
 use crate::resource::Resource;
 
 /// The search ends after this many violations. Each item of a long list can have several.
@@ -62,29 +64,16 @@ struct ViolationSearch<'a> {
 
 impl ViolationSearch<'_> {
     fn visit(&mut self, shape: &Shape, value: &Value, path: &FieldPath<'_>) {
-        match (shape, value) {
-            _ if self.errors.len() > MAX_ERRORS => {}
-            (Shape::List(item), Value::Array(items)) => {
-                for (index, value) in items.iter().enumerate() {
-                    self.visit(item, value, &path.child(PathSegment::Index(index)));
-                }
-            }
-            (Shape::Map(item), Value::Object(entries)) => {
-                for (key, value) in entries {
-                    self.visit(item, value, &path.child(PathSegment::Key(key)));
-                }
-            }
-            _ => {
-                let Some(schema) = shape.struct_type() else { return };
-                self.visit_fields(schema, value.as_object().unwrap_or(&serde_json::Map::new()), path);
-                relations::check_part(
-                    schema.short_name(),
-                    LocatedValue { value, path },
-                    self.object,
-                    &mut self.errors,
+        for_each_struct(shape, LocatedValue { value, path }, &mut |schema, part| {
+            if self.errors.len() <= MAX_ERRORS {
+                self.visit_fields(
+                    schema,
+                    part.value.as_object().unwrap_or(&serde_json::Map::new()),
+                    part.path,
                 );
+                relations::check_part(schema.short_name(), part, self.object, &mut self.errors);
             }
-        }
+        });
     }
 
     #[allow(clippy::disallowed_methods, reason = "the names come from the schema table")]

@@ -6,7 +6,7 @@
 pub(crate) mod operations;
 mod pointer;
 
-use std::borrow::Borrow;
+use std::borrow::{Borrow, Cow};
 use std::future::ready;
 
 use futures::future::BoxFuture;
@@ -98,8 +98,11 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
             let facts =
                 facts.ok_or_else(|| ApiError::new(Reason::UnsupportedMediaType, NO_STRATEGIC_MERGE))?;
             // Kubernetes ignores the type in such a patch. Ansible sends a Deployment's to its `scale`.
-            let mut patch = patch.clone();
-            patch.retain(|key, _| key != object::API_VERSION.name() && key != object::KIND.name());
+            let mut patch = Cow::Borrowed(patch);
+            let is_type = |key: &String| key == object::API_VERSION.name() || key == object::KIND.name();
+            if patch.keys().any(is_type) {
+                patch.to_mut().retain(|key, _| !is_type(key));
+            }
             let patched = strategic_merge::apply(facts, map, &patch);
             value = Value::Object(
                 patched.map_err(|error| bad_request(format!("the patch cannot be applied: {error}")))?,

@@ -15,6 +15,7 @@ use xebec_schema::schema_table::{Shape, TypeSchema};
 
 use super::located_value::LocatedValue;
 use super::rule_table;
+use super::struct_walk::for_each_struct;
 use crate::name_path::values_at;
 use crate::resource::Resource;
 
@@ -68,24 +69,12 @@ impl BlankValues {
     }
 
     fn visit(&mut self, shape: &Shape, value: &Value, path: &FieldPath<'_>) {
-        match (shape.for_value(value), value) {
-            _ if self.0.len() >= MAX_FIELDS => {}
-            (Shape::List(item), Value::Array(items)) => {
-                for (index, value) in items.iter().enumerate() {
-                    self.visit(item, value, &path.child(PathSegment::Index(index)));
-                }
+        for_each_struct(shape, LocatedValue { value, path }, &mut |schema, part| {
+            if self.0.len() < MAX_FIELDS
+                && let Some(map) = part.value.as_object()
+            {
+                self.visit_fields(schema, map, part.path);
             }
-            (Shape::Map(item), Value::Object(entries)) => {
-                for (key, value) in entries {
-                    self.visit(item, value, &path.child(PathSegment::Key(key)));
-                }
-            }
-            (shape, Value::Object(map)) => {
-                if let Some(schema) = shape.struct_type() {
-                    self.visit_fields(schema, map, path);
-                }
-            }
-            _ => {}
-        }
+        });
     }
 }

@@ -80,7 +80,9 @@ pub fn drop_fields(row: &Resource, new: &mut Object, old: Option<&Object>) -> Ve
     let kind = row.built_in_kind().unwrap_or_default();
     let template = pod::template_field(kind);
     let mut warnings = Vec::new();
-    let of_update = if kind == pod::KIND.name && old.is_some() { DROPPED_FROM_POD_UPDATES } else { &[] };
+    let changes_pod =
+        kind == pod::KIND.name && old.is_some_and(|old| pod::SPEC.json(old) != pod::SPEC.json(new));
+    let of_update = if changes_pod { DROPPED_FROM_POD_UPDATES } else { &[] };
     for fields in DROPPED.iter().chain(of_update) {
         let prefix = match template {
             _ if fields.kind == kind => &[],
@@ -100,4 +102,37 @@ pub fn drop_fields(row: &Resource, new: &mut Object, old: Option<&Object>) -> Ve
         }
     }
     warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use xebec_schema::schema_table::{Shape, TypeSchema};
+
+    use super::*;
+
+    fn type_has(schema: &TypeSchema, path: &[&str]) -> bool {
+        let mut named = schema.fields.iter().filter(|field| path[0] == "*" || field.name == path[0]);
+        named.any(|field| shape_has(&field.shape, &path[1..]))
+    }
+
+    fn shape_has(shape: &Shape, path: &[&str]) -> bool {
+        match shape {
+            _ if path.is_empty() => true,
+            Shape::List(item) => shape_has(item, path),
+            Shape::Map(item) => path[0] == "*" && shape_has(item, &path[1..]),
+            _ => shape.struct_type().is_some_and(|schema| type_has(schema, path)),
+        }
+    }
+
+    #[test]
+    fn each_dropped_field_is_in_the_schema() {
+        for fields in DROPPED.iter().chain(DROPPED_FROM_POD_UPDATES) {
+            let row = crate::resource_table::all().iter().find(|row| row.kind() == fields.kind);
+            let schema = row.and_then(|row| row.schema()).expect("a built-in kind");
+            for name in fields.names {
+                let path = [fields.parent, &[name]].concat();
+                assert!(type_has(schema, &path), "{} has no {}", fields.kind, path.join("."));
+            }
+        }
+    }
 }
