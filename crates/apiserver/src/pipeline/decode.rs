@@ -38,6 +38,7 @@ pub(crate) fn run(
 
 /// The part of [`run`] that also fits a partial object.
 pub(crate) fn check_identity(object: &mut Object, target: &Target) -> Result<(), ApiError> {
+    check_blank_name(object, target)?;
     check_metadata_shape(object)?;
     check_type(object, target)?;
     check_name_and_namespace(object, target)
@@ -124,6 +125,18 @@ fn check_fields(
         }
         Err(cause) => Err(not_an_object(row, &format!("{}: {}", cause.field, cause.message))),
     }
+}
+
+/// A body may leave its name to the URL. A blank one is what an unset variable of a template leaves.
+fn check_blank_name(object: &Object, target: &Target) -> Result<(), ApiError> {
+    if target.name.is_empty() || !target.subresource.is_empty() || !object.name().is_empty() {
+        return Ok(());
+    }
+    let metadata = object::METADATA.untyped().get(object).as_object();
+    if metadata.is_some_and(|fields| fields.keys().any(|key| key == NAME.name())) {
+        return Err(bad_request(format!("{NAME}: must be {:?}, as on the request", target.name)));
+    }
+    Ok(())
 }
 
 fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_model::messages::pod_rejection::missing_account;
 use xebec_model::object::metadata::OWNER_REFERENCES;
@@ -62,11 +62,6 @@ fn account_exists(admission: &AdmissionContext<'_>, pod: &Object, name: &str) ->
 }
 
 fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    if admission.ctx.is_from_client() && !spec::EPHEMERAL_CONTAINERS.get(pod).is_empty() {
-        let detail = "Forbidden: cannot be set on create; use the subresource ephemeralcontainers";
-        let cause = FieldError::new("FieldValueForbidden", spec::EPHEMERAL_CONTAINERS.to_string(), detail);
-        return Err(ApiError::invalid("", pod.kind(), pod.name(), vec![cause]));
-    }
     // The mirror pod of a node has no account.
     if admission.ctx.user.node().is_none() && admission.settings.runs(OptionalPlugin::ServiceAccount) {
         give_account(admission, pod)?;

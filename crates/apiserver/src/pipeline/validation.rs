@@ -11,6 +11,7 @@ use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::type_rules::BlankValues;
 use xebec_kinds::{metadata, type_rules};
+use xebec_model::pod;
 
 use super::AdmissionContext;
 use super::plugins::{routing_size, signer_access, signing_request};
@@ -100,6 +101,9 @@ pub(crate) fn run(
         }
     });
     if admission.ctx.is_from_client() {
+        if old.is_none() && row.built_in_kind() == Some(pod::KIND.name) {
+            causes.extend(forbid_ephemeral_containers(new));
+        }
         let by_type = added_violations(new, defaulted.as_ref(), |object| type_rules::validate(row, object));
         add_for_other_fields(&mut causes, by_type);
         add_for_other_fields(&mut causes, blanks.into_errors(new, defaulted.as_ref()));
@@ -112,6 +116,16 @@ pub(crate) fn run(
     routing_size::check(admission, new, old)?;
     namespace_limits::check(admission, new, old)?;
     escalation::check(admission, new, old)
+}
+
+/// They have a subresource with its own permission.
+fn forbid_ephemeral_containers(new_pod: &Object) -> Option<FieldError> {
+    let field = pod::spec::EPHEMERAL_CONTAINERS;
+    if field.get(new_pod).is_empty() {
+        return None;
+    }
+    let detail = "Forbidden: cannot be set on create; use the subresource ephemeralcontainers";
+    Some(FieldError::new("FieldValueForbidden", field.to_string(), detail))
 }
 
 /// The violations that `new` has beyond those of the stored object. An item keeps its violations when it moves within

@@ -56,3 +56,30 @@ async fn a_blank_choice_is_refused_unless_it_changes_nothing() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_new_pod_has_no_blank_overhead_or_claims_and_no_ephemeral_containers() {
+    let api = api().await;
+    for (path, value) in [
+        (&["spec", "overhead"][..], json!({})),
+        (&["spec", "resources", "claims"], json!([])),
+        (&["spec", "ephemeralContainers"], json!([{"name": "debug", "image": "a:1"}])),
+    ] {
+        let mut sent = pod("a");
+        sent.set(path, value);
+        let refusal = api.0.create(&admin(), &target("pods", ""), sent).await.expect_err("invalid");
+        assert_eq!(refusal.causes[0].field, path.join("."));
+    }
+}
+
+#[tokio::test]
+async fn an_update_may_omit_its_name_but_not_leave_it_blank() {
+    let api = api().await;
+    api.create("configmaps", config_map("a", "1")).await;
+    for (metadata, is_accepted) in
+        [(json!({}), true), (json!({"name": ""}), false), (json!({"name": null}), false)]
+    {
+        let sent = object(json!({"metadata": metadata}));
+        assert_eq!(api.0.update(&admin(), &target("configmaps", "a"), sent).await.is_ok(), is_accepted);
+    }
+}

@@ -8,19 +8,22 @@ use std::collections::{BTreeMap, HashSet};
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_model::field::is_empty;
+use xebec_model::field::{Field, Json, is_empty};
 use xebec_model::object::STATUS;
+use xebec_model::pod;
 use xebec_schema::field_path::{FieldPath, PathSegment};
 use xebec_schema::schema_table::{Shape, TypeSchema};
 
 use super::located_value::LocatedValue;
 use super::rule_table;
 use super::struct_walk::for_each_struct;
+use crate::field_ref::FieldRef;
 use crate::name_path::values_at;
 use crate::resource::Resource;
 
 /// The search ends after this many fields.
 const MAX_FIELDS: usize = 100;
+const NOT_BLANK: &str = "must not be empty: give it a value, or leave it out";
 
 /// The blank values of an object as it was sent, by the names that lead to them.
 #[derive(Default)]
@@ -33,6 +36,13 @@ impl BlankValues {
         let mut found = Self::default();
         if let Some(schema) = row.schema() {
             found.visit_fields(schema, sent.as_map(), &FieldPath::ROOT);
+        }
+        if row.built_in_kind() == Some(pod::KIND.name) {
+            found.check_field(sent, pod::spec::resources::CLAIMS.untyped());
+            // A class may put its own overhead there.
+            if !pod::spec::RUNTIME_CLASS_NAME.is_set(sent) {
+                found.check_field(sent, pod::spec::OVERHEAD.untyped());
+            }
         }
         found
     }
@@ -49,6 +59,14 @@ impl BlankValues {
         changing.map(|(_, error)| error).collect()
     }
 
+    /// Checks a field that may be blank where its type appears elsewhere.
+    fn check_field(&mut self, sent: &Object, field: Field<Object, Json>) {
+        if field.json(sent).is_some_and(is_empty) {
+            let names = field.path().iter().map(ToString::to_string).collect();
+            self.0.insert(names, FieldRef::in_object(sent, field).invalid(NOT_BLANK));
+        }
+    }
+
     fn visit_fields(&mut self, schema: &TypeSchema, map: &Map<String, Value>, parent: &FieldPath<'_>) {
         for (name, value) in map.iter().filter(|(name, value)| *name != STATUS.name() && !value.is_null()) {
             let Some(field) = schema.field(name) else { continue };
@@ -61,7 +79,7 @@ impl BlankValues {
             {
                 let blank = LocatedValue { value, path }.field();
                 self.0.entry(path.names()).or_insert_with(|| match Vec::from_iter(field.values())[..] {
-                    [] => blank.invalid("must not be empty: give it a value, or leave it out"),
+                    [] => blank.invalid(NOT_BLANK),
                     ref choices => blank.not_supported(choices),
                 });
             }

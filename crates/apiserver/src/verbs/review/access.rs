@@ -51,8 +51,12 @@ pub(super) fn evaluate(
 }
 
 fn refuse_parts_without_effect(review: &Object) -> Result<(), ApiError> {
-    let labels =
-        [metadata::LABELS.untyped(), metadata::ANNOTATIONS.untyped(), metadata::FINALIZERS.untyped()];
+    let labels = [
+        metadata::LABELS.untyped(),
+        metadata::ANNOTATIONS.untyped(),
+        metadata::FINALIZERS.untyped(),
+        metadata::OWNER_REFERENCES.untyped(),
+    ];
     let selectors =
         [resource_attributes::FIELD_SELECTOR.untyped(), resource_attributes::LABEL_SELECTOR.untyped()];
     let needless = labels.into_iter().filter(|field| !is_empty(field.get(review)));

@@ -11,8 +11,8 @@ use xebec_model::{
     env_var, env_var_source, file_key_selector, object_field_selector, resource_field_selector, volume,
 };
 
-use super::containers::validate_sub_path;
 use crate::field_ref::FieldRef;
+use crate::strategy::volume_source::without_parent_steps;
 
 const SOURCES: [Field<EnvVarSource, Json>; 5] = [
     env_var_source::FIELD_REF.untyped(),
@@ -91,7 +91,8 @@ fn validate_file_ref(reference: &FieldRef<'_, FileKeySelector>, errors: &mut Vec
     reference.at(file_key_selector::VOLUME_NAME).require(name::dns_label, errors);
     let path = reference.at(file_key_selector::PATH);
     path.require_value(errors);
-    validate_sub_path(&path, errors);
+    // The node reads an absolute path from the root of the volume too.
+    path.validate(without_parent_steps, errors);
 }
 
 /// Validates that each `fileKeyRef` of a container names an `emptyDir` of the pod.

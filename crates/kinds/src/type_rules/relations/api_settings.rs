@@ -6,9 +6,21 @@ use xebec_model::{CustomResourceDefinitionVersion, QueuingConfiguration, queuing
 
 use crate::field_ref::FieldRef;
 
-/// Keywords that relate the top-level fields to each other.
-const OF_WHOLE_OBJECT: [&str; 7] =
-    ["allOf", "anyOf", "enum", "maxProperties", "minProperties", "not", "oneOf"];
+/// Keywords about the object as a whole, which cannot be applied to one of its fields.
+const OF_WHOLE_OBJECT: [&str; 12] = [
+    "allOf",
+    "anyOf",
+    "default",
+    "enum",
+    "maxProperties",
+    "minProperties",
+    "not",
+    "oneOf",
+    "x-kubernetes-embedded-resource",
+    "x-kubernetes-list-map-keys",
+    "x-kubernetes-list-type",
+    "x-kubernetes-map-type",
+];
 /// Kubernetes deals a hand of queues from this much of a hash.
 const HASH_BITS: f64 = 60.0;
 
