@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::{HasResourceName, ResourceName, workload};
 use xebec_schema::schema_table::{self, TypeSchema};
@@ -296,7 +296,7 @@ pub trait Strategy: Send + Sync {
     ///
     /// # Errors
     /// What is valid, as Kubernetes words it.
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::dns_subdomain(name)
     }
 

@@ -12,7 +12,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_model::ConditionStatus::{False, True, Unknown};
 use xebec_model::object::metadata;
-use xebec_model::taint::{NOT_READY, Taint, UNREACHABLE, taints};
+use xebec_model::taint::{MEMORY_PRESSURE, NOT_READY, Taint, UNREACHABLE, taints};
 use xebec_model::{TaintEffect, condition, node, pod};
 
 use crate::conditions::{self, NewCondition};
@@ -31,7 +31,7 @@ const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 
 /// Conditions other than `Ready`, with the taint that each causes while it is true.
 const CONDITION_TAINTS: [(&str, &str); 4] = [
-    ("MemoryPressure", "node.kubernetes.io/memory-pressure"),
+    ("MemoryPressure", MEMORY_PRESSURE),
     ("DiskPressure", "node.kubernetes.io/disk-pressure"),
     ("PIDPressure", "node.kubernetes.io/pid-pressure"),
     ("NetworkUnavailable", "node.kubernetes.io/network-unavailable"),

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Integer};
 use xebec_model::{
@@ -27,7 +27,7 @@ impl Strategy for ApiService {
     }
 
     /// The name for the core group, `v1.`, is no DNS name.
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::path_segment(name)
     }
 

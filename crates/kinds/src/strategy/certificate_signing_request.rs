@@ -1,6 +1,7 @@
 //! CertificateSigningRequests.
 
 use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_model::{certificate_signing_request as csr, certificate_signing_request_spec as spec, condition};
@@ -17,7 +18,7 @@ pub(super) const SIGNER_FORM: &str =
 pub(crate) struct CertificateSigningRequest;
 
 impl Strategy for CertificateSigningRequest {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         xebec_api::name::path_segment(name)
     }
 
@@ -49,7 +50,7 @@ impl Strategy for CertificateSigningRequest {
     }
 }
 
-fn signer_name(name: &str) -> Result<(), String> {
+fn signer_name(name: &str) -> RuleResult {
     const BUILT_IN: [&str; 3] = ["kube-apiserver-client", "kube-apiserver-client-kubelet", "kubelet-serving"];
     match name.split_once('/') {
         Some(("kubernetes.io", path)) if !BUILT_IN.contains(&path) => {

@@ -3,7 +3,7 @@
 //! The API server checks the certificates, so that this crate needs no X.509 parser.
 
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::{cluster_trust_bundle, object};
 
@@ -17,7 +17,7 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct ClusterTrustBundle;
 
 impl Strategy for ClusterTrustBundle {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         bundle_name(name)
     }
 
@@ -40,7 +40,7 @@ impl Strategy for ClusterTrustBundle {
     }
 }
 
-pub(super) fn bundle_name(name: &str) -> Result<(), String> {
+pub(super) fn bundle_name(name: &str) -> RuleResult {
     name.split(':').try_for_each(name::dns_subdomain)
 }
 
@@ -61,7 +61,7 @@ fn validate_name_prefix(object: &Object) -> Option<FieldError> {
 }
 
 /// Unlike a signing request, a bundle may name any signer of `kubernetes.io`.
-pub(crate) fn qualified_signer(signer: &str) -> Result<(), String> {
+pub(crate) fn qualified_signer(signer: &str) -> RuleResult {
     let (domain, path) = signer
         .split_once('/')
         .filter(|(domain, path)| domain.contains('.') && !path.contains('/'))

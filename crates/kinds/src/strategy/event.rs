@@ -1,6 +1,7 @@
 //! Events.
 
 use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_api::{name, time};
 use xebec_model::event::involved_object;
@@ -34,7 +35,7 @@ pub(crate) struct Event;
 
 impl Strategy for Event {
     /// Clients derive it from the name of the object, such as the role `system:node`.
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::path_segment(name)
     }
 

@@ -1,6 +1,7 @@
 //! IPAddresses, whose name is the address.
 
 use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_model::ip_address;
 use xebec_model::ip_address::spec::parent_ref;
@@ -14,7 +15,7 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct IpAddress;
 
 impl Strategy for IpAddress {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         let canonical = address::parse(name)?.to_string();
         if canonical == name { Ok(()) } else { Err(format!("must be in canonical form (\"{canonical}\")")) }
     }

@@ -1,7 +1,7 @@
 //! PodDisruptionBudgets.
 
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::field::{Field, IntOrText};
 use xebec_model::{
@@ -18,7 +18,7 @@ const AMOUNTS: [Field<PodDisruptionBudgetSpec, IntOrText>; 2] = [spec::MIN_AVAIL
 pub(crate) struct PodDisruptionBudget;
 
 impl Strategy for PodDisruptionBudget {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::path_segment(name)
     }
 

@@ -1,7 +1,7 @@
 //! Roles and ClusterRoles.
 
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::{policy_rule, role};
 
@@ -16,7 +16,7 @@ pub(crate) enum Role {
 }
 
 impl Strategy for Role {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::path_segment(name)
     }
 

@@ -1,7 +1,7 @@
 //! RoleBindings and ClusterRoleBindings.
 
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::role_binding::{ROLE_REF, SUBJECTS};
 use xebec_model::{role_ref, subject};
@@ -18,7 +18,7 @@ pub(crate) enum RoleBinding {
 }
 
 impl Strategy for RoleBinding {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::path_segment(name)
     }
 

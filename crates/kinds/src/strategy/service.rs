@@ -5,7 +5,7 @@ mod update;
 mod validate;
 
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::service::{spec, status};
 use xebec_model::{
@@ -19,7 +19,7 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct Service;
 
 impl Strategy for Service {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::dns_label(name)
     }
 

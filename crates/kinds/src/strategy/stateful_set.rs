@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use serde_json::json;
 use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::persistent_volume_claim_template as claim_template;
@@ -40,7 +40,7 @@ pub(crate) struct StatefulSet;
 
 impl Strategy for StatefulSet {
     /// The name is part of the pods' host names.
-    fn validate_name(&self, name: &str) -> Result<(), String> {
+    fn validate_name(&self, name: &str) -> RuleResult {
         name::dns_label(name)
     }
 

@@ -1,9 +1,8 @@
 //! Decides whether a node under pressure admits a pod, with the rules of the kubelet. Pure.
 
 use xebec_api::object::Object;
-use xebec_model::resources::qos_class;
-use xebec_model::taint::{Taint, tolerations};
-use xebec_model::{QosClass, TaintEffect};
+use xebec_model::TaintEffect;
+use xebec_model::taint::{MEMORY_PRESSURE, Taint, placement_tolerations};
 
 use crate::node::pressure::NodePressure;
 use crate::pod::priority::is_critical;
@@ -14,16 +13,15 @@ pub(crate) fn pressure_rejection(pod: &Object, pressure: NodePressure) -> Option
         return None;
     }
     // Memory pressure affects only pods without requests. Other kinds affect all pods.
-    if pressure.is_memory_only() && (qos_class(pod) != QosClass::BestEffort || tolerates_memory_pressure(pod))
-    {
+    if pressure.is_memory_only() && tolerates_memory_pressure(pod) {
         return None;
     }
     Some(format!("The node had condition: [{}]. ", pressure.names().join(" ")))
 }
 
 fn tolerates_memory_pressure(pod: &Object) -> bool {
-    let taint = Taint::new("node.kubernetes.io/memory-pressure", TaintEffect::NoSchedule);
-    tolerations(pod).iter().any(|toleration| toleration.tolerates(&taint))
+    let taint = Taint::new(MEMORY_PRESSURE, TaintEffect::NoSchedule);
+    placement_tolerations(pod).iter().any(|toleration| toleration.tolerates(&taint))
 }
 
 #[cfg(test)]

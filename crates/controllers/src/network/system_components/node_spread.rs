@@ -47,13 +47,24 @@ pub(super) fn separate_pods(
     }
 }
 
-fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
+/// The active pods of an app, if all of them have been ready for `min_ready`.
+pub(super) fn stable_pods(
+    view: &dyn ClusterView,
+    now: Timestamp,
+    app: &str,
+    min_ready: Duration,
+) -> Option<Vec<Object>> {
     let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
     let app_pods: Vec<_> = view.selected_pods(KUBE_SYSTEM, &selector).filter(pod::is_active).collect();
-    let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
+    let is_stable = |pod: &Object| pods::time_until_available(pod, min_ready, now) == Some(Duration::ZERO);
+    app_pods.iter().all(is_stable).then_some(app_pods)
+}
+
+fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
+    let app_pods = stable_pods(view, now, app, STABLE_AFTER)?;
     let node_name = |pod: &Object| pod::spec::NODE_NAME.get(pod).to_owned();
     let node = node_name(app_pods.first()?);
-    let complete = usize::try_from(replicas).ok() == Some(app_pods.len()) && app_pods.iter().all(is_stable);
+    let complete = usize::try_from(replicas).ok() == Some(app_pods.len());
     if !complete || app_pods.iter().any(|pod| node_name(pod) != node) {
         return None;
     }

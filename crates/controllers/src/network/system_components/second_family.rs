@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 use xebec_model::object::metadata::{CREATION_TIMESTAMP, OWNER_REFERENCES};
 use xebec_model::{owner_reference, pod};
 
 use super::manifests::KUBE_SYSTEM;
-use super::node_spread::APP_LABEL;
-use crate::pods;
+use super::node_spread::stable_pods;
 use crate::resources::REPLICA_SETS;
 use crate::view::ClusterView;
 
@@ -28,10 +26,8 @@ pub(super) fn pod_without(view: &dyn ClusterView, now: Timestamp, app: &str) -> 
     if view.settings().pod_cidr.ranges().count() < 2 {
         return None;
     }
-    let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
-    let app_pods: Vec<_> = view.selected_pods(KUBE_SYSTEM, &selector).filter(pod::is_active).collect();
-    let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
-    if app_pods.len() < 2 || !app_pods.iter().all(is_stable) {
+    let app_pods = stable_pods(view, now, app, STABLE_AFTER)?;
+    if app_pods.len() < 2 {
         return None;
     }
     let start = app_pods.iter().filter_map(|pod| rollout_start(view, pod)).max()?;

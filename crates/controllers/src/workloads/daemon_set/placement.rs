@@ -6,7 +6,7 @@ use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::pod::is_host_network;
 use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_AFFINITY;
-use xebec_model::taint::{NOT_READY, Toleration, UNREACHABLE, taints, tolerations};
+use xebec_model::taint::{MEMORY_PRESSURE, NOT_READY, Toleration, UNREACHABLE, taints, tolerations};
 use xebec_model::{
     TaintEffect, TolerationSpec, node_selector, node_selector_requirement, node_selector_term, pod,
 };
@@ -31,7 +31,7 @@ const DEFAULT_TOLERATIONS: [(&str, TaintEffect); 6] = [
     (NOT_READY, TaintEffect::NoExecute),
     (UNREACHABLE, TaintEffect::NoExecute),
     ("node.kubernetes.io/disk-pressure", TaintEffect::NoSchedule),
-    ("node.kubernetes.io/memory-pressure", TaintEffect::NoSchedule),
+    (MEMORY_PRESSURE, TaintEffect::NoSchedule),
     ("node.kubernetes.io/pid-pressure", TaintEffect::NoSchedule),
     ("node.kubernetes.io/unschedulable", TaintEffect::NoSchedule),
 ];

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
 use xebec_model::{PodSpec, pod_spec, sysctl};
 
 use crate::field_ref::FieldRef;
@@ -18,7 +19,7 @@ pub(super) fn validate(spec: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError
     }
 }
 
-fn validate_name(name: &str) -> Result<(), String> {
+fn validate_name(name: &str) -> RuleResult {
     let is_edge = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     let is_word = |word: &str| {
         word.starts_with(is_edge)
