@@ -27,6 +27,8 @@ const RECENT_HEARTBEAT: Duration = Duration::from_secs(3);
 /// How long a master that has just started waits for a node's first heartbeat. After a power
 /// failure, hosts boot at different speeds.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
+/// A longer Lease would keep the pods of a dead node from moving.
+const MAX_LEASE_DURATION: Duration = Duration::from_secs(600);
 
 /// The time since the last heartbeat of a node, limited by the time for which this leader has
 /// listened and by the age of the node. An announced restart of its agent does not count.
@@ -54,7 +56,8 @@ fn last_seen(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Times
 fn lease_end(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Timestamp> {
     let lease = view.get(LEASES, LEASE_NAMESPACE, node)?;
     let renewed_at: Timestamp = lease::spec::RENEW_TIME.text(&lease).parse().ok()?;
-    let duration = Duration::from_secs(lease::spec::LEASE_DURATION_SECONDS.get(&lease).try_into().ok()?);
+    let seconds = lease::spec::LEASE_DURATION_SECONDS.get(&lease).try_into().ok()?;
+    let duration = MAX_LEASE_DURATION.min(Duration::from_secs(seconds));
     if time_since(now, renewed_at) > duration {
         return None;
     }
