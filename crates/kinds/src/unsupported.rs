@@ -65,7 +65,7 @@ impl FieldTreatment {
 enum ReportedValues {
     /// All values except `false`, 0 and empty ones.
     NonZero,
-    /// All values except these and empty ones.
+    /// All values except these and empty ones. A `*` at the end of one stands for any text.
     AllBut(&'static str),
     /// Only these values.
     Only(&'static str),
@@ -143,7 +143,12 @@ impl ReportedValues {
         };
         match self {
             Self::NonZero => !text.is_empty() && text != "0",
-            Self::AllBut(values) => !text.is_empty() && !has_word(values, &text),
+            Self::AllBut(values) => {
+                let matches = |known: &str| {
+                    known.strip_suffix('*').map_or(known == text, |prefix| text.starts_with(prefix))
+                };
+                !text.is_empty() && !values.split_ascii_whitespace().any(matches)
+            }
             Self::Only(values) => has_word(values, &text),
         }
     }

@@ -92,9 +92,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         partial: "",
         unsupported: &[refused(
             "medium",
-            AllBut(
-                "Memory HugePages HugePages-64Ki HugePages-2Mi HugePages-32Mi HugePages-512Mi HugePages-1Gi",
-            ),
+            AllBut("Memory HugePages HugePages-*"),
             "the pod waits; use Memory, HugePages or none",
         )],
     },
