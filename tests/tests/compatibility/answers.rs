@@ -46,7 +46,11 @@ async fn changed_objects_get_the_same_answers() {
     for sample in samples::all() {
         comparison.try_changes(&schemas, &sample).await;
     }
-    println!("{} of {} requests get another answer", comparison.differences.len(), comparison.requests);
+    println!(
+        "{} differences in the answers to {} requests",
+        comparison.differences.len(),
+        comparison.requests
+    );
     assert_all_are_known(&comparison.differences);
 }
 
@@ -92,19 +96,19 @@ impl ServerComparison {
             send(&self.kubernetes, method, &path, &theirs),
             send(&self.xebec, method, &path, &ours)
         );
-        let difference = match answers {
+        let mut found = Vec::new();
+        match answers {
             (Err(status), _) | (_, Err(status)) if status["reason"] == "Conflict" => return None,
-            (_, Err(status)) if status["code"] == 500 => Some(format!("fails: {}", status["message"])),
-            (Err(_), Err(_)) => None,
-            (Err(status), Ok(_)) => Some(format!("takes: {}", status["message"])),
-            (Ok(_), Err(status)) => Some(format!("refuses: {}", status["message"])),
-            (Ok(theirs), Ok(ours)) => {
-                first_difference("", Some(&theirs), Some(&ours)).map(|found| format!("stores: {found}"))
-            }
-        };
+            (_, Err(status)) if status["code"] == 500 => found.push(format!("fails: {}", status["message"])),
+            (Err(_), Err(_)) => {}
+            (Err(status), Ok(_)) => found.push(format!("takes: {}", status["message"])),
+            (Ok(_), Err(status)) => found.push(format!("refuses: {}", status["message"])),
+            (Ok(theirs), Ok(ours)) => find_differences("", Some(&theirs), Some(&ours), &mut found),
+        }
         self.requests += 1;
+        let kind = text(&ours["kind"]);
         self.differences
-            .extend(difference.map(|found| format!("{method} {}{change} {found}", text(&ours["kind"]))));
+            .extend(found.iter().map(|difference| format!("{method} {kind}{change} {difference}")));
         Some(())
     }
 }
@@ -130,27 +134,26 @@ async fn send(client: &Client, method: &str, path: &str, body: &Value) -> Result
     if is_success { Ok(answer) } else { Err(answer) }
 }
 
-fn first_difference(pointer: &str, theirs: Option<&Value>, ours: Option<&Value>) -> Option<String> {
+fn find_differences(pointer: &str, theirs: Option<&Value>, ours: Option<&Value>, found: &mut Vec<String>) {
     match (theirs, ours) {
-        (Some(_), Some(_)) if OWN_VALUES.iter().any(|name| pointer.ends_with(name)) => None,
-        _ if pointer == "/metadata/managedFields" => None,
-        (None, _) if pointer == "/metadata/generation" => None,
+        (Some(_), Some(_)) if OWN_VALUES.iter().any(|name| pointer.ends_with(name)) => {}
+        _ if pointer == "/metadata/managedFields" => {}
+        (None, _) if pointer == "/metadata/generation" => {}
         (Some(Value::Object(theirs)), Some(Value::Object(ours))) => {
-            let mut names = BTreeSet::from_iter(theirs.keys().chain(ours.keys())).into_iter();
-            names.find_map(|name| {
-                first_difference(&format!("{pointer}/{name}"), theirs.get(name), ours.get(name))
-            })
+            for name in BTreeSet::from_iter(theirs.keys().chain(ours.keys())) {
+                find_differences(&format!("{pointer}/{name}"), theirs.get(name), ours.get(name), found);
+            }
         }
         (Some(Value::Array(theirs)), Some(Value::Array(ours))) => {
-            (0..theirs.len().max(ours.len())).find_map(|index| {
-                first_difference(&format!("{pointer}/{index}"), theirs.get(index), ours.get(index))
-            })
+            for index in 0..theirs.len().max(ours.len()) {
+                find_differences(&format!("{pointer}/{index}"), theirs.get(index), ours.get(index), found);
+            }
         }
-        _ if theirs == ours => None,
+        _ if theirs == ours => {}
         _ => {
             let [theirs, ours] =
                 [theirs, ours].map(|value| value.map_or_else(|| "nothing".to_owned(), Value::to_string));
-            Some(format!("{pointer} is {ours} instead of {theirs}"))
+            found.push(format!("stores: {pointer} is {ours} instead of {theirs}"));
         }
     }
 }
