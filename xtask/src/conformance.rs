@@ -35,7 +35,7 @@ pub(crate) struct ConformanceArgs {
     /// Run the tests of tests/conformance/quick.txt.
     #[arg(long, conflicts_with = "names")]
     quick: bool,
-    /// Choose among the ordinary tests beyond conformance instead.
+    /// Choose among the tests beyond conformance instead.
     #[arg(long, conflicts_with = "quick")]
     extended: bool,
     /// A binary to use instead of a release build, with `guestbook` beside it.

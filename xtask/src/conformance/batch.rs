@@ -15,6 +15,16 @@ use crate::commands::{WorkspaceDirs, run_checked};
 
 /// An interrupted run loses the results of its open batches, and each batch costs the boot of a cluster.
 const MAX_PARALLEL_TESTS: usize = 120;
+const MAX_SERIAL_TESTS: usize = 25;
+
+/// Parts of the names of tests that do little but wait, for up to half an hour.
+const WAITING_TESTS: [&str; 5] = [
+    "cap back-off at MaxContainerBackOff",
+    "back-off timer reset on image update",
+    "InClusterConfig with token rotation",
+    "exec idle connections",
+    "fail non-optional pod creation",
+];
 
 const REQUEST_FILE: &str = "request.json";
 const RESULTS_FILE: &str = "results.json";
@@ -32,9 +42,11 @@ struct TestNeeds {
     layout: ClusterLayout,
 }
 
-/// Batches begin in this order, because those that run one test at a time take longest.
+/// Batches begin in this order, the longest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum TestRunner {
+    /// All of the [`WAITING_TESTS`] at once.
+    WaitingGinkgo,
     SerialGinkgo,
     /// An index of [`API_SUITES`].
     ApiSuite(usize),
@@ -64,6 +76,8 @@ impl TestRunner {
             Self::ApiSuite(index)
         } else if name.contains("[Serial]") || name.contains("[Disruptive]") {
             Self::SerialGinkgo
+        } else if WAITING_TESTS.iter().any(|part| name.contains(part)) {
+            Self::WaitingGinkgo
         } else {
             Self::ParallelGinkgo
         }
@@ -81,7 +95,8 @@ pub(super) fn divide(names: &[&str]) -> Vec<TestBatch> {
     for (needs, names) in groups {
         let count = match needs.runner {
             TestRunner::ParallelGinkgo => names.len().div_ceil(MAX_PARALLEL_TESTS),
-            TestRunner::SerialGinkgo | TestRunner::ApiSuite(_) => 1,
+            TestRunner::SerialGinkgo => names.len().div_ceil(MAX_SERIAL_TESTS),
+            TestRunner::WaitingGinkgo | TestRunner::ApiSuite(_) => 1,
         };
         // Slow tests are neighbors in the list, so the batches take turns.
         for first in 0..count {
@@ -116,6 +131,7 @@ pub(crate) fn run_requested_batch(reports: &Path) -> Result<()> {
     let suite = ConformanceSuite { programs: settings.programs };
     let run_ginkgo = |jobs| suite.run(&cluster, &names, jobs, settings.minutes, &reports.join("ginkgo"));
     let results = match batch.needs.runner {
+        TestRunner::WaitingGinkgo => run_ginkgo(names.len().try_into()?)?,
         TestRunner::SerialGinkgo => run_ginkgo(1)?,
         TestRunner::ParallelGinkgo => run_ginkgo(settings.jobs)?,
         TestRunner::ApiSuite(index) => API_SUITES[index].run(

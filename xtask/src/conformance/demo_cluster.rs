@@ -18,7 +18,8 @@ const DUAL_STACK: &str = "pod_cidr = '10.42.0.0/16,fd42::/48'\nservice_cidr = '1
 const POOL: &str = "load_balancer_pool = ['10.99.0.128-10.99.0.199']\n";
 
 /// Parts of the names of the tests that skip themselves on two nodes.
-const NEEDS_ZONES: [&str; 3] = ["Topology Hints", "Traffic Distribution", "NodePort and HealthCheckNodePort"];
+const NEEDS_ZONES: [&str; 4] =
+    ["Multi-AZ", "Topology Hints", "Traffic Distribution", "NodePort and HealthCheckNodePort"];
 const ZONES: [(&str, [&str; 2]); 3] = [("a", ["n1", "n2"]), ("b", ["n3", "n4"]), ("c", ["n5", "n6"])];
 
 /// What a test needs beyond the demo.

@@ -17,27 +17,33 @@ const MAX_MESSAGE_WORDS: usize = 60;
 /// Optional parts of Kubernetes that Xebec has.
 const FEATURES: [&str; 2] = ["[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
 
-/// Parts of names that keep a test out of the extended set: labels, clouds, a mock driver, and the host's process 1.
-const NOT_EXTENDED: [&str; 19] = [
+/// Parts of names that keep a test out of the extended set.
+const NOT_EXTENDED: &[&str] = &[
+    // Labels
     "[Conformance]",
     "[Feature:",
-    "[Serial]",
     "[Disruptive]",
-    "[Slow]",
     "[Flaky]",
     "[Driver",
     "[Alpha]",
     "[Provider:",
     "[sig-windows]",
+    // A cloud, a storage driver or a registry
     "CSI Mock",
     "MutableCSINode",
-    "PersistentVolumes",
     "Volume metrics",
+    "DynamicProvisioner External",
+    "Deploy clustered applications",
+    "when running a container with a new image",
+    // Access to the host, as through its process 1
+    "PersistentVolumes",
     "Mount propagation",
     "RuntimeClass with scheduling without taints",
     "kubelet host cleanup",
     "AppArmor",
     "KubeProxy",
+    "Pod with an SCTP HostPort",
+    "basic SCTP service",
 ];
 
 /// The result of each test that ran, by name.
@@ -70,7 +76,7 @@ impl ConformanceSuite {
         Ok(tests.iter().map(|test| text(&test["codename"])).chain(of_features).map(str::to_owned).collect())
     }
 
-    /// The ordinary tests beyond conformance.
+    /// The tests beyond conformance that need only a cluster.
     pub(super) fn extended_names(&self) -> Result<Vec<String>> {
         Ok(self
             .all_names()?
