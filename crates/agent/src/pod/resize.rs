@@ -9,6 +9,7 @@
 //! than the node has granted. The status records the sizes, and the next agent continues from it.
 
 pub(crate) mod allocator;
+mod deferred;
 pub(crate) mod plan;
 pub(crate) mod pod_size;
 pub(crate) mod totals;

@@ -154,6 +154,29 @@ async fn resize_waits_for_room_on_the_node() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn deferred_resizes_get_room_by_priority_and_then_by_age() {
+    let (cluster, _) = cluster_with_pod(sized_pod(size("10m", "64Mi"))).await;
+    let node = CapacityReader::new(&cluster.config, &HostMonitor::new(Default::default)).allocatable();
+    let large = size(&format!("{}m", node.cpu_millis / 2 + 1), "64Mi");
+    resize(&cluster, large.clone());
+    until_resized(&cluster, &large).await;
+    for (name, priority) in [("older", 0), ("newer", 0), ("important", 1)] {
+        let mut spec = sized_pod(size("10m", "64Mi"));
+        spec["priority"] = priority.into();
+        cluster.bind(name, spec);
+        cluster.until_running(name).await;
+        cluster
+            .update_pod(name, |pod| pod.as_map_mut()["spec"]["containers"][0]["resources"] = large.clone());
+        cluster.until("deferred", |cluster| cluster.status(name).to_string().contains("Deferred")).await;
+    }
+    for (leaving, next) in [("a", "important"), ("important", "older"), ("older", "newer")] {
+        cluster.delete_gracefully(leaving);
+        cluster.until(next, |cluster| cluster.container(next)["resources"] == large).await;
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn pod_that_bypasses_the_scheduler_needs_room() {
     let (cluster, _) = cluster_with_pod(sized_pod(size("200m", "64Mi"))).await;
     let node = CapacityReader::new(&cluster.config, &HostMonitor::new(Default::default)).allocatable();

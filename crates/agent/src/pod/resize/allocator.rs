@@ -10,6 +10,7 @@ use xebec_model::condition;
 use xebec_model::pod::{self, is_terminal};
 use xebec_model::resources::requests;
 
+use super::deferred::{DeferredResize, DeferredResizes};
 use super::totals::SizeAmounts;
 use crate::node::capacity::{CapacityReader, MAX_PODS};
 use crate::pod::admission::isolation::PodRejection;
@@ -43,22 +44,40 @@ pub(crate) struct RequestAllocator {
     capacity: CapacityReader,
     /// The requests of resized and admitted pods by UID. A pod's status shows its grant only after a delay.
     grants: Mutex<BTreeMap<String, SizeAmounts>>,
+    /// Locked only after `grants`.
+    deferred: Mutex<DeferredResizes>,
 }
 
 impl RequestAllocator {
     pub(crate) fn new(pods: Arc<Cache>, capacity: CapacityReader) -> Self {
-        Self { pods, capacity, grants: Mutex::default() }
+        Self { pods, capacity, grants: Mutex::default(), deferred: Mutex::default() }
     }
 
     /// Lets a pod request as much as `desired` does, instead of what it holds as `allocated`.
     ///
     /// # Errors
-    /// The node has no room for a request that grows.
+    /// The node has no room for a request that grows, or another resize comes first.
     pub(crate) fn allocate(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
         let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
+        let held = requests(allocated).into();
         let wanted = requests(desired).into();
         let used = self.used_by_others(&mut grants, desired.uid(), is_placed);
-        check_room(requests(allocated).into(), wanted, used, self.allocatable())?;
+        let node = self.allocatable();
+
+        let mut deferred = self.deferred.lock().unwrap_or_else(PoisonError::into_inner);
+        deferred.retain_wanted(&self.pods.list());
+        let earlier = deferred.enqueue(desired, held);
+        check_room(held, wanted, used, node)?;
+        let used_by_all = used.combine(held, i128::saturating_add);
+        let fits = |other: &DeferredResize| {
+            let beside = used_by_all.combine(other.held, i128::saturating_sub);
+            find_shortage(other.held, other.wanted, beside, node).is_none()
+        };
+        let grows = held.combine(wanted, i128::max) != held;
+        if grows && earlier.iter().any(fits) {
+            return Err(ResizeRefusal::Deferred("The resize of another pod comes first".to_owned()));
+        }
+        deferred.remove(desired.uid());
         grants.insert(desired.uid().to_owned(), wanted);
         Ok(())
     }
