@@ -28,7 +28,7 @@ pub(crate) use limits::WeightScale;
 #[cfg(any(test, feature = "fake"))]
 pub(crate) use limits::check_memory_limit;
 pub use node_cgroup::{NodeCgroup, NodeLimits};
-pub(crate) use shim_cgroups::{SHIMS, shim_cgroup};
+pub(crate) use shim_cgroups::{SHIMS, former_shim_cgroup, shim_cgroup};
 
 use crate::Resources;
 use crate::mount_api::FilesystemContext;

@@ -1,4 +1,4 @@
-//! Takes shims out of the cgroup of the agent's service, into `<node>/shims/<pod uid>`.
+//! Takes shims out of the cgroup of the agent's service, into `<node>/shims/<pod uid without dashes>`.
 //!
 //! systemd regards every process in a service's cgroup as part of the service. It kills them when the
 //! service stops. On v1, a reload also moves them back into the service's cgroup of each controller,
@@ -17,8 +17,14 @@ use super::{
 /// The child of a node's cgroup that contains the cgroups of its shims.
 pub(crate) const SHIMS: &str = "shims";
 
-/// The cgroup of a pod's shim. It is outside the pod's, so that the pod's limits do not count the shim.
+/// The cgroup of a pod's shim. It is outside the pod's, so that the pod's limits do not count the shim. Tools find a
+/// pod's cgroup by its UID, so no other name may contain that.
 pub(crate) fn shim_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
+    format!("{node_cgroup}/{SHIMS}/{}", pod_uid.replace('-', ""))
+}
+
+/// Where releases up to 0.3.0 have put a shim.
+pub(crate) fn former_shim_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
     format!("{node_cgroup}/{SHIMS}/{pod_uid}")
 }
 
@@ -50,6 +56,14 @@ impl CgroupHierarchies {
         let mut folders = paths.into_iter().flat_map(|path| tracking.folders(path));
         let present = folders.find(|folder| processes_in(folder).contains(&pid.cast_signed()));
         present.map_or(Ok(()), |folder| fs::write(folder.join("cgroup.procs"), pid.to_string()))
+    }
+
+    /// The cgroup that a shim belongs in. One of an earlier release stays where it is, since on v1 its containers may
+    /// have made cgroups below it.
+    pub(crate) fn choose_shim_cgroup(&self, node_cgroup: &str, pod_uid: &str) -> String {
+        let former = former_shim_cgroup(node_cgroup, pod_uid);
+        let exists = self.tracking().folders(&former).iter().any(|folder| folder.exists());
+        if exists { former } else { shim_cgroup(node_cgroup, pod_uid) }
     }
 
     /// Moves a shim into its cgroup, unless it is there already.
@@ -104,5 +118,18 @@ mod tests {
             cgroups.prepare_move().expect("prepared");
             assert_eq!(fs::read_to_string(&file).expect("a file"), afterwards);
         }
+    }
+
+    #[test]
+    fn only_the_shim_of_an_earlier_release_has_the_uid_in_its_cgroup() {
+        let root = tempfile::tempdir().expect("a folder");
+        fs::create_dir_all(root.path().join("node/shims/old-1")).expect("created");
+        let hierarchies = CgroupHierarchies::Unified(CgroupHierarchy {
+            controllers: Vec::new(),
+            root: root.path().to_owned(),
+            _mount: None,
+        });
+        assert_eq!(hierarchies.choose_shim_cgroup("node", "old-1"), "node/shims/old-1");
+        assert_eq!(hierarchies.choose_shim_cgroup("node", "new-1"), "node/shims/new1");
     }
 }

@@ -12,7 +12,7 @@ use super::image_leases::lease_owner;
 use super::sandboxes::{READY, live_identity};
 use super::{NodeRuntime, run_blocking};
 use crate::RuntimeError;
-use crate::cgroup::{CgroupHierarchies, pod_cgroup, shim_cgroup};
+use crate::cgroup::{CgroupHierarchies, former_shim_cgroup, pod_cgroup, shim_cgroup};
 use crate::error::if_found;
 use crate::shim::protocol::{CONFIG, Request, STATE};
 use crate::shim::start_ticks;
@@ -110,8 +110,9 @@ pub(super) fn remove_cgroups(
 ) -> Result<(), RuntimeError> {
     let pod = pod_cgroup(node_cgroup, uid);
     hierarchies.kill(&pod);
-    let shim = shim_cgroup(node_cgroup, uid);
-    let shim_removed = hierarchies.tracking().remove(&shim).and(hierarchies.remove(&shim));
+    let remove_shim = |shim: String| hierarchies.tracking().remove(&shim).and(hierarchies.remove(&shim));
+    let shim_removed =
+        remove_shim(shim_cgroup(node_cgroup, uid)).and(remove_shim(former_shim_cgroup(node_cgroup, uid)));
     hierarchies.remove(&pod).and(shim_removed).map_err(|error| RuntimeError::io("removing the cgroup", error))
 }
 
