@@ -10,7 +10,7 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json, is_empty};
 use xebec_model::object::STATUS;
-use xebec_model::pod;
+use xebec_model::{pod, resource_slice};
 use xebec_schema::field_path::{FieldPath, PathSegment};
 use xebec_schema::schema_table::{Shape, TypeSchema};
 
@@ -44,6 +44,11 @@ impl BlankValues {
                 found.check_field(sent, pod::spec::OVERHEAD.untyped());
             }
         }
+        if row.built_in_kind() == Some(resource_slice::KIND.name)
+            && resource_slice::spec::DEVICES.is_set(sent)
+        {
+            found.check_field(sent, resource_slice::spec::SHARED_COUNTERS.untyped());
+        }
         found
     }
 
@@ -59,7 +64,7 @@ impl BlankValues {
         changing.map(|(_, error)| error).collect()
     }
 
-    /// Checks a field that may be blank where its type appears elsewhere.
+    /// Checks a field that may be blank in other places or cases.
     fn check_field(&mut self, sent: &Object, field: Field<Object, Json>) {
         if field.json(sent).is_some_and(is_empty) {
             let names = field.path().iter().map(ToString::to_string).collect();

@@ -3,7 +3,7 @@
 
 use xebec_api::object::Object;
 use xebec_model::field::is_empty;
-use xebec_model::pod;
+use xebec_model::{persistent_volume_claim as claim, pod};
 
 use crate::name_path::{remove_at, values_at};
 use crate::resource::Resource;
@@ -101,7 +101,26 @@ pub fn drop_fields(row: &Resource, new: &mut Object, old: Option<&Object>) -> Ve
             remove_at(new.as_map_mut(), &path);
         }
     }
+    if kind == claim::KIND.name && old.is_none_or(|old| !claim::spec::DATA_SOURCE.is_set(old)) {
+        warnings.extend(drop_unknown_data_source(new));
+    }
     warnings
+}
+
+/// A snapshot without its API group is left for validation to refuse: its user would not expect an empty volume.
+fn drop_unknown_data_source(sent: &mut Object) -> Option<String> {
+    let kind = claim::spec::data_source::KIND.get(sent);
+    let has_group = claim::spec::data_source::API_GROUP.non_empty(sent).is_some();
+    let is_known = has_group || kind == claim::KIND.name || kind == "VolumeSnapshot";
+    if is_known || claim::spec::DATA_SOURCE_REF.is_set(sent) {
+        return None;
+    }
+    let warning = format!(
+        "spec.dataSource is dropped, as in Kubernetes, so the volume will be empty: \
+         set its kind to PersistentVolumeClaim instead of {kind:?}, or give it an apiGroup"
+    );
+    let dropped = claim::spec::DATA_SOURCE.remove(sent)?;
+    (!is_empty(&dropped)).then_some(warning)
 }
 
 #[cfg(test)]
@@ -133,6 +152,23 @@ mod tests {
                 let path = [fields.parent, &[name]].concat();
                 assert!(type_has(schema, &path), "{} has no {}", fields.kind, path.join("."));
             }
+        }
+    }
+
+    #[test]
+    fn a_data_source_of_no_known_kind_is_dropped_with_a_warning() {
+        let row = crate::resource_table::resolve("pvc").expect("a kind");
+        for (kind, is_dropped) in
+            [("", true), ("Claim", true), ("PersistentVolumeClaim", false), ("VolumeSnapshot", false)]
+        {
+            let mut sent = Object::default();
+            claim::spec::data_source::KIND.set(&mut sent, kind);
+            assert_eq!(
+                drop_fields(row, &mut sent, None).concat().contains("will be empty"),
+                is_dropped,
+                "{kind}"
+            );
+            assert_eq!(claim::spec::DATA_SOURCE.is_set(&sent), !is_dropped, "{kind}");
         }
     }
 }
