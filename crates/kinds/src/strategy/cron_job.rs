@@ -30,7 +30,9 @@ impl Strategy for CronJob {
     /// Sets [`SCHEDULED_SINCE`] if the schedule or its time zone changes, so that the earlier times of the new
     /// schedule are no missed runs. Keeps it through an update that omits it.
     fn record_change_time(&self, new: &mut Object, old: &Object, now: Timestamp) {
-        let since = if [spec::SCHEDULE, spec::TIME_ZONE].iter().any(|field| field.get(new) != field.get(old))
+        let since = if [spec::SCHEDULE, spec::TIME_ZONE]
+            .iter()
+            .any(|field| field.get(new).trim() != field.get(old).trim())
         {
             Some(time::rfc3339(now))
         } else {

@@ -11,6 +11,13 @@ pub(super) fn set_default_if_zero<P: Parent>(parent: &mut P, field: Field<P, Int
     }
 }
 
+/// Removes a field that is `""`.
+pub(super) fn drop_if_blank<P: Parent, T>(parent: &mut P, field: Field<P, T>) {
+    if field.json(parent).is_some_and(|value| value == "") {
+        field.remove(parent);
+    }
+}
+
 /// Gives a field its stored value if an update omits it.
 pub(super) fn keep_if_omitted<T>(new: &mut Object, old: &Object, field: Field<Object, T>) {
     if let Some(value) = field.json(old) {

@@ -27,7 +27,7 @@ use xebec_model::{
     volume_projection,
 };
 
-use super::defaults::set_default_if_zero;
+use super::defaults::{drop_if_blank, set_default_if_zero};
 use super::volume_source;
 use crate::admission::pod_resize::CONTAINER_LISTS;
 pub(crate) use env::validate_resource_ref;
@@ -179,9 +179,21 @@ pub(super) fn default_pod_fields(spec: &mut PodSpec) {
     for list in CONTAINER_LISTS {
         for container in list.items_mut(spec) {
             container::RESOURCES.find_mut(container).into_iter().for_each(requests_from_limits);
+            drop_blank_choices(container);
             if is_host_network {
                 container::PORTS.items_mut(container).for_each(default_host_port);
             }
+        }
+    }
+}
+
+/// Kubernetes has these fields off by default, so it takes a pod in which a template has left them blank.
+fn drop_blank_choices(container: &mut Container) {
+    drop_if_blank(container, container::lifecycle::STOP_SIGNAL);
+    for field in PROBES {
+        if let Some(probe) = field.find_mut(container) {
+            drop_if_blank(probe, probe::grpc::MODE);
+            drop_if_blank(probe, probe::http_get::PROTOCOL);
         }
     }
 }

@@ -205,6 +205,15 @@ fn stateful_sets() {
 }
 
 #[test]
+fn a_blank_mode_of_a_probe_is_dropped() {
+    let spec = json!({"containers": [{"name": "a", "image": "b:1", "startupProbe": {"grpc": {"port": 1, "mode": ""}}}]});
+    assert_eq!(
+        defaulted(&manifest("v1", "Pod", &spec), "/spec/containers/0/startupProbe/grpc"),
+        json!({"port": 1, "service": ""})
+    );
+}
+
+#[test]
 fn latest_images_are_always_pulled() {
     for (image, policy) in [
         ("web", "Always"),
