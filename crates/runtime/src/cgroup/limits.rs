@@ -67,7 +67,7 @@ pub(super) fn lifted_settings(resources: &Resources, unified: bool) -> Vec<Cgrou
 pub(crate) fn check_memory_limit(resources: &Resources, used_bytes: u64) -> Result<(), RuntimeError> {
     match resources.memory_limit_bytes {
         Some(limit) if limit < used_bytes => Err(RuntimeError::Invalid(format!(
-            "the memory limit of {limit} bytes is below the current use of {used_bytes} bytes"
+            "cannot set the memory limit ({limit}) below current usage ({used_bytes} bytes)"
         ))),
         _ => Ok(()),
     }

@@ -37,7 +37,7 @@ pub(super) async fn limits_change_while_containers_run() {
     node.exec("u1", "a-0", "head -c 8000000 /dev/zero > /dev/shm/held").await;
     let error =
         node.runtime.update_resources("u1", Some("a-0"), limits(200, 4)).await.expect_err("it uses more");
-    assert!(error.to_string().contains("below the current use"), "{error}");
+    assert!(error.to_string().contains("below current usage"), "{error}");
     assert_eq!(read_limits(&node, "podu1/a-0"), raised);
 
     node.runtime.update_resources("u1", Some("a-0"), Resources::default()).await.expect("lifts");
