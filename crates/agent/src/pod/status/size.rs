@@ -4,7 +4,7 @@
 use serde_json::json;
 use xebec_model::{
     Condition, ConditionStatus, Container, ContainerStatus, PodStatus, container, container_status, object,
-    pod_status,
+    pod, pod_status,
 };
 
 use super::input::StatusInput;
@@ -43,6 +43,12 @@ pub(super) fn add_pod_size(input: &StatusInput<'_>, status: &mut PodStatus) {
         (pod_status::ALLOCATED_RESOURCES, allocated.requests),
     ] {
         field.set_or_omit(status, json!(amounts.to_quantities()));
+    }
+    // Totals are whole bytes. Clients compare them with the pod's own request, which can have a fraction.
+    if let Some(own) = pod::spec::resources::REQUESTS.get(input.pod).get("memory")
+        && own.value() == allocated.requests.memory_bytes
+    {
+        pod_status::ALLOCATED_RESOURCES.insert(status, "memory", own);
     }
 }
 
