@@ -27,7 +27,7 @@ suite_image() {
         [ ! -e "$archive" ] || continue
         root=$(mktemp -d)
         install -d "$root" "$root/etc" "$root/bin"
-        install -d -m 1777 "$root/tmp"
+        install -d -m 1777 "$root/tmp" "$root/var/tmp"
         printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/false >"$root/etc/passwd"
         printf '%s\n' root:x:0: nogroup:x:65534: >"$root/etc/group"
         "$fill" "$root"
