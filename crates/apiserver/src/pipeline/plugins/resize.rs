@@ -1,6 +1,6 @@
 //! Admits the resize of a pod that has a node. A pod without one simply starts with its new size.
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;
@@ -22,7 +22,10 @@ pub(crate) fn admit(
     if let Some(node) = lookup::try_find(admission.state, "nodes", "", node)?
         && let Some(detail) = pod_resize::node_shortage(new, old, &node)
     {
-        return Err(forbidden(row, new.name(), &detail));
+        let mut refusal = forbidden(row, new.name(), &detail);
+        // By this cause, an autoscaler knows that the pod needs another node.
+        refusal.causes.push(FieldError::new("NodeCapacity", "", detail));
+        return Err(refusal);
     }
     pod_resize::record_held_resources(new, old);
     Ok(())
