@@ -90,7 +90,7 @@ address() {
 alive() {
     local pid
     pid=$(cat "$DEMO_DIR/$1/pid" 2>/dev/null) && [ -n "$pid" ] &&
-        tr '\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null | grep -q xebec
+        tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline" | grep -q xebec
 }
 
 # eventually SECONDS CONDITION COMMAND…: polls until the command succeeds. After the first attempts it
