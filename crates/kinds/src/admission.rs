@@ -7,3 +7,4 @@ pub mod pod_level_resources;
 pub mod pod_resize;
 pub mod pod_security;
 pub mod quota;
+pub mod resource_list;

@@ -8,6 +8,9 @@ use xebec_api::quantity::Quantity;
 use crate::field::Entries;
 use crate::{Container, QosClass, container, pod};
 
+/// With a page size after it, the name of the resource of such pages.
+pub const HUGE_PAGES_PREFIX: &str = "hugepages-";
+
 /// An amount of each resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resources {
@@ -148,7 +151,7 @@ fn apply_pod_resources(pod: &Object, total: &mut Resources) {
             *slot = limit;
         }
     }
-    let pages = |(name, _): &(String, i128)| name.starts_with("hugepages-");
+    let pages = |(name, _): &(String, i128)| name.starts_with(HUGE_PAGES_PREFIX);
     for (name, limit) in limits.other.into_iter().filter(pages) {
         total.other.entry(name).or_insert(limit);
     }

@@ -5,8 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use xebec_api::quantity::Quantity;
-
-const RESOURCE_PREFIX: &str = "hugepages-";
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 
 /// The bytes of all huge pages, by page size in bytes. Has every size that the kernel supports.
 pub(crate) fn read_pools(sysfs: &Path) -> BTreeMap<u64, u64> {
@@ -22,11 +21,11 @@ pub(crate) fn read_pools(sysfs: &Path) -> BTreeMap<u64, u64> {
 /// A pool as an entry of the node's status, such as `hugepages-2Mi` and `64Mi`.
 pub(super) fn status_entry(page_size_bytes: u64, pool_bytes: u64) -> (String, String) {
     let quantity = |bytes| Quantity::from_bytes(i64::try_from(bytes).unwrap_or(i64::MAX));
-    (format!("{RESOURCE_PREFIX}{}", quantity(page_size_bytes)), quantity(pool_bytes).to_string())
+    (format!("{HUGE_PAGES_PREFIX}{}", quantity(page_size_bytes)), quantity(pool_bytes).to_string())
 }
 
 /// The page size of a resource such as `hugepages-2Mi`; `None` for any other resource.
 pub(crate) fn page_size_bytes(resource: &str) -> Option<u64> {
-    let size = Quantity::parse(resource.strip_prefix(RESOURCE_PREFIX)?).ok()?;
+    let size = Quantity::parse(resource.strip_prefix(HUGE_PAGES_PREFIX)?).ok()?;
     u64::try_from(size.value()).ok().filter(|bytes| *bytes > 0)
 }

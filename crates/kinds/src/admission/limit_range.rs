@@ -5,16 +5,14 @@
 
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::field::{Entries, Field, List, Map};
+use xebec_model::field::{Entries, Field, List};
 use xebec_model::messages::pod_rejection::USAGE_PER;
-use xebec_model::resources::sum_containers;
 use xebec_model::{
     Container, LimitRangeItem, ResourceRequirements, container, limit_range, limit_range_item as item,
     object, persistent_volume_claim, pod, resource_requirements as requirements,
 };
 
-use super::pod_level_resources::is_pod_level;
-use super::quota::ResourceList;
+use super::resource_list::{Requirement, ResourceList, amounts, container_resources, total};
 
 /// The annotation that lists the defaults that a pod received.
 const DEFAULTS_ANNOTATION: &str = "kubernetes.io/limit-ranger";
@@ -22,9 +20,6 @@ const DEFAULTS_ANNOTATION: &str = "kubernetes.io/limit-ranger";
 /// The container lists of a pod, with the name of a single item.
 const CONTAINER_LISTS: [(Field<Object, List<Container>>, &str); 2] =
     [(pod::spec::CONTAINERS, "container"), (pod::spec::INIT_CONTAINERS, "init container")];
-
-/// The `requests` or the `limits` of a container or a pod.
-pub(super) type Requirement = Field<ResourceRequirements, Map<Quantity>>;
 
 /// Sets the default requests and limits of a new pod's containers, and lists them in an annotation.
 /// Returns whether anything was set.
@@ -115,46 +110,6 @@ pub fn claim_violations(ranges: &[Object], claim: &Object) -> Vec<String> {
         }
     }
     violations
-}
-
-pub(crate) fn amounts(list: &Entries<'_, Quantity>) -> ResourceList {
-    list.untyped()
-        .filter_map(|(name, amount)| Some((name.to_owned(), Quantity::parse(amount.as_str()?).ok()?)))
-        .collect()
-}
-
-/// The requests or limits of a container.
-fn container_resources(container: &Container, field: Requirement) -> ResourceList {
-    amounts(&field.get(container::RESOURCES.get(container)))
-}
-
-/// The requests or limits of all containers of a pod.
-pub(super) fn container_total(pod: &Object, field: Requirement) -> ResourceList {
-    sum_containers(pod, |container| container_resources(container, field), add, raise_to)
-}
-
-/// The requests or limits of a whole pod. Those in the pod's own `resources` take precedence over the
-/// sum of its containers.
-pub(super) fn total(pod: &Object, field: Requirement) -> ResourceList {
-    let mut total = container_total(pod, field);
-    let pod_level = amounts(&field.get(pod::spec::RESOURCES.get(pod)));
-    total.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
-    total
-}
-
-pub(crate) fn add(to: &mut ResourceList, more: &ResourceList) {
-    for (name, amount) in more {
-        to.entry(name.clone()).and_modify(|sum| *sum = *sum + *amount).or_insert(*amount);
-    }
-}
-
-pub(crate) fn raise_to(to: &mut ResourceList, min: &ResourceList) {
-    for (name, amount) in min {
-        let slot = to.entry(name.clone()).or_insert(*amount);
-        if *slot < *amount {
-            *slot = *amount;
-        }
-    }
 }
 
 /// The requests and limits of a container or a pod.

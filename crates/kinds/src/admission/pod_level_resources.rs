@@ -3,17 +3,10 @@
 
 use xebec_api::object::Object;
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{container, pod};
 
-use super::limit_range::{amounts, container_total};
-use super::quota::ResourceList;
-
-pub(crate) const HUGE_PAGES_PREFIX: &str = "hugepages-";
-
-/// Whether `spec.resources` can have this resource.
-pub(crate) fn is_pod_level(name: &str) -> bool {
-    matches!(name, "cpu" | "memory") || name.starts_with(HUGE_PAGES_PREFIX)
-}
+use super::resource_list::{ResourceList, amounts, container_total, is_pod_level};
 
 /// Completes `spec.resources` if it has any amount. With `only_of`, a default is set only where that pod has an amount.
 pub fn set_defaults(pod: &mut Object, only_of: Option<&Object>) {

@@ -4,7 +4,7 @@
 
 mod meter;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::json;
 use xebec_api::object::Object;
@@ -13,7 +13,7 @@ use xebec_model::messages::pod_rejection::MUST_SPECIFY;
 use xebec_model::pod::is_terminal;
 use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};
-use xebec_model::resources::qos_class;
+use xebec_model::resources::{HUGE_PAGES_PREFIX, qos_class};
 use xebec_model::well_known::MAX_DEVICES_PER_CLAIM;
 use xebec_model::{
     AllocationMode, ExactDeviceRequest, QosClass, ServiceType, container, device_request,
@@ -22,11 +22,8 @@ use xebec_model::{
 };
 
 pub use self::meter::{CountedObjects, ObjectUsage, QuotaMeter, sum_usage};
-use crate::admission::limit_range::{Requirement, add, amounts, raise_to, total};
+use crate::admission::resource_list::{Requirement, ResourceList, add, amounts, raise_to, total};
 use crate::resource::Resource;
-
-/// Resource names and quantities.
-pub type ResourceList = BTreeMap<String, Quantity>;
 
 /// Every DeviceClass provides the extended resource with this prefix and the class's name.
 pub const CLASS_RESOURCE_PREFIX: &str = "deviceclass.resource.kubernetes.io/";
@@ -67,7 +64,8 @@ pub fn counts_kind(quota: &Object, row: &Resource) -> bool {
 fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
     let is_pod_resource = |name: &str| {
         let is_standard = ["cpu", "memory", "ephemeral-storage", "pods"].contains(&name);
-        let prefixed = ["requests.", "limits.", "hugepages-"].iter().any(|prefix| name.starts_with(prefix));
+        let prefixed =
+            ["requests.", "limits.", HUGE_PAGES_PREFIX].iter().any(|prefix| name.starts_with(prefix));
         is_standard || prefixed && name != "requests.storage"
     };
     let is_claim_resource =

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use xebec_api::name::{self, RuleResult};
 use xebec_api::quantity::Quantity;
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 
 use crate::address;
 use crate::strategy::{qualified_signer, volume_source};
@@ -117,7 +118,7 @@ pub(super) fn relative_path(text: &str) -> RuleResult {
 }
 
 fn is_container_resource(text: &str) -> bool {
-    matches!(text, "cpu" | "memory" | "ephemeral-storage") || text.starts_with("hugepages-")
+    matches!(text, "cpu" | "memory" | "ephemeral-storage") || text.starts_with(HUGE_PAGES_PREFIX)
 }
 
 pub(super) fn is_quota_resource(text: &str) -> bool {
@@ -151,7 +152,7 @@ fn extended_resource(text: &str) -> RuleResult {
 
 /// Whether a request of this resource must equal its limit.
 pub(super) fn is_never_overcommitted(resource: &str) -> bool {
-    is_extended_resource(resource) || resource.starts_with("hugepages-")
+    is_extended_resource(resource) || resource.starts_with(HUGE_PAGES_PREFIX)
 }
 
 pub(super) fn amount(resource: &str, amount: Quantity) -> RuleResult {

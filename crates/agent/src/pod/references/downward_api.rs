@@ -2,6 +2,7 @@
 
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{ResourceFieldSelector, container, object, pod, resource_field_selector};
 
 use crate::node::capacity::NodeResources;
@@ -70,7 +71,7 @@ pub(crate) fn resource_field(
     let (amount, divisor) = match resource {
         "cpu" => (amount.millis(), divisor.millis()),
         "memory" | "ephemeral-storage" => (amount.value(), divisor.value()),
-        _ if resource.starts_with("hugepages-") => (amount.value(), divisor.value()),
+        _ if resource.starts_with(HUGE_PAGES_PREFIX) => (amount.value(), divisor.value()),
         _ => return Err(unsupported()),
     };
     if divisor <= 0 {

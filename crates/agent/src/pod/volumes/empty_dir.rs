@@ -12,6 +12,7 @@ use std::path::Path;
 use nix::mount::{MsFlags, mount};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::volume::empty_dir::{MEDIUM, MODE, SIZE_LIMIT};
 use xebec_model::{Volume, container, pod};
 
@@ -78,7 +79,7 @@ fn page_size_bytes(medium: &str, pod: &Object) -> Result<i128, String> {
     let limits = pod::regular_containers(pod).map(|container| container::resources::LIMITS.get(container));
     let names = limits.chain([pod::spec::resources::LIMITS.get(pod)]).flat_map(|limits| limits.keys());
     let mut sizes: BTreeSet<i128> =
-        names.filter_map(|name| parse(name.strip_prefix("hugepages-")?)).collect();
+        names.filter_map(|name| parse(name.strip_prefix(HUGE_PAGES_PREFIX)?)).collect();
     if medium != HUGE_PAGES {
         let named = medium.strip_prefix("HugePages-").and_then(parse);
         sizes.retain(|size| Some(*size) == named);

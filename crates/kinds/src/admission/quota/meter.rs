@@ -16,7 +16,7 @@ use super::{
     CLASS_RESOURCE_PREFIX, DEVICE_CLAIMS, DEVICES_OF_CLASS, EXTENDED_CLAIM, ResourceList, covers, hard,
     is_counted_by_content, is_extended_request, limits_kind, usage,
 };
-use crate::admission::limit_range::add;
+use crate::admission::resource_list::add;
 use crate::registry::KindRegistry;
 use crate::resource::Resource;
 

@@ -5,12 +5,12 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::Map;
-use xebec_model::resources::{Resources, container_requests, sum_containers};
+use xebec_model::resources::{HUGE_PAGES_PREFIX, Resources, container_requests, sum_containers};
 use xebec_model::{ResourceRequirements, container, pod, pod_spec, resource_requirements};
 
 use super::resources;
-use crate::admission::pod_level_resources::{HUGE_PAGES_PREFIX, is_pod_level};
 use crate::admission::pod_resize::CONTAINER_LISTS;
+use crate::admission::resource_list::is_pod_level;
 use crate::field_ref::FieldRef;
 
 /// All violations of a new pod.

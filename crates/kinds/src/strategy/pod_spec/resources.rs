@@ -6,6 +6,7 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::Map;
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{ResourceRequirements, resource_requirements};
 
 use crate::field_ref::FieldRef;
@@ -20,7 +21,7 @@ pub(super) fn validate(resources: &FieldRef<'_, ResourceRequirements>, errors: &
     for (resource, request) in requests.entries() {
         let limit = limits.key(resource);
         let (Some(requested), Some(max)) = (request.quantity(), limit.quantity()) else { continue };
-        let native = is_native(resource) && !resource.starts_with("hugepages-");
+        let native = is_native(resource) && !resource.starts_with(HUGE_PAGES_PREFIX);
         let relation = match requested.partial_cmp(&max) {
             Some(Ordering::Greater) => "less than or equal to",
             Some(Ordering::Less) if !native => "equal to",
@@ -57,6 +58,6 @@ fn is_native(resource: &str) -> bool {
 
 fn is_known(resource: &str) -> bool {
     matches!(resource, "cpu" | "memory" | "ephemeral-storage")
-        || resource.starts_with("hugepages-")
+        || resource.starts_with(HUGE_PAGES_PREFIX)
         || resource.contains('/')
 }

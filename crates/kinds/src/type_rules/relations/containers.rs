@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{
     Container, ObjectFieldSelector, PodSpec, ResourceFieldSelector, container, container_claim,
     container_resize_policy, object_field_selector, persistent_volume_claim_template, pod_resource_claim,
@@ -110,7 +111,7 @@ fn check_limits(container: &FieldRef<'_, Container>, errors: &mut Vec<FieldError
         );
     }
     let names = || requests.keys().chain(limits.keys());
-    if names().any(|name| name.starts_with("hugepages-"))
+    if names().any(|name| name.starts_with(HUGE_PAGES_PREFIX))
         && !names().any(|name| matches!(name, "cpu" | "memory"))
     {
         errors.push(container.at(container::RESOURCES).forbidden("HugePages require cpu or memory"));
