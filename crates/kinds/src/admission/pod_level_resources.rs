@@ -90,4 +90,13 @@ mod tests {
             format!("{stored}\n")
         );
     }
+
+    #[test]
+    fn given_amounts_stay() {
+        let own =
+            json!({"limits": {"cpu": "8", "hugepages-2Mi": "8Mi"}, "requests": {"cpu": "4", "memory": "3G"}});
+        expect![[r#"
+            {"limits":{"cpu":"8","hugepages-2Mi":"8Mi"},"requests":{"cpu":"4","hugepages-2Mi":"8Mi","memory":"3G"}}
+        "#]].assert_eq(&defaulted(own, None));
+    }
 }

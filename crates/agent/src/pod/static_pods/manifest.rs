@@ -5,6 +5,7 @@ use sha2::{Digest as _, Sha256};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_files::text_file;
+use xebec_kinds::admission::pod_level_resources;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::{decoding, metadata, resource_table};
 use xebec_model::{object, pod};
@@ -38,6 +39,7 @@ pub(super) fn parse_manifest(bytes: Vec<u8>, node_name: &str) -> Result<Object, 
     object::metadata::UID.set(&mut pod, uid);
     row.strategy.prepare_create(&mut pod);
     row.strategy.default_fields(&mut pod);
+    pod_level_resources::set_defaults(&mut pod, None);
     require_none([metadata::validate(row, &pod), row.strategy.validate(&pod)].concat())?;
     Ok(pod)
 }
@@ -149,5 +151,11 @@ mod tests {
             let error = parse(&text).expect_err(expected);
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn limit_of_the_whole_pod_is_its_default_request() {
+        let pod = parse(&format!("{YAML}  resources: {{limits: {{memory: 1Gi}}}}")).expect("a pod");
+        assert_eq!(pod.text(&["spec", "resources", "requests", "memory"]), "1Gi");
     }
 }
