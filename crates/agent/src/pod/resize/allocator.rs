@@ -2,7 +2,7 @@
 //! node can allocate. It decides on resizes, and on new pods.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use xebec_api::object::Object;
 use xebec_client::Cache;
@@ -42,15 +42,20 @@ impl ResizeRefusal {
 pub(crate) struct RequestAllocator {
     pods: Arc<Cache>,
     capacity: CapacityReader,
-    /// The requests of resized and admitted pods by UID. A pod's status shows its grant only after a delay.
-    grants: Mutex<BTreeMap<String, SizeAmounts>>,
-    /// Locked only after `grants`.
-    deferred: Mutex<DeferredResizes>,
+    ledger: Mutex<AllocationLedger>,
+}
+
+/// What the node has decided. A pod's status shows it only after a delay.
+#[derive(Default)]
+struct AllocationLedger {
+    /// The requests of resized and admitted pods by UID.
+    grants: BTreeMap<String, SizeAmounts>,
+    deferred: DeferredResizes,
 }
 
 impl RequestAllocator {
     pub(crate) fn new(pods: Arc<Cache>, capacity: CapacityReader) -> Self {
-        Self { pods, capacity, grants: Mutex::default(), deferred: Mutex::default() }
+        Self { pods, capacity, ledger: Mutex::default() }
     }
 
     /// Lets a pod request as much as `desired` does, instead of what it holds as `allocated`.
@@ -58,15 +63,15 @@ impl RequestAllocator {
     /// # Errors
     /// The node has no room for a request that grows, or another resize comes first.
     pub(crate) fn allocate(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
-        let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ledger = self.lock_ledger();
         let held = requests(allocated).into();
         let wanted = requests(desired).into();
-        let used = self.used_by_others(&mut grants, desired.uid(), is_placed);
+        let pods = self.pods.list();
+        let used = ledger.used_by_others(&pods, desired.uid(), is_placed);
         let node = self.allocatable();
 
-        let mut deferred = self.deferred.lock().unwrap_or_else(PoisonError::into_inner);
-        deferred.retain_wanted(&self.pods.list());
-        let earlier = deferred.enqueue(desired, held);
+        ledger.deferred.retain_wanted(&pods);
+        let earlier = ledger.deferred.enqueue(desired, held);
         check_room(held, wanted, used, node)?;
         let used_by_all = used.combine(held, i128::saturating_add);
         let fits = |other: &DeferredResize| {
@@ -77,23 +82,29 @@ impl RequestAllocator {
         if grows && earlier.iter().any(fits) {
             return Err(ResizeRefusal::Deferred("The resize of another pod comes first".to_owned()));
         }
-        deferred.remove(desired.uid());
-        grants.insert(desired.uid().to_owned(), wanted);
+        ledger.deferred.remove(desired.uid());
+        ledger.grants.insert(desired.uid().to_owned(), wanted);
         Ok(())
+    }
+
+    /// Takes the resize of a pod out of the queue, so that no other waits for it.
+    pub(crate) fn withdraw(&self, pod: &Object) {
+        self.lock_ledger().deferred.remove(pod.uid());
     }
 
     /// Grants its requests to a new pod, or says why not.
     pub(crate) fn admit(&self, pod: &Object) -> Option<PodRejection> {
         let wanted: SizeAmounts = requests(pod).into();
-        let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ledger = self.lock_ledger();
         // Among scheduled pods the first comes first. A pod that names the node also leaves room for those that wait.
         let holds_room = if is_placed(pod) { has_started } else { is_placed };
-        let used = self.used_by_others(&mut grants, pod.uid(), holds_room);
+        let used = ledger.used_by_others(&self.pods.list(), pod.uid(), holds_room);
         let shortage = find_shortage(SizeAmounts::default(), wanted, used, self.allocatable());
         let rejection =
             shortage.map(|shortage| PodRejection { reason: shortage.reason, message: shortage.message() });
         // A pod holds nothing while it waits for its rejection.
-        grants
+        ledger
+            .grants
             .insert(pod.uid().to_owned(), if rejection.is_none() { wanted } else { SizeAmounts::default() });
         rejection
     }
@@ -114,18 +125,23 @@ impl RequestAllocator {
         SizeAmounts { cpu_millis: node.cpu_millis.into(), memory_bytes: node.memory_bytes.into() }
     }
 
+    fn lock_ledger(&self) -> MutexGuard<'_, AllocationLedger> {
+        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl AllocationLedger {
     /// `holds_room` decides for pods without a grant. Also drops the grants of pods that have ended.
     fn used_by_others(
-        &self,
-        grants: &mut BTreeMap<String, SizeAmounts>,
+        &mut self,
+        pods: &[Arc<Object>],
         own_uid: &str,
         holds_room: fn(&Object) -> bool,
     ) -> SizeAmounts {
-        let mut others = self.pods.list();
-        others.retain(|pod| pod.uid() != own_uid && !is_terminal(pod));
-        grants.retain(|uid, _| uid == own_uid || others.iter().any(|pod| pod.uid() == uid));
+        let others: Vec<_> = pods.iter().filter(|pod| pod.uid() != own_uid && !is_terminal(pod)).collect();
+        self.grants.retain(|uid, _| uid == own_uid || others.iter().any(|pod| pod.uid() == uid));
         let held = others.iter().filter_map(|pod| {
-            grants.get(pod.uid()).copied().or_else(|| holds_room(pod).then(|| reported_requests(pod)))
+            self.grants.get(pod.uid()).copied().or_else(|| holds_room(pod).then(|| reported_requests(pod)))
         });
         held.fold(SizeAmounts::default(), |sum, held| sum.combine(held, i128::saturating_add))
     }

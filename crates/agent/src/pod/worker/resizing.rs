@@ -44,6 +44,7 @@ impl PodWorker {
 
     fn request_size(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
         if self.node.container_specs.node_policy.changes_exclusive_cpus(allocated, desired) {
+            self.node.allocator.withdraw(desired);
             let message = "The number of a container's exclusive CPUs cannot change: replace the pod";
             return Err(ResizeRefusal::Infeasible(message.to_owned()));
         }
