@@ -154,6 +154,14 @@ async fn a_resize_changes_only_cpu_and_memory() {
 }
 
 #[tokio::test]
+async fn a_resize_beyond_the_node_has_the_cause_that_autoscalers_read() {
+    let api = api_with_pod().await;
+    let patch = Patch::Strategic(json!({"spec": with_cpu("9")}));
+    let refusal = api.0.patch(&admin(), &web("resize"), &patch).await.expect_err("the node has 8 CPUs");
+    assert_eq!(refusal.causes[0].reason, "NodeCapacity");
+}
+
+#[tokio::test]
 async fn a_resize_obeys_limits_and_frees_no_quota_before_it_takes_effect() {
     let api = api_with_pod().await;
     let mut log = String::new();

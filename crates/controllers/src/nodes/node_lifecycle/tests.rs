@@ -168,12 +168,20 @@ fn node_without_an_agent_is_ready_while_its_lease_is_valid() {
     let mut cluster = TestCluster::new();
     cluster.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"},
         "status": {"conditions": [{"type": "Ready", "status": "True"}]}}));
-    for (age, state) in [(39, "True"), (45, "Unknown"), (0, "True"), (-3600, "Unknown")] {
+    let cases = [
+        (40, 39, "True"),
+        (40, 45, "Unknown"),
+        (40, 0, "True"),
+        (40, -3600, "Unknown"),
+        (86_400, 599, "True"),
+        (86_400, 605, "Unknown"),
+    ];
+    for (duration, age, state) in cases {
         cluster.advance(100);
         let renewed_at = rfc3339(cluster.now - jiff::SignedDuration::from_secs(age));
         cluster.put(json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
             "metadata": {"namespace": "kube-node-lease", "name": "n1"},
-            "spec": {"leaseDurationSeconds": 40, "renewTime": renewed_at}}));
+            "spec": {"leaseDurationSeconds": duration, "renewTime": renewed_at}}));
         cluster.run_controllers(&[&NodeLifecycle]);
         assert!(node(&cluster).starts_with(&format!("Ready {state}")), "{age}: {}", node(&cluster));
         cluster.delete(LEASES, "kube-node-lease", "n1", None);
