@@ -8,6 +8,7 @@ mod cluster_policy;
 mod default_access;
 mod deletion;
 mod device_access;
+mod empty_values;
 mod grpc;
 mod lists;
 mod matrix;

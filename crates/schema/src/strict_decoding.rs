@@ -110,7 +110,7 @@ impl StrictDecoder {
 }
 
 /// What a `null` in a list or a map stands for. Without such a value it stays `null`.
-fn zero_item(shape: &Shape) -> Value {
+pub(crate) fn zero_item(shape: &Shape) -> Value {
     match shape {
         Shape::Scalar(Scalar::String | Scalar::Bytes) => "".into(),
         Shape::Scalar(Scalar::Int32 | Scalar::Int64) => 0.into(),

@@ -87,7 +87,13 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
     let mut value =
         if matches!(patch, Patch::Json(_)) { written_fields::completed(base) } else { base.into_value() };
     match patch {
-        Patch::Merge(patch) if patch.is_object() => json_patch::merge(&mut value, patch),
+        Patch::Merge(patch) if patch.is_object() => {
+            let mut patch = patch.clone();
+            if facts.is_some() {
+                prune_nulls_in_lists(&mut patch, false);
+            }
+            json_patch::merge(&mut value, &patch);
+        }
         Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object")),
         Patch::Json(patch) => operations::apply(&mut value, patch)?,
         Patch::Strategic(patch) => {
@@ -117,6 +123,18 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
         object::metadata::RESOURCE_VERSION.remove(&mut object);
     }
     Ok(object)
+}
+
+/// To Kubernetes, a null in a merge patch also leaves an entry out within a list. It would otherwise become a zero.
+fn prune_nulls_in_lists(patch: &mut Value, is_in_list: bool) {
+    match patch {
+        Value::Array(items) => items.iter_mut().for_each(|item| prune_nulls_in_lists(item, true)),
+        Value::Object(map) => {
+            map.retain(|_, value| !(is_in_list && value.is_null()));
+            map.values_mut().for_each(|value| prune_nulls_in_lists(value, is_in_list));
+        }
+        _ => {}
+    }
 }
 
 #[cfg(test)]

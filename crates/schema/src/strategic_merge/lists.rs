@@ -21,7 +21,8 @@ pub(super) fn merge(
     manifest: ManifestValues<'_>,
 ) -> Result<Vec<Value>, PatchError> {
     let Some((identity, item_schema)) = item_identity::for_list(schema) else {
-        return Ok(directives::list_without_directives(patch));
+        let items: Vec<_> = patch.iter().map(|item| schema.item().resolve_null_entries(item)).collect();
+        return Ok(directives::list_without_directives(&items));
     };
     let element_order = element_order.map(expect_list).transpose()?;
     let length = list.len();

@@ -59,7 +59,8 @@ fn merge_field(
         (Some(Value::Array(old)), Value::Array(patch)) => {
             Some(Value::Array(lists::merge(old, patch, order, schema, manifest)?))
         }
-        (_, value) => directives::without_directives(value),
+        (Some(_), value) => directives::without_directives(&schema.resolve_null_entries(value)),
+        (None, value) => directives::without_directives(value),
     };
     map.extend(new.map(|new| (field.to_owned(), new)));
     Ok(())

@@ -1,6 +1,9 @@
 //! The schema of the current value, followed from the object's type while a patch is applied.
 
+use serde_json::Value;
+
 use crate::schema_table::{self, FieldSchema, Shape, TypeSchema};
+use crate::strict_decoding::zero_item;
 
 /// The schema of a value.
 #[derive(Clone, Copy)]
@@ -10,7 +13,7 @@ pub(super) enum MergeSchema {
     /// A map with these fields.
     Struct(&'static TypeSchema),
     /// A map that a patch replaces as a whole.
-    Replaced,
+    Replaced(&'static Shape),
     /// A map of any keys to values of this shape.
     MapOf(&'static Shape),
     /// A list with items of this shape. The field says how it merges.
@@ -25,7 +28,8 @@ impl MergeSchema {
                 .field(key)
                 .map_or(Self::Unknown, |field| Self::from_shape(&field.shape, Some(field))),
             Self::MapOf(shape) => Self::from_shape(shape, None),
-            Self::Unknown | Self::Replaced | Self::ListOf(..) => Self::Unknown,
+            Self::Replaced(shape) => Self::from_shape(shape, None).child(key),
+            Self::Unknown | Self::ListOf(..) => Self::Unknown,
         }
     }
 
@@ -41,13 +45,27 @@ impl MergeSchema {
 
     /// Whether a patch replaces the whole map.
     pub(super) fn is_replaced(self) -> bool {
-        matches!(self, Self::Replaced)
+        matches!(self, Self::Replaced(_))
+    }
+
+    /// Copies a value that replaces another as a whole. A null entry of a map deletes nothing there: it is a zero,
+    /// as in a new object. Otherwise a selector would lose a label, and select more.
+    pub(super) fn resolve_null_entries(self, value: &Value) -> Value {
+        let resolve_entry = |(key, entry): (&String, &Value)| match (self, entry) {
+            (Self::MapOf(shape), Value::Null) => (key.clone(), zero_item(shape)),
+            _ => (key.clone(), self.child(key).resolve_null_entries(entry)),
+        };
+        match value {
+            Value::Object(map) => map.iter().map(resolve_entry).collect(),
+            Value::Array(items) => items.iter().map(|item| self.item().resolve_null_entries(item)).collect(),
+            scalar => scalar.clone(),
+        }
     }
 
     fn from_shape(shape: &'static Shape, field: Option<&'static FieldSchema>) -> Self {
         match (shape, field) {
             (Shape::Type(_) | Shape::Map(_), Some(field)) if field.patch_strategy == "replace" => {
-                Self::Replaced
+                Self::Replaced(shape)
             }
             (Shape::Type(name), _) => schema_table::get(name).map_or(Self::Unknown, Self::Struct),
             (Shape::Map(inner), _) => Self::MapOf(inner),
