@@ -53,14 +53,18 @@ pub(crate) fn edit_as_value<T>(object: &mut Object, edit: impl FnOnce(&mut Value
     result
 }
 
+/// The type of the part that custom objects share with the built-in ones.
+pub(crate) fn metadata_schema() -> &'static schema_table::TypeSchema {
+    schema_table::get(schema_table::OBJECT_META).expect("the table has ObjectMeta")
+}
+
 /// Always prunes. Only the metadata has types here: the schema checks those of the rest in validation.
 fn decode_custom(custom: &CustomVersion, object: &mut Object) -> Result<Vec<FieldError>, FieldError> {
     let below_metadata =
         |error: FieldError| FieldError { field: format!("metadata.{}", error.field), ..error };
     let mut unknown = Vec::new();
     if let Some(metadata) = object::METADATA.json_mut(object) {
-        let schema = schema_table::get(schema_table::OBJECT_META).expect("the table has ObjectMeta");
-        let found = strict_decoding::decode(schema, metadata, true).map_err(below_metadata)?;
+        let found = strict_decoding::decode(metadata_schema(), metadata, true).map_err(below_metadata)?;
         unknown.extend(found.into_iter().map(below_metadata));
     }
     let pruned = custom.schema.prune(object).into_iter().take(MAX_REPORTED_FIELDS);

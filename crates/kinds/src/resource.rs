@@ -6,14 +6,17 @@
 use std::sync::OnceLock;
 
 use jiff::Timestamp;
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_model::object::METADATA;
 use xebec_model::{HasResourceName, ResourceName, workload};
 use xebec_schema::schema_table::{self, TypeSchema};
 use xebec_schema::{equality, normal_form};
 
 use crate::custom::CustomVersion;
+use crate::decoding::metadata_schema;
 use crate::object_part::ObjectPart;
 use crate::resource_table;
 
@@ -197,15 +200,21 @@ impl Resource {
     pub fn normalize(&self, object: &mut Object) {
         if let Some(schema) = self.schema() {
             normal_form::normalize(schema, object.as_map_mut());
+        } else if let Some(Value::Object(metadata)) = METADATA.json_mut(object) {
+            normal_form::normalize(metadata_schema(), metadata);
         }
     }
 
     /// Brings the changed parts of an object into the normal form. The others keep their stored JSON.
     pub fn normalize_changes(&self, new: &mut Object, old: &Object) {
+        self.normalize(new);
         if let Some(schema) = self.schema() {
-            normal_form::normalize(schema, new.as_map_mut());
             normal_form::keep_unchanged(schema, new.as_map_mut(), old.as_map());
             self.keep_template(new, old);
+        } else if let Some(Value::Object(new)) = METADATA.json_mut(new)
+            && let Some(Value::Object(old)) = METADATA.json(old)
+        {
+            normal_form::keep_unchanged(metadata_schema(), new, old);
         }
     }
 

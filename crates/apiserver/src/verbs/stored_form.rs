@@ -34,9 +34,14 @@ pub(super) fn encode(target: &Target, mut object: Object, old: Option<&Object>) 
     let row = &target.row;
     let refuse =
         |name: &str, causes: Vec<FieldError>| Err(ApiError::invalid(row.group(), row.kind(), name, causes));
+    row.normalize(&mut object);
     let causes = match old {
         None => row.strategy.validate(&object),
-        Some(old) => row.strategy.validate_update(&object, &decode(target, old.clone())),
+        Some(old) => {
+            let mut old = decode(target, old.clone());
+            row.normalize(&mut old);
+            row.strategy.validate_update(&object, &old)
+        }
     };
     if !causes.is_empty() {
         return refuse(object.name(), causes);

@@ -90,3 +90,14 @@ fn deprecation_warnings_recommend_only_newer_versions() {
         ["sunk", "a.io/v3 Boat is deprecated", "a.io/v1 Boat is deprecated; use a.io/v2 Boat"]
     );
 }
+
+#[test]
+fn only_the_metadata_has_a_normal_form_and_it_rewrites_no_stored_object() {
+    let kind = kind(json!([{"name": "v1", "served": true, "storage": true}]));
+    let sent = object(json!({"metadata": {"name": "a", "labels": {}}, "spec": {"ports": []}}));
+    let mut written = sent.clone();
+    kind.storage().normalize(&mut written);
+    assert_eq!(written, object(json!({"metadata": {"name": "a"}, "spec": {"ports": []}})));
+    kind.storage().normalize_changes(&mut written, &sent);
+    assert_eq!(written, sent);
+}

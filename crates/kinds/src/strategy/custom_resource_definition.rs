@@ -8,6 +8,7 @@ mod stored_versions;
 use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::field::is_empty;
 use xebec_model::{
     CustomResourceConversion, custom_resource_conversion as conversion, custom_resource_definition as crd,
     custom_resource_definition_spec as spec, custom_resource_definition_version as version, object,
@@ -32,6 +33,9 @@ impl Strategy for CustomResourceDefinition {
         stored_versions::record(object);
         let spec = crd::SPEC.ensure(object);
         spec::conversion::STRATEGY.set_default(spec, "None");
+        if spec::conversion::WEBHOOK.json(spec).is_some_and(is_empty) {
+            spec::conversion::WEBHOOK.remove(spec);
+        }
         if let Some(service) = spec::conversion::webhook::client_config::SERVICE.find_mut(spec) {
             service_reference::PORT.set_default(service, 443);
         }

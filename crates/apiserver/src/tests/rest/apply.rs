@@ -230,3 +230,14 @@ async fn no_subresource_changes_the_containers_of_a_pod() {
         assert_eq!(stored["spec"], created["spec"], "{subresource}");
     }
 }
+
+#[tokio::test]
+async fn an_empty_value_changes_no_immutable_field_of_an_event() {
+    let rest = &RestFixture::new().await;
+    let path = "/apis/events.k8s.io/v1/namespaces/default/events/a";
+    let row = resource_table::find("events.k8s.io", "events").expect("a built-in kind");
+    let mut event = sample(row, "a").into_value();
+    let created = apply(rest, path, "one", &event).await;
+    event["regarding"]["fieldPath"] = "".into();
+    assert_eq!(apply(rest, path, "one", &event).await["regarding"], created["regarding"]);
+}
