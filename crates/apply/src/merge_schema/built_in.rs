@@ -89,7 +89,16 @@ fn item_identity(field: &FieldSchema) -> Option<ItemIdentity> {
         return None;
     }
     let item = field.shape.reference().and_then(schema_table::get);
-    let default = |key| json_tree::parse(item?.field(key)?.default?.as_bytes()).ok();
+    let default = |key| key_default(item?.field(key)?);
     let keys: BTreeMap<_, _> = list.keys().map(|key| (key.to_owned(), default(key))).collect();
     Some(if keys.is_empty() { ItemIdentity::Value } else { ItemIdentity::Keys(keys) })
+}
+
+/// The normal form drops an optional text that is empty, so an item without that key has the empty one.
+fn key_default(key: &FieldSchema) -> Option<Value> {
+    let is_optional_text = key.omit_empty && !key.pointer && key.shape == Shape::Scalar(Scalar::String);
+    match key.default {
+        Some(json) => json_tree::parse(json.as_bytes()).ok(),
+        None => is_optional_text.then(|| "".into()),
+    }
 }

@@ -241,3 +241,15 @@ async fn an_empty_value_changes_no_immutable_field_of_an_event() {
     event["regarding"]["fieldPath"] = "".into();
     assert_eq!(apply(rest, path, "one", &event).await["regarding"], created["regarding"]);
 }
+
+#[tokio::test]
+async fn a_pull_secret_without_a_name_has_the_empty_name_as_its_key() {
+    let rest = &RestFixture::new().await;
+    let row = resource_table::find("apps", "deployments").expect("a built-in kind");
+    let mut deployment = sample(row, "a").into_value();
+    for secrets in [json!([{"name": ""}]), json!([{"name": ""}]), json!([{}])] {
+        deployment["spec"]["template"]["spec"]["imagePullSecrets"] = secrets;
+        let applied = apply(rest, DEPLOYMENT, "one", &deployment).await;
+        assert_eq!(applied["spec"]["template"]["spec"]["imagePullSecrets"], json!([{}]));
+    }
+}
