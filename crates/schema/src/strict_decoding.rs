@@ -19,6 +19,7 @@ use crate::schema_table::{self, Scalar, Shape, TypeSchema};
 const MAX_UNKNOWN_FIELDS: usize = 100;
 /// The maximum length of a field name. A longer key is not a typo.
 const MAX_FIELD_NAME_BYTES: usize = 64;
+const NULL_ITEM: &str = "must not be null: remove the item, or write {} for an empty one";
 
 /// Decodes a value in place. Returns the first hundred unknown fields, such as `spec.replcas: unknown field
 /// (did you mean "replicas"?)`, and removes all of them if `prune_unknown` is set.
@@ -70,6 +71,7 @@ impl StrictDecoder {
                 let schema = schema_table::get(name).expect("the table has every type that it refers to");
                 match value {
                     Value::Object(map) if schema.scalar.is_none() => self.decode_fields(schema, map, path),
+                    Value::Null if shape.struct_type().is_some() => Err(at_path(NULL_ITEM.to_owned())),
                     _ => leaf_values::decode_named(schema, value).map_err(at_path),
                 }
             }
@@ -193,6 +195,6 @@ mod tests {
             r#"{"imagePullSecrets":[{}],"overhead":{"cpu":"0"}}"#
         );
         let refusal = decoded("api.networking.v1.NetworkPolicySpec", json!({"ingress": [null]}));
-        assert!(refusal.starts_with("ingress[0]: invalid type"), "{refusal}");
+        assert!(refusal.starts_with("ingress[0]: must not be null"), "{refusal}");
     }
 }
