@@ -60,8 +60,10 @@ impl Strategy for Service {
 /// The default `ipMode` of load balancer addresses is `VIP`.
 fn default_address_modes(service: &mut Object) {
     for ingress in status::load_balancer::INGRESS.items_mut(service) {
-        if load_balancer_ingress::IP.non_empty(ingress).is_some() {
-            load_balancer_ingress::IP_MODE.set_default(ingress, "VIP");
+        if load_balancer_ingress::IP.non_empty(ingress).is_some()
+            && !load_balancer_ingress::IP_MODE.is_set(ingress)
+        {
+            load_balancer_ingress::IP_MODE.set(ingress, "VIP");
         }
     }
 }

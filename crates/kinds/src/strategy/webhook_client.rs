@@ -40,6 +40,7 @@ pub(super) fn validate_review_versions(versions: &FieldRef<'_, List<Text>>, erro
 }
 
 fn https_url(url: &str) -> RuleResult {
+    let url = url.to_ascii_lowercase();
     let problem = match url.strip_prefix("https://").and_then(|rest| rest.split('/').next()) {
         None => "'https' is the only allowed URL scheme",
         Some("") => "host must be specified",

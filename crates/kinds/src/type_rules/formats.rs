@@ -81,7 +81,7 @@ pub(super) fn by_name(format: &str) -> Option<Format> {
             standard_or_prefixed(text, is_quota_resource(text), "must be a standard resource for quota")
         },
         "relative-path" => relative_path,
-        "resource-fully-qualified-name" => |text| with_prefix(text).and(attribute_name(text)),
+        "resource-fully-qualified-name" => full_attribute_name,
         "resource-pool-name" => pool_name,
         "semver" => {
             |text| ensure(semver::Version::parse(text).is_ok(), "must be a semantic version, such as 1.2.3")
@@ -184,6 +184,13 @@ fn attribute_name(text: &str) -> RuleResult {
         is_identifier && id.len() <= MAX_ATTRIBUTE_ID_BYTES,
         "the name must be a C identifier of at most 32 bytes",
     )
+}
+
+/// An attribute's name in a claim. Unlike a device, it needs the domain, and in lower case.
+fn full_attribute_name(text: &str) -> RuleResult {
+    with_prefix(text)?;
+    attribute_name(text)?;
+    name::dns_subdomain(text.split('/').next().unwrap_or_default())
 }
 
 fn pool_name(text: &str) -> RuleResult {

@@ -132,3 +132,19 @@ fn a_schema_with_a_separate_status_may_not_relate_its_top_level_fields() {
         assert_eq!(found.contains("minProperties is not allowed"), is_refused, "{found}");
     }
 }
+
+#[test]
+fn a_blank_address_mode_gets_no_default() {
+    let status = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1", "ipMode": ""}]}});
+    let found = violations("Service", &json!({"spec": {"type": "LoadBalancer"}, "status": status}));
+    assert!(found.contains("ipMode: Unsupported value"), "{found}");
+}
+
+#[test]
+fn a_claim_names_the_domain_of_an_attribute_in_lower_case() {
+    for (name, is_refused) in [("a.io/Bus", false), ("A.IO/bus", true), ("bus", true)] {
+        let spec = json!({"devices": {"constraints": [{"matchAttribute": name}]}});
+        let found = violations("ResourceClaim", &json!({"spec": spec}));
+        assert_eq!(found.contains("matchAttribute"), is_refused, "{name}: {found}");
+    }
+}

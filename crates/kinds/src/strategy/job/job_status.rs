@@ -44,6 +44,14 @@ fn find_defects(job: &Object) -> Vec<FieldError> {
             errors.push(FieldRef::in_object(job, indexes).invalid(&why));
         }
     }
+    if !is_indexed(job) && !status::COMPLETED_INDEXES.get(job).is_empty() {
+        errors.push(
+            FieldRef::in_object(job, status::COMPLETED_INDEXES).invalid("needs the completionMode Indexed"),
+        );
+    }
+    if status::FAILED_INDEXES.is_set(job) && !spec::BACKOFF_LIMIT_PER_INDEX.is_set(job) {
+        errors.push(FieldRef::in_object(job, status::FAILED_INDEXES).invalid("needs a backoffLimitPerIndex"));
+    }
     for (kind, needed) in [("Failed", "FailureTarget"), ("Complete", "SuccessCriteriaMet")] {
         if condition::is_true(job, kind) && !condition::is_true(job, needed) {
             errors.push(conditions_error(&format!(

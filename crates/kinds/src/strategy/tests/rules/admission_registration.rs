@@ -19,7 +19,13 @@ fn webhooks() {
             "clientConfig": client})
     };
     let service = |path: &str| webhook(json!({"service": {"namespace": "a", "name": "b", "path": path}}));
-    for valid in [service(""), service("/"), service("/a/b/"), webhook(json!({"url": "https://a:8443/b"}))] {
+    for valid in [
+        service(""),
+        service("/"),
+        service("/a/b/"),
+        webhook(json!({"url": "https://a:8443/b"})),
+        webhook(json!({"url": "HTTPS://A"})),
+    ] {
         assert_eq!(errors("MutatingWebhookConfiguration", json!({"webhooks": [valid]})), "");
     }
     let invalid = json!({"name": "example.com", "timeoutSeconds": 31, "failurePolicy": "fail",

@@ -126,6 +126,19 @@ fn status_cannot_go_back() {
 }
 
 #[test]
+fn only_an_indexed_job_has_indexes() {
+    let old = object(&job(false, json!({}), json!({})));
+    let mut new = old.clone();
+    new.set(&["spec", "completions"], 2);
+    new.set(&["status"], json!({"completedIndexes": "0", "failedIndexes": "1"}));
+    expect![[r#"
+        status.completedIndexes: Invalid value: "0": needs the completionMode Indexed
+        status.failedIndexes: Invalid value: "1": needs a backoffLimitPerIndex
+    "#]]
+    .assert_eq(&format_errors(&row(&old).strategy.validate_status(&new, &old)));
+}
+
+#[test]
 fn invalid_cron_job() {
     let job = job_with(json!({"manualSelector": true, "selector": {}, "parallelism": -1}));
     let spec = json!({"schedule": "60 * * * *", "timeZone": "Local", "jobTemplate": {"spec": job["spec"]}});
