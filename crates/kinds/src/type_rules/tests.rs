@@ -148,3 +148,12 @@ fn a_claim_names_the_domain_of_an_attribute_in_lower_case() {
         assert_eq!(found.contains("matchAttribute"), is_refused, "{name}: {found}");
     }
 }
+
+#[test]
+fn an_empty_dir_may_be_sticky_and_no_more() {
+    for (mode, is_refused) in [(-1, true), (0o1777, false), (0o2000, true)] {
+        let found =
+            violations("Pod", &json!({"spec": {"volumes": [{"name": "a", "emptyDir": {"mode": mode}}]}}));
+        assert_eq!(found.contains("emptyDir.mode"), is_refused, "{mode}: {found}");
+    }
+}
