@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use xebec_kinds::resource::Resource;
+use xebec_model::object::METADATA;
 use xebec_schema::written_fields::{WrittenField, WrittenFields};
 use xebec_state::ObjectEntry;
 use xebec_state::json_scan::{skip_value, split_key};
@@ -32,7 +33,7 @@ struct StoredVersion {
     address: usize,
 }
 
-type MissingFields = HashMap<StoredVersion, Box<[MissingField]>>;
+type MissingFields = HashMap<StoredVersion, Box<[MissingField]>, foldhash::fast::RandomState>;
 
 /// What the listed objects lack.
 #[derive(Default)]
@@ -43,20 +44,21 @@ impl CompletionCache {
     pub(super) fn limit_to(&self, stored_objects: usize) {
         let mut known = self.lock();
         if known.len() > 2 * stored_objects {
-            *known = HashMap::new();
+            *known = HashMap::default();
         }
     }
 
     /// Appends an item of a list.
     pub(super) fn write_item(&self, out: &mut Vec<u8>, fields: &'static WrittenFields, entry: &ObjectEntry) {
         let start = out.len();
-        stored_json::write_object(out, entry, TypeFields::Omit);
+        let rest = stored_json::write_head(out, entry, TypeFields::Omit);
         // Bytes that the state does not share were made for this request.
         let is_stored = !entry.value.is_unique();
         let key = StoredVersion { revision: entry.revision, address: entry.value.as_ptr().addr() };
         if is_stored && let Some(missing) = self.lock().get(&key) {
-            return insert(out, missing);
+            return append_completed(out, rest, missing);
         }
+        out.extend_from_slice(rest);
         let missing = find_missing(&out[start..], fields);
         insert(out, &missing);
         if is_stored && missing.len() <= MAX_CACHED_FIELDS {
@@ -69,12 +71,19 @@ impl CompletionCache {
     }
 }
 
+/// The fields that the stored objects of a kind may lack. `None` for a kind such as ConfigMap, which has written fields
+/// only in its metadata: validation requires all of those.
+pub(super) fn fields_to_complete(row: &Resource) -> Option<&'static WrittenFields> {
+    let written = WrittenFields::for_type(row.schema()?);
+    written.fields().iter().any(|field| field.name != METADATA.name()).then_some(written)
+}
+
 /// Appends a whole object of a kind.
 pub(super) fn write_object(out: &mut Vec<u8>, row: &Resource, entry: &ObjectEntry) {
     let start = out.len();
     stored_json::write_object(out, entry, TypeFields::Keep);
-    if let Some(schema) = row.schema() {
-        let missing = find_missing(&out[start..], WrittenFields::for_type(schema));
+    if let Some(fields) = fields_to_complete(row) {
+        let missing = find_missing(&out[start..], fields);
         insert(out, &missing);
     }
 }
@@ -83,7 +92,16 @@ pub(super) fn write_object(out: &mut Vec<u8>, row: &Resource, entry: &ObjectEntr
 fn insert(out: &mut Vec<u8>, missing: &[MissingField]) {
     let Some(first) = missing.first() else { return };
     let tail = out.split_off(out.len() - first.bytes_after);
-    let mut rest = &tail[..];
+    append_completed(out, &tail, missing);
+}
+
+/// Appends the rest of an object, and completes the object on the way.
+fn append_completed(out: &mut Vec<u8>, mut rest: &[u8], missing: &[MissingField]) {
+    if missing.first().is_some_and(|first| first.bytes_after > rest.len()) {
+        // The place is written already, because its field sorts before `metadata`.
+        out.extend_from_slice(rest);
+        return insert(out, missing);
+    }
     for MissingField { field, bytes_after } in missing {
         let (before, after) = rest.split_at(rest.len().saturating_sub(*bytes_after));
         out.extend_from_slice(before);

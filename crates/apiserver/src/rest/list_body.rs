@@ -11,7 +11,7 @@ use xebec_schema::text_format::yaml;
 use xebec_schema::written_fields::WrittenFields;
 use xebec_state::ObjectEntry;
 
-use super::completion::CompletionCache;
+use super::completion::{CompletionCache, fields_to_complete};
 use super::negotiate::{MediaType, ObjectForm};
 use super::represent::Representation;
 use crate::{Page, Target, long_work};
@@ -57,16 +57,9 @@ impl ListBody {
         completions: Arc<CompletionCache>,
     ) -> Self {
         let (head, items_key) = representation.list_head(&target, &page);
-        let schema = if representation.form == ObjectForm::Whole { target.row.schema() } else { None };
-        Self {
-            target,
-            representation,
-            head,
-            items_key,
-            page,
-            written_fields: schema.map(WrittenFields::for_type),
-            completions,
-        }
+        let written_fields =
+            if representation.form == ObjectForm::Whole { fields_to_complete(&target.row) } else { None };
+        Self { target, representation, head, items_key, page, written_fields, completions }
     }
 
     /// Leaves the items as they are stored, for protobuf, which has no use for zero values.

@@ -29,11 +29,17 @@ pub(crate) fn to_bytes(entry: &ObjectEntry) -> Bytes {
 
 /// Appends a stored object with its `resourceVersion`.
 pub(crate) fn write_object(out: &mut Vec<u8>, entry: &ObjectEntry, type_fields: TypeFields) {
+    let rest = write_head(out, entry, type_fields);
+    out.extend_from_slice(rest);
+}
+
+/// Appends a stored object up to its `resourceVersion`, and returns the rest, which needs no change.
+pub(crate) fn write_head<'a>(out: &mut Vec<u8>, entry: &'a ObjectEntry, type_fields: TypeFields) -> &'a [u8] {
     out.push(b'{');
     let mut rest = &entry.value[..];
     while let Some((key, value)) = split_key(rest) {
         if key == b"metadata" {
-            return write_metadata(out, value, entry.revision);
+            return open_metadata(out, value, entry.revision);
         }
         let (member, after) = rest.split_at(rest.len() - skip_value(value).len());
         if type_fields == TypeFields::Keep || !matches!(key, b"apiVersion" | b"kind") {
@@ -42,7 +48,7 @@ pub(crate) fn write_object(out: &mut Vec<u8>, entry: &ObjectEntry, type_fields: 
         }
         rest = after;
     }
-    write_metadata(out, b"{}}", entry.revision);
+    open_metadata(out, b"{}}", entry.revision)
 }
 
 /// Appends a stored object as a `PartialObjectMetadata` of this `apiVersion`.
@@ -51,18 +57,21 @@ pub(crate) fn write_partial_object(out: &mut Vec<u8>, entry: &ObjectEntry, api_v
         out.extend_from_slice(part.as_bytes());
     }
     let metadata = find(&entry.value, [METADATA.name()]).unwrap_or(b"{}");
-    write_metadata(out, &metadata[..metadata.len() - skip_value(metadata).len()], entry.revision);
+    let members =
+        open_metadata(out, &metadata[..metadata.len() - skip_value(metadata).len()], entry.revision);
+    out.extend_from_slice(members);
     out.push(b'}');
 }
 
-/// Appends the key `metadata` and then `json`, which starts with its value.
-fn write_metadata(out: &mut Vec<u8>, json: &[u8], revision: u64) {
+/// Appends the start of `metadata` with its `resourceVersion`. `json` starts with the stored metadata. Returns the part
+/// of it that must follow.
+fn open_metadata<'a>(out: &mut Vec<u8>, json: &'a [u8], revision: u64) -> &'a [u8] {
     write!(out, r#""metadata":{{"resourceVersion":"{revision}""#).expect("a vector takes all bytes");
     let members = json.get(1..).unwrap_or_default();
     if !members.starts_with(b"}") {
         out.push(b',');
     }
-    out.extend_from_slice(members);
+    members
 }
 
 #[cfg(test)]
