@@ -58,17 +58,25 @@ async fn a_blank_choice_is_refused_unless_it_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_new_pod_has_no_blank_overhead_or_claims_and_no_ephemeral_containers() {
+async fn a_new_pod_has_no_ephemeral_containers() {
     let api = api().await;
-    for (path, value) in [
-        (&["spec", "overhead"][..], json!({})),
-        (&["spec", "resources", "claims"], json!([])),
-        (&["spec", "ephemeralContainers"], json!([{"name": "debug", "image": "a:1"}])),
+    let mut sent = pod("a");
+    sent.set(&["spec", "ephemeralContainers"], json!([{"name": "debug", "image": "a:1"}]));
+    let refusal = api.0.create(&admin(), &target("pods", ""), sent).await.expect_err("invalid");
+    assert_eq!(refusal.causes[0].field, "spec.ephemeralContainers");
+}
+
+#[tokio::test]
+async fn a_new_pod_may_have_the_empty_collections_of_the_java_client() {
+    let api = api().await;
+    for (name, path, value) in [
+        ("a", &["spec", "overhead"][..], json!({})),
+        ("b", &["spec", "resources", "claims"], json!([])),
+        ("c", &["spec", "ephemeralContainers"], json!([])),
     ] {
-        let mut sent = pod("a");
+        let mut sent = pod(name);
         sent.set(path, value);
-        let refusal = api.0.create(&admin(), &target("pods", ""), sent).await.expect_err("invalid");
-        assert_eq!(refusal.causes[0].field, path.join("."));
+        assert_eq!(api.create("pods", sent).await.get(path), None);
     }
 }
 

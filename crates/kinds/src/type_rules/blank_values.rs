@@ -1,5 +1,7 @@
 //! Values such as `failurePolicy: ""`, as an unset variable of a template leaves them. Kubernetes refuses them. They
 //! must be found before a default takes their place.
+//!
+//! An empty list or map is never refused here, because the official Java client sends one for each that is not set.
 
 #![allow(clippy::disallowed_methods, reason = "the names come from the schema table")]
 
@@ -8,16 +10,14 @@ use std::collections::{BTreeMap, HashSet};
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_model::field::{Field, Json, is_empty};
+use xebec_model::field::is_empty;
 use xebec_model::object::STATUS;
-use xebec_model::{pod, resource_slice};
 use xebec_schema::field_path::{FieldPath, PathSegment};
 use xebec_schema::schema_table::{Shape, TypeSchema};
 
 use super::located_value::LocatedValue;
 use super::rule_table;
 use super::struct_walk::for_each_struct;
-use crate::field_ref::FieldRef;
 use crate::name_path::values_at;
 use crate::resource::Resource;
 
@@ -37,18 +37,6 @@ impl BlankValues {
         if let Some(schema) = row.schema() {
             found.visit_fields(schema, sent.as_map(), &FieldPath::ROOT);
         }
-        if row.built_in_kind() == Some(pod::KIND.name) {
-            found.check_field(sent, pod::spec::resources::CLAIMS.untyped());
-            // A class may put its own overhead there.
-            if !pod::spec::RUNTIME_CLASS_NAME.is_set(sent) {
-                found.check_field(sent, pod::spec::OVERHEAD.untyped());
-            }
-        }
-        if row.built_in_kind() == Some(resource_slice::KIND.name)
-            && resource_slice::spec::DEVICES.is_set(sent)
-        {
-            found.check_field(sent, resource_slice::spec::SHARED_COUNTERS.untyped());
-        }
         found
     }
 
@@ -62,14 +50,6 @@ impl BlankValues {
         };
         let changing = self.0.into_iter().filter(|(names, _)| old.is_none_or(|old| changes(names, old)));
         changing.map(|(_, error)| error).collect()
-    }
-
-    /// Checks a field that may be blank in other places or cases.
-    fn check_field(&mut self, sent: &Object, field: Field<Object, Json>) {
-        if field.json(sent).is_some_and(is_empty) {
-            let names = field.path().iter().map(ToString::to_string).collect();
-            self.0.insert(names, FieldRef::in_object(sent, field).invalid(NOT_BLANK));
-        }
     }
 
     fn visit_fields(&mut self, schema: &TypeSchema, map: &Map<String, Value>, parent: &FieldPath<'_>) {

@@ -43,7 +43,7 @@ pub(super) enum RuleScope {
 pub(super) enum FieldRule {
     /// The items of a list differ in these fields, or without any, as a whole.
     Unique(Vec<&'static str>),
-    /// It is not sent as `""`, `[]` or `{}`. [`super::BlankValues`] checks that.
+    /// It is not sent as `""` or as an empty struct. [`super::BlankValues`] checks that.
     NotBlank,
     MaxItems(usize),
     Keys(Format),
