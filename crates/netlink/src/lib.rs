@@ -1,20 +1,22 @@
-//! The netlink client that the proxy, the agent and the runtime share: nftables and its packet log, the policy
-//! routing of Services, and notifications of changes. It needs no program of the host.
+//! The netlink client that the proxy, the agent and the runtime share: nftables and its packet log, the routes
+//! of Services, and notifications of changes. It needs no program of the host.
 //!
 //! Every call acts on the network namespace of the calling thread.
 
+mod bridge_filter;
 pub mod conntrack;
 mod host_addresses;
 mod host_sockets;
 mod message;
 mod network_watch;
 
+pub mod local_routes;
 pub mod nftables;
 mod packet_log;
 pub mod pod_tunnel;
-pub mod policy_routing;
 pub mod wireguard;
 
+pub use bridge_filter::has_filtered_bridge;
 pub use host_addresses::{InterfaceAddress, list_host_addresses};
 pub use host_sockets::list_host_sockets;
 pub use message::{Attributes, NetlinkError};

@@ -7,7 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use netlink_sys::Socket;
-use netlink_sys::protocols::{NETLINK_NETFILTER, NETLINK_ROUTE};
+use netlink_sys::protocols::{NETLINK_KOBJECT_UEVENT, NETLINK_NETFILTER, NETLINK_ROUTE};
 use nix::libc;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -30,10 +30,12 @@ const ROUTE_GROUPS: [u32; 7] = [
     libc::RTNLGRP_IPV6_NETCONF,
 ];
 const NETFILTER_GROUPS: [u32; 1] = [libc::NFNLGRP_NFTABLES as u32];
+/// The kernel's events about devices and modules.
+const UEVENT_GROUPS: [u32; 1] = [1];
 
-/// Watches links, routes, routing rules, the sysctls of forwarding, and nftables.
+/// Watches links, routes, routing rules, the sysctls of forwarding, nftables, and kernel modules.
 pub struct NetworkWatch {
-    sockets: Option<[AsyncFd<Socket>; 2]>,
+    sockets: Option<[AsyncFd<Socket>; 3]>,
     next_check: Instant,
     settle_time: Duration,
 }
@@ -41,8 +43,7 @@ pub struct NetworkWatch {
 impl NetworkWatch {
     /// Subscribes to the kernel's notifications. If that fails, only the periodic check remains.
     pub fn start() -> Self {
-        let sockets = subscribe(NETLINK_ROUTE, &ROUTE_GROUPS)
-            .and_then(|routes| Ok([routes, subscribe(NETLINK_NETFILTER, &NETFILTER_GROUPS)?]))
+        let sockets = subscribe_all()
             .inspect_err(|error| tracing::warn!(%error, "cannot watch the host's network; polling it"));
         Self { sockets: sockets.ok(), next_check: Instant::now() + CHECK_INTERVAL, settle_time: SETTLE_TIME }
     }
@@ -54,10 +55,11 @@ impl NetworkWatch {
 
     /// Waits until a check is due. Canceling the wait neither loses nor delays the check.
     pub async fn check_due(&mut self) {
-        if let Some([routes, netfilter]) = &self.sockets {
+        if let Some([routes, netfilter, modules]) = &self.sockets {
             tokio::select! {
                 _ = routes.readable() => {}
                 _ = netfilter.readable() => {}
+                _ = modules.readable() => {}
                 () = sleep_until(self.next_check) => {}
             }
             self.next_check = self.next_check.min(Instant::now() + self.settle_time);
@@ -66,6 +68,14 @@ impl NetworkWatch {
         self.sockets.iter().flatten().for_each(discard_notifications);
         self.next_check = Instant::now() + CHECK_INTERVAL;
     }
+}
+
+fn subscribe_all() -> io::Result<[AsyncFd<Socket>; 3]> {
+    Ok([
+        subscribe(NETLINK_ROUTE, &ROUTE_GROUPS)?,
+        subscribe(NETLINK_NETFILTER, &NETFILTER_GROUPS)?,
+        subscribe(NETLINK_KOBJECT_UEVENT, &UEVENT_GROUPS)?,
+    ])
 }
 
 fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {

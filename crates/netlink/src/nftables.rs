@@ -19,6 +19,9 @@ const SUBSYSTEM: u16 = 10;
 /// The user data of a [restored](ListedTable::is_restored) table: a type that `nft` skips, a length and a value.
 const RESTORED_TAG: [u8; 3] = [b'x', 1, 1];
 
+/// The bit of the packet mark by which input and output chains know the proxy's packets.
+pub const PACKET_MARK: u32 = 0x0010_0000;
+
 /// The table that leads the API's virtual IP to a master.
 pub const VIRTUAL_IP_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-api" };
 
@@ -94,6 +97,8 @@ pub enum PacketField {
     TransportProtocol,
     /// The receiver's port.
     DestinationPort,
+    /// The priority that the packet has from its socket.
+    Priority,
 }
 
 impl PacketField {
@@ -103,6 +108,7 @@ impl PacketField {
             Self::Source | Self::Destination => family.pick(7, 8),
             Self::TransportProtocol => 12,
             Self::DestinationPort => 13,
+            Self::Priority => 23,
         }
     }
 
@@ -110,7 +116,7 @@ impl PacketField {
     fn key_bytes(self, family: IpFamily) -> u32 {
         match self {
             Self::Source | Self::Destination => family.pick(4, 16),
-            Self::TransportProtocol | Self::DestinationPort => 4,
+            Self::TransportProtocol | Self::DestinationPort | Self::Priority => 4,
         }
     }
 }

@@ -6,3 +6,5 @@
 pub const PORT: u16 = 8472;
 /// The VXLAN network identifier: "xb".
 pub const NETWORK_ID: u32 = 0x7862;
+/// The UDP port of the tunnel with WireGuard. That protocol's usual port is left to the host's own VPN.
+pub const WIREGUARD_PORT: u16 = 8473;

@@ -16,13 +16,13 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use xebec_announcer::AddressAnnouncer;
 use xebec_api::ip::{DualStackCidr, IpFamily};
-use xebec_netlink::nftables::{ListedTable, TableVersion, find_table, policy_table, proxy_table};
-use xebec_netlink::{NetlinkError, PacketLog, policy_routing};
+use xebec_netlink::nftables::{ListedTable, find_table, policy_table, proxy_table};
+use xebec_netlink::{NetlinkError, PacketLog, local_routes};
 use xebec_service_routes::{ProxyNode, ServicePort};
 
 pub(crate) use self::state::EngineState;
 use crate::forward::Forwarder;
-use crate::nft::{self, SetElements};
+use crate::nft::{self, InstalledTable, SetElements};
 use crate::raw_packets::RawSender;
 use crate::routes::Routes;
 use crate::tenants::ConnectionShares;
@@ -67,7 +67,7 @@ pub(crate) struct Engine {
     /// The elements in the kernel's sets. `None` at the start and after a failure.
     elements: Option<SetElements>,
     /// The table that this engine installed.
-    table: Option<TableVersion>,
+    table: Option<InstalledTable>,
     /// The agent's table at the last check.
     policy_table: Option<ListedTable>,
     settings: nft::TableSettings,
@@ -96,7 +96,7 @@ impl Engine {
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
         let state = EngineState::open(IpFamily::of(services.addr()))?;
-        run_blocking(move || policy_routing::install_routes(services)).await?;
+        run_blocking(move || local_routes::install_routes(services)).await?;
         Self::resume(services, pods, shares, state, Routes::default()).await
     }
 
@@ -195,7 +195,7 @@ impl Engine {
         let table = self.table;
         self.table = run_blocking(move || {
             if old.as_ref().is_none_or(|old| old.further != new.further) {
-                policy_routing::set_address_routes(settings.family(), &new.further)?;
+                local_routes::set_address_routes(settings.family(), &new.further)?;
             }
             match old.map(|old| nft::update_sets(settings.family(), &old, &new)) {
                 Some(Ok(())) => return Ok(table),
@@ -204,9 +204,14 @@ impl Engine {
                 }
                 None => {}
             }
-            nft::install_table(&settings, &new).map(Some)
+            // In this order, the connections of release 0.3.0 always have a way to their sockets.
+            local_routes::install_routes(settings.services)?;
+            let table = nft::install_table(&settings, &new)?;
+            local_routes::remove_mark_routing(settings.family())?;
+            Ok(Some(table))
         })
         .await?;
+        self.udp_worker.release();
         self.elements = Some(new_elements);
         let served = ports.iter().filter(|port| !port.outside_endpoints.is_empty());
         self.announcer
@@ -223,7 +228,7 @@ impl Engine {
     }
 
     /// Restores kernel state that others removed: a firewall restart flushes every table, and a
-    /// network daemon drops rules and routes that it does not know. After a failure, the next
+    /// network daemon drops routes that it does not know. After a failure, the next
     /// [`Engine::apply`] rebuilds everything.
     pub(crate) async fn restore_kernel_state(&mut self) -> Result<(), EngineError> {
         let Some(elements) = self.elements.take() else { return Ok(()) };
@@ -231,14 +236,13 @@ impl Engine {
         let settings = self.settings;
         let table = self.table;
         self.table = run_blocking(move || {
-            policy_routing::install_routes(settings.services)?;
+            local_routes::install_routes(settings.services)?;
             if !new_elements.further.is_empty() {
-                policy_routing::set_address_routes(settings.family(), &new_elements.further)?;
+                local_routes::set_address_routes(settings.family(), &new_elements.further)?;
             }
-            if table.map_or(Ok(false), TableVersion::is_intact)? {
+            if table.map_or(Ok(false), InstalledTable::is_in_force)? {
                 return Ok(table);
             }
-            tracing::warn!("the nftables table was changed by another program; recreating it");
             nft::install_table(&settings, &new_elements).map(Some)
         })
         .await?;
@@ -287,12 +291,12 @@ pub fn clean_up(service_cidr: DualStackCidr) -> Result<(), NetlinkError> {
     })
 }
 
-/// Removes the table, the rule and the routes. It is not an error if they do not exist.
+/// Removes the table and the routes. It is not an error if they do not exist.
 ///
 /// # Errors
 /// The kernel refused a request.
 fn remove_kernel_state(service_cidr: IpNet) -> Result<(), NetlinkError> {
-    proxy_table(IpFamily::of(service_cidr.addr())).delete().and(policy_routing::remove_routes(service_cidr))
+    proxy_table(IpFamily::of(service_cidr.addr())).delete().and(local_routes::remove_routes(service_cidr))
 }
 
 async fn run_blocking<T: Send + 'static>(

@@ -2,7 +2,9 @@
 //! Its rules are constant; only the elements of its sets change
 //! with the Services. All changes are transactions over netlink.
 
+mod delivery;
 mod held_syns;
+mod reply_ports;
 mod rules;
 
 use std::collections::BTreeSet;
@@ -10,13 +12,15 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use xebec_api::ip::{IpFamily, octets};
-use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort, Source, TransportProtocol};
+use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::matches::{TCP, UDP};
 use xebec_netlink::nftables::{NftSet, NftTransaction, TableVersion, proxy_table};
+use xebec_netlink::{NetlinkError, has_filtered_bridge};
 use xebec_service_routes::Protocol;
 
 pub(crate) use self::held_syns::log_group;
+pub(crate) use self::reply_ports::reply_priority;
 
 const SERVICES: NftSet = NftSet { name: "services", key: &[Destination, TransportProtocol, DestinationPort] };
 const EXTERNAL: NftSet = NftSet { name: "external", ..SERVICES };
@@ -26,11 +30,15 @@ const NODE_PORTS: NftSet = NftSet { name: "nodeports", key: &[TransportProtocol,
 const INSIDE_ONLY_NODE_PORTS: NftSet = NftSet { name: "innernodeports", ..NODE_PORTS };
 const HEALTH_PORTS: NftSet = NftSet { name: "healthports", ..NODE_PORTS };
 const FURTHER: NftSet = NftSet { name: "further", key: &[Destination] };
+const EXTERNAL_HOSTS: NftSet = NftSet { name: "externalhosts", ..FURTHER };
 const NODES: NftSet = NftSet { name: "nodes", key: &[Source] };
 const PEERS: NftSet = NftSet { name: "peers", ..FURTHER };
 const PEER_ADDRESSES: NftSet = NftSet { name: "peeraddresses", ..SERVICES };
 const PEER_PORTS: NftSet = NftSet { name: "peerports", ..NODE_PORTS };
 const PEER_SOCKETS: NftSet = NftSet { name: "peersockets", ..SERVICES };
+
+/// A rule, and the name of its chain.
+type ChainRule = (&'static str, Expressions);
 
 /// The parameters of the constant rules.
 #[derive(Clone, Copy, Debug)]
@@ -84,32 +92,71 @@ pub(crate) struct SetElements {
     pub(crate) peer_sockets: BTreeSet<(Protocol, SocketAddr)>,
 }
 
+impl SetElements {
+    fn external_hosts(&self) -> BTreeSet<IpAddr> {
+        self.external.iter().map(|(_, address)| address.ip()).collect()
+    }
+}
+
+/// The table as this process wrote it.
+#[derive(Clone, Copy)]
+pub(crate) struct InstalledTable {
+    version: TableVersion,
+    /// Whether `br_netfilter` was at work already. If it begins later, its hook precedes the table's.
+    follows_bridge_filter: bool,
+}
+
+impl InstalledTable {
+    /// Whether the table works as it is. Otherwise it must be installed again.
+    pub(crate) fn is_in_force(self) -> Result<bool, NetlinkError> {
+        if !self.version.is_intact()? {
+            tracing::warn!("the nftables table was changed by another program; recreating it");
+            return Ok(false);
+        }
+        if has_filtered_bridge()? != self.follows_bridge_filter {
+            tracing::info!("the filtering of bridges has changed; recreating the nftables table");
+            return Ok(false);
+        }
+        Ok(true)
+    }
+}
+
 /// Replaces the table in one transaction, so that Services with endpoints are never refused in
 /// between.
 pub(crate) fn install_table(
     settings: &TableSettings,
     elements: &SetElements,
-) -> Result<TableVersion, NetlinkError> {
+) -> Result<InstalledTable, NetlinkError> {
+    let follows_bridge_filter = has_filtered_bridge()?;
     let family = settings.family();
     let mut transaction = NftTransaction::new(proxy_table(family));
-    transaction.replace_table(&rules::CHAINS);
+    transaction.replace_table(&rules::BASE_CHAINS);
+    transaction.add_chain(rules::SELECT);
+    delivery::BASE_CHAINS.iter().for_each(|chain| transaction.add_base_chain(chain));
+    delivery::CHAINS.iter().for_each(|name| transaction.add_chain(name));
     for (set, keys) in keys_only_in(elements, &SetElements::default()) {
         transaction.add_set(set, family);
         transaction.add_elements(set.name, &keys);
     }
-    for (chain, expressions) in rules::rules(settings) {
+    transaction.add_port_map(reply_ports::REPLY_PORTS, family);
+    reply_ports::update(&mut transaction, &SetElements::default(), elements);
+    let rules = [rules::rules(settings), delivery::rules(settings), reply_ports::rules(family)].concat();
+    let mut rule_count = rules.len();
+    for (chain, expressions) in rules {
         transaction.append_rule(chain, &expressions.into_attributes());
     }
 
     transaction.commit()?;
-    let mut rule_count = rules::rules(settings).len();
     if settings.holds_handshakes {
         match held_syns::install(settings.pods) {
             Ok(added) => rule_count += added,
             Err(error) => tracing::warn!(%error, "cannot hold handshakes: load the kernel module nft_log"),
         }
     }
-    TableVersion::record(proxy_table(family), rule_count)
+    Ok(InstalledTable {
+        version: TableVersion::record(proxy_table(family), rule_count)?,
+        follows_bridge_filter,
+    })
 }
 
 /// Changes the sets from one content to another in one transaction.
@@ -125,6 +172,7 @@ pub(crate) fn update_sets(
     for (set, added) in keys_only_in(to, from) {
         transaction.add_elements(set.name, &added);
     }
+    reply_ports::update(&mut transaction, from, to);
     transaction.commit()
 }
 
@@ -141,7 +189,7 @@ fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
     [&[protocol, 0, 0, 0][..], &port.to_be_bytes(), &[0, 0]].concat()
 }
 
-fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 13] {
+fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 14] {
     let service = |(protocol, address): &(Protocol, SocketAddr)| service_key(*protocol, *address);
     let port = |(protocol, port): &(Protocol, u16)| port_key(*protocol, *port);
     let node = |address: &IpAddr| octets(*address);
@@ -161,6 +209,7 @@ fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<
         ),
         (HEALTH_PORTS, from.health_ports.difference(&to.health_ports).map(port).collect()),
         (FURTHER, from.further.difference(&to.further).map(node).collect()),
+        (EXTERNAL_HOSTS, from.external_hosts().difference(&to.external_hosts()).map(node).collect()),
         (NODES, from.nodes.difference(&to.nodes).map(node).collect()),
         (PEERS, from.peers.difference(&to.peers).map(node).collect()),
         (PEER_ADDRESSES, from.peer_addresses.difference(&to.peer_addresses).map(service).collect()),

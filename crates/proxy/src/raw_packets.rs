@@ -10,7 +10,7 @@ use etherparse::{
 };
 use socket2::{Socket, Type};
 use xebec_api::ip::{IpFamily, to_bits};
-use xebec_netlink::policy_routing::PACKET_MARK;
+use xebec_netlink::nftables::PACKET_MARK;
 use xebec_service_routes::Protocol;
 
 use crate::transparent_socket::open_socket;
@@ -37,9 +37,10 @@ impl SynPacket {
 
 /// Sends packets with any source address. The kernel does not track them.
 pub(crate) struct RawSender {
-    /// Its mark leads every packet to this host's `lo`.
+    /// The proxy's table knows it by its mark, and keeps its packets on this host.
     to_host: Socket,
     to_clients: Socket,
+    family: IpFamily,
 }
 
 impl RawSender {
@@ -50,12 +51,12 @@ impl RawSender {
             socket.set_mark(mark)?;
             Ok(socket)
         };
-        Ok(Self { to_host: open(PACKET_MARK)?, to_clients: open(0)? })
+        Ok(Self { to_host: open(PACKET_MARK)?, to_clients: open(0)?, family })
     }
 
     /// Hands a SYN to the proxy's listener.
     pub(crate) fn pass_on(&self, syn: &SynPacket) -> io::Result<()> {
-        send(&self.to_host, &tcp_packet(syn.client, syn.destination, syn.header.clone()), syn.destination)
+        self.send_to_host(&tcp_packet(syn.client, syn.destination, syn.header.clone()))
     }
 
     /// Answers a SYN as a closed port does.
@@ -66,7 +67,7 @@ impl RawSender {
             acknowledgment_number: header.sequence_number.wrapping_add(1),
             ..TcpHeader::new(destination.port(), client.port(), 0, 0)
         };
-        send(&self.to_clients, &tcp_packet(*destination, *client, reset), *client)
+        send(&self.to_clients, &tcp_packet(*destination, *client, reset), client.ip())
     }
 
     /// Answers a datagram as a closed port does.
@@ -83,7 +84,7 @@ impl RawSender {
                 .write(&mut packet, &refused),
         };
         written.map_err(io::Error::other)?;
-        send(&self.to_clients, &packet, client)
+        send(&self.to_clients, &packet, client.ip())
     }
 
     /// Whether the node's policy table allows a connection. The query is a packet from the client's address and port 0.
@@ -94,13 +95,17 @@ impl RawSender {
             Protocol::Tcp => tcp_packet(source, endpoint, TcpHeader::new(0, endpoint.port(), 0, 0)),
             Protocol::Udp => udp_packet(source, endpoint),
         };
-        let sent = send(&self.to_host, &query, endpoint);
+        let sent = self.send_to_host(&query);
         if let Err(error) = &sent
             && error.kind() != io::ErrorKind::PermissionDenied
         {
             tracing::debug!(%error, %endpoint, "cannot ask the policy table");
         }
         sent.is_ok()
+    }
+
+    fn send_to_host(&self, packet: &[u8]) -> io::Result<()> {
+        send(&self.to_host, packet, self.family.loopback())
     }
 }
 
@@ -131,7 +136,8 @@ fn udp_packet(source: SocketAddr, destination: SocketAddr) -> Vec<u8> {
     packet
 }
 
-fn send(socket: &Socket, packet: &[u8], to: SocketAddr) -> io::Result<()> {
+/// Sends a packet along the route to `to`, whatever its header says.
+fn send(socket: &Socket, packet: &[u8], to: IpAddr) -> io::Result<()> {
     // The port is 0, because a raw IPv6 socket reads that field as a protocol number.
-    socket.send_to(packet, &SocketAddr::new(to.ip(), 0).into()).map(drop)
+    socket.send_to(packet, &SocketAddr::new(to, 0).into()).map(drop)
 }

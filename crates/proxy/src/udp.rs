@@ -7,14 +7,17 @@
 //! long or the endpoint is no longer in use. Datagrams are read and written in batches. Nothing is
 //! queued: what a socket does not accept is lost, as UDP allows.
 
+mod client_ports;
 mod event_loop;
 mod flow_table;
 mod sockets;
 
+use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvError};
 use std::thread::JoinHandle;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
@@ -28,6 +31,8 @@ pub(crate) use sockets::listener;
 /// The running thread.
 pub(crate) struct UdpWorker {
     signals: Arc<WorkerSignals>,
+    /// The thread waits until this is dropped.
+    hold: Option<mpsc::Sender<Infallible>>,
     thread: JoinHandle<Vec<DetachedFlow>>,
 }
 
@@ -46,7 +51,7 @@ struct WorkerSignals {
 }
 
 impl UdpWorker {
-    /// Starts the thread with at most `limit` flows.
+    /// Starts the thread with at most `limit` flows. It waits for [`UdpWorker::release`].
     ///
     /// # Errors
     /// The kernel refuses an epoll instance, an eventfd or a thread.
@@ -61,8 +66,17 @@ impl UdpWorker {
         let mut event_loop = EventLoop::new(listener, forwarder, Arc::clone(&signals), limit)?;
         flows.into_iter().for_each(|flow| event_loop.attach(flow));
         let thread = std::thread::Builder::new().name("datagrams".to_owned());
-        let thread = thread.spawn(move || event_loop.run())?;
-        Ok(Self { signals, thread })
+        let (hold, released) = mpsc::channel();
+        let thread = thread.spawn(move || {
+            let Err(RecvError) = released.recv();
+            event_loop.run()
+        })?;
+        Ok(Self { signals, hold: Some(hold), thread })
+    }
+
+    /// Lets the thread begin. Its replies need the table of this release, which a predecessor may not have.
+    pub(crate) fn release(&mut self) {
+        self.hold = None;
     }
 
     /// Makes the thread load the current routes.
@@ -73,8 +87,9 @@ impl UdpWorker {
     }
 
     /// Joins the thread, which takes at most one batch.
-    pub(crate) fn stop(self) -> Vec<DetachedFlow> {
+    pub(crate) fn stop(mut self) -> Vec<DetachedFlow> {
         self.signals.stop.store(true, Ordering::Relaxed);
+        self.release();
         self.wake();
         self.thread.join().inspect_err(|_| tracing::error!("the UDP thread panicked")).unwrap_or_default()
     }

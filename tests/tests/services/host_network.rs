@@ -93,7 +93,7 @@ pub(crate) fn removed_rules_and_routes_come_back(demo: &Demo) {
     for damage in [
         "nft flush ruleset",
         "nft flush table inet xebec; nft flush table inet xebec-node",
-        "ip route flush proto 118; ip route flush table all proto static; ip rule del pref 30821",
+        "ip route flush proto 118; ip route flush table all proto static",
         "ip link del xebec.vxlan",
         "sysctl net.ipv4.ip_forward=0",
         // A saved copy with all rules, but without the elements of the sets.

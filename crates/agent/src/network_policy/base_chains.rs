@@ -17,13 +17,13 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
 use xebec_api::ip::IpFamily;
+use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
     RTN_LOCAL, TCP, UDP, pod_tunnel_packet, policy_query, source, tcp_pickup, tcp_syn, to_port,
 };
 use xebec_netlink::nftables::{Chain, Hook};
 use xebec_netlink::pod_tunnel;
-use xebec_netlink::policy_routing::PACKET_MARK;
 use xebec_network_policy::PolicyDirection;
 use xebec_runtime::POD_LINK_PREFIX;
 

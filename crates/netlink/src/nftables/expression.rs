@@ -25,6 +25,8 @@ const R4: Register = Register(12);
 /// The packet metadata that `meta` reads.
 #[derive(Clone, Copy)]
 pub enum Meta {
+    /// The priority in the queues of interfaces.
+    Priority = 2,
     /// The packet mark.
     Mark = 3,
     /// The name of the interface on which the packet arrived.
@@ -76,7 +78,22 @@ impl Expressions {
     /// Sets these bits of the packet mark, and keeps the others.
     pub fn add_mark(self, bits: u32) -> Self {
         let mark = self.meta(Meta::Mark, R0).bitwise(R0, (!bits).to_ne_bytes(), bits.to_ne_bytes());
-        mark.push("meta", Attributes::default().be32(2, Meta::Mark as u32).be32(3, R0.0))
+        mark.set_meta(Meta::Mark)
+    }
+
+    /// Sets metadata of the packet to the value of [`R0`].
+    pub fn set_meta(self, key: Meta) -> Self {
+        self.push("meta", Attributes::default().be32(2, key as u32).be32(3, R0.0))
+    }
+
+    /// Matches if the packet mark has none of these bits.
+    pub fn lacks_mark(self, bits: u32) -> Self {
+        self.meta(Meta::Mark, R0).bitwise(R0, bits.to_ne_bytes(), [0; 4]).equals(R0, &[0; 4])
+    }
+
+    /// Matches if the packet's socket has this mark. No rule can change that.
+    pub fn has_socket_mark(self, mark: u32) -> Self {
+        self.push("socket", Attributes::default().be32(1, 1).be32(2, R0.0)).equals(R0, &mark.to_ne_bytes())
     }
 
     /// Matches if the packet mark has these bits. `iptables` can read this match.
@@ -94,6 +111,16 @@ impl Expressions {
         self.has_state(0b1000)
     }
 
+    /// `ct state untracked`.
+    pub fn is_untracked(self) -> Self {
+        self.has_state(0b100_0000)
+    }
+
+    /// `ct state invalid`.
+    pub fn belongs_to_no_connection(self) -> Self {
+        self.has_state(0b1)
+    }
+
     fn has_state(self, states: u32) -> Self {
         let state = self.push("ct", Attributes::default().be32(1, R0.0).be32(2, 0));
         state.bitwise(R0, states.to_ne_bytes(), [0; 4]).differs(R0, &[0; 4])
@@ -103,6 +130,15 @@ impl Expressions {
     pub fn payload(self, header: Header, offset: u32, length: u32, to: Register) -> Self {
         let data = Attributes::default().be32(1, to.0).be32(2, header as u32).be32(3, offset).be32(4, length);
         self.push("payload", data)
+    }
+
+    /// Writes [`R0`] into a header. If that header has a checksum, `checksum_offset` says where to correct it.
+    pub fn set_payload(self, header: Header, offset: u32, length: u32, checksum_offset: Option<u32>) -> Self {
+        let data = Attributes::default().be32(5, R0.0).be32(2, header as u32).be32(3, offset).be32(4, length);
+        match checksum_offset {
+            Some(offset) => self.push("payload", data.be32(6, 1).be32(7, offset)),
+            None => self.push("payload", data),
+        }
     }
 
     /// Loads fields into [`R0`] and the registers behind it.
@@ -116,6 +152,7 @@ impl Expressions {
                 PacketField::Destination => self.payload(Header::Network, family.pick(16, 24), bytes, to),
                 PacketField::TransportProtocol => self.meta(Meta::Protocol, to),
                 PacketField::DestinationPort => self.payload(Header::Transport, 2, 2, to),
+                PacketField::Priority => self.meta(Meta::Priority, to),
             };
             to.0 += bytes / 4;
         }
@@ -168,6 +205,11 @@ impl Expressions {
         self.lookup_with(map, Attributes::default().be32(3, 0))
     }
 
+    /// Loads into [`R0`] the value that a map has for the packet's key. Matches only if it has one.
+    pub fn load_from_map(self, map: NftSet<'_>) -> Self {
+        self.lookup_with(map, Attributes::default().be32(3, R0.0))
+    }
+
     fn lookup_with(self, set: NftSet<'_>, options: Attributes) -> Self {
         self.load_fields(set.key).push("lookup", options.text(1, set.name).be32(2, R0.0))
     }
@@ -215,7 +257,7 @@ impl Expressions {
     }
 
     /// Loads a constant.
-    fn load(self, to: Register, value: &[u8]) -> Self {
+    pub fn load(self, to: Register, value: &[u8]) -> Self {
         let value = Attributes::default().bytes(1, value);
         self.push("immediate", Attributes::default().be32(1, to.0).nested(2, &value))
     }

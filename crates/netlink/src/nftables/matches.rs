@@ -5,8 +5,8 @@ use xebec_api::ip::{IpFamily, octets};
 
 use super::PacketField::{self, Destination, DestinationPort, Source};
 use super::expression::{Expressions, Header, Meta, R0};
+use crate::nftables::PACKET_MARK;
 use crate::pod_tunnel;
-use crate::policy_routing::PACKET_MARK;
 
 /// The protocol number of TCP.
 pub const TCP: u8 = 6;
@@ -15,10 +15,16 @@ pub const UDP: u8 = 17;
 
 const SYN: u8 = 0x02;
 const ACK: u8 = 0x10;
+const PACKET_TOO_BIG: u8 = 2;
 
 /// Matches the packets of a transport protocol.
 pub fn transport(family: IpFamily, protocol: u8) -> Expressions {
     Expressions::for_family(family).meta(Meta::Protocol, R0).equals(R0, &[protocol])
+}
+
+/// Matches packets from a port.
+pub fn from_port(rule: Expressions, port: u16) -> Expressions {
+    rule.payload(Header::Transport, 0, 2, R0).equals(R0, &port.to_be_bytes())
 }
 
 /// Matches packets to a port.
@@ -41,7 +47,13 @@ pub fn tcp_pickup(family: IpFamily) -> Expressions {
 /// Matches the packets by which the proxy asks whether policies allow a connection. Their source port is 0,
 /// which no real connection has.
 pub fn policy_query(family: IpFamily, protocol: u8) -> Expressions {
-    transport(family, protocol).has_mark(PACKET_MARK).payload(Header::Transport, 0, 2, R0).equals(R0, &[0; 2])
+    from_port(transport(family, protocol).has_mark(PACKET_MARK), 0)
+}
+
+/// Matches the message of an IPv6 router about a packet that does not fit its path.
+pub fn packet_too_big() -> Expressions {
+    let icmp = transport(IpFamily::V6, nix::libc::IPPROTO_ICMPV6 as u8);
+    icmp.payload(Header::Transport, 0, 1, R0).equals(R0, &[PACKET_TOO_BIG])
 }
 
 /// Matches packets for a listening or connected socket of the host. Unlike the proxy's, those are not transparent.
@@ -52,6 +64,11 @@ pub fn has_host_socket(rule: Expressions) -> Expressions {
 /// Matches packets of a transparent socket.
 pub fn has_proxy_socket(rule: Expressions) -> Expressions {
     rule.socket_is_transparent(R0).equals(R0, &[1])
+}
+
+/// Matches the packets that this host has sent to itself.
+pub fn from_loopback(rule: Expressions) -> Expressions {
+    rule.meta(Meta::InputName, R0).equals(R0, format!("{:\0<16}", "lo").as_bytes())
 }
 
 /// Matches packets from a network.

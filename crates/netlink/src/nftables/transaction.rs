@@ -7,7 +7,7 @@ use netlink_sys::protocols::NETLINK_NETFILTER;
 use xebec_api::ip::IpFamily;
 
 use super::expression::jump_verdict;
-use super::{Chain, NftSet, NftTable, RESTORED_TAG, SUBSYSTEM, message_kind, nfgenmsg};
+use super::{Chain, NftSet, NftTable, PacketField, RESTORED_TAG, SUBSYSTEM, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NLM_F_APPEND, NLM_F_CREATE, NetlinkError};
 
 const BATCH_BEGIN: u16 = 16;
@@ -89,6 +89,12 @@ impl<'a> NftTransaction<'a> {
         self.add_set_with(map, family, self.in_table().be32(3, SET_IS_MAP).be32(6, VERDICT_TYPE));
     }
 
+    /// Adds an empty map from keys to ports.
+    pub fn add_port_map(&mut self, map: NftSet<'_>, family: IpFamily) {
+        let port_type = PacketField::DestinationPort.data_type(family);
+        self.add_set_with(map, family, self.in_table().be32(3, SET_IS_MAP).be32(6, port_type).be32(7, 2));
+    }
+
     /// Adds a set that rules fill with up to 65,535 keys, each for this long.
     pub fn add_expiring_set(&mut self, set: NftSet<'_>, family: IpFamily, lifetime: Duration) {
         let lifetime_ms = u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX);
@@ -101,10 +107,7 @@ impl<'a> NftTransaction<'a> {
         assert_eq!(set.key.len(), 1, "ranges of concatenations have another encoding");
         self.add_set_with(set, family, self.in_table().be32(3, SET_HAS_RANGES));
         let unused_bytes = size_of::<u128>() - set.key_bytes(family) as usize;
-        let element = |key: u128| {
-            Attributes::default()
-                .nested(1, &Attributes::default().bytes(1, &key.to_be_bytes()[unused_bytes..]))
-        };
+        let element = |key: u128| element(&key.to_be_bytes()[unused_bytes..]);
         for chunk in merge_ranges(ranges).chunks(ELEMENTS_PER_MESSAGE / 2) {
             let mut list = Attributes::default();
             for range in chunk {
@@ -176,24 +179,30 @@ impl<'a> NftTransaction<'a> {
 
     /// Adds keys to a set.
     pub fn add_elements(&mut self, set: &str, keys: &[Vec<u8>]) {
-        self.change_elements("add to an nftables set", NEW_ELEMENT, set, keys);
+        self.change_elements("add to an nftables set", NEW_ELEMENT, set, keys.iter().map(|key| element(key)));
     }
 
     /// Adds a key and its chain to a map.
     pub fn add_jump(&mut self, map: &str, key: &[u8], chain: &str) {
-        let element = Attributes::default().nested(1, &Attributes::default().bytes(1, key));
-        let list = Attributes::default().nested(1, &element.nested(2, &jump_verdict(chain)));
-        self.add(
-            "add to an nftables map",
-            NEW_ELEMENT,
-            NLM_F_CREATE,
-            &self.in_table().text(2, map).nested(3, &list),
-        );
+        let element = element(key).nested(2, &jump_verdict(chain));
+        self.change_elements("add to an nftables map", NEW_ELEMENT, map, [element]);
+    }
+
+    /// Adds ports to a map, each under the key that `key_of` gives.
+    pub fn add_ports(&mut self, map: &str, ports: &[u16], key_of: impl Fn(u16) -> Vec<u8>) {
+        let value = |port: u16| Attributes::default().bytes(1, &port.to_be_bytes());
+        let elements = ports.iter().map(|port| element(&key_of(*port)).nested(2, &value(*port)));
+        self.change_elements("add to an nftables map", NEW_ELEMENT, map, elements);
     }
 
     /// Deletes keys from a set or a map.
     pub fn delete_elements(&mut self, set: &str, keys: &[Vec<u8>]) {
-        self.change_elements("delete an element of an nftables set", DELETE_ELEMENT, set, keys);
+        self.change_elements(
+            "delete an element of an nftables set",
+            DELETE_ELEMENT,
+            set,
+            keys.iter().map(|key| element(key)),
+        );
     }
 
     /// Applies the changes, if there are any.
@@ -214,12 +223,15 @@ impl<'a> NftTransaction<'a> {
         self.messages.send(NETLINK_NETFILTER)
     }
 
-    fn change_elements(&mut self, action: &'static str, message: u16, set: &str, keys: &[Vec<u8>]) {
-        for chunk in keys.chunks(ELEMENTS_PER_MESSAGE) {
-            let list = chunk.iter().fold(Attributes::default(), |list, key| {
-                let value = Attributes::default().bytes(1, key);
-                list.nested(1, &Attributes::default().nested(1, &value))
-            });
+    fn change_elements(
+        &mut self,
+        action: &'static str,
+        message: u16,
+        set: &str,
+        elements: impl IntoIterator<Item = Attributes>,
+    ) {
+        for chunk in Vec::from_iter(elements).chunks(ELEMENTS_PER_MESSAGE) {
+            let list = chunk.iter().fold(Attributes::default(), |list, element| list.nested(1, element));
             self.add(action, message, NLM_F_CREATE, &self.in_table().text(2, set).nested(3, &list));
         }
     }
@@ -235,6 +247,10 @@ impl<'a> NftTransaction<'a> {
         // The acknowledgments of thousands of changes would not fit into the socket.
         self.messages.push(action, message_kind(message), flags, &fixed, attributes);
     }
+}
+
+fn element(key: &[u8]) -> Attributes {
+    Attributes::default().nested(1, &Attributes::default().bytes(1, key))
 }
 
 /// The kernel refuses ranges that overlap.

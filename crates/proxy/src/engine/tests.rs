@@ -8,6 +8,7 @@ mod further_ranges;
 mod handovers;
 mod handshakes;
 mod host_ports;
+mod host_settings;
 mod load_balancing;
 mod removed_endpoints;
 mod tenant_shares;

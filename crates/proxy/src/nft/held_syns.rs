@@ -13,11 +13,11 @@ use std::time::Duration;
 use ipnet::IpNet;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
+use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort, Source};
-use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
-use xebec_netlink::nftables::matches::{source, tcp_syn};
+use xebec_netlink::nftables::expression::Expressions;
+use xebec_netlink::nftables::matches::{from_loopback, source, tcp_syn};
 use xebec_netlink::nftables::{Chain, Hook, NftSet, NftTransaction, proxy_table};
-use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::rules::RAW;
 
@@ -40,7 +40,7 @@ pub(super) fn install(pods: IpNet) -> Result<usize, NetlinkError> {
     let rules = [
         (PASS, syn().add_to_set(ACCEPTED)),
         (HOLD, hold(source(syn(), pods))),
-        (HOLD, hold(syn().meta(Meta::InputName, R0).equals(R0, format!("{:\0<16}", "lo").as_bytes()))),
+        (HOLD, hold(from_loopback(syn()))),
     ];
     let mut transaction = NftTransaction::new(proxy_table(family));
     let count = rules.len();

@@ -1,15 +1,17 @@
-//! The constant part of the table: its sets, chains and rules.
+//! The rules that select the packets for the proxy. Those of [`super::delivery`] call them, and deliver the packets.
 //!
 //! In nft syntax, with these abbreviations:
 //! - a line with `tproxy` stands for two rules, with `meta l4proto tcp` and `meta l4proto udp`;
-//! - TAKE is `notrack meta mark set mark accept`;
+//! - TAKE is `notrack meta mark set mark`, and ends the chain;
 //! - OUTSIDE is `ip saddr != PODS ip saddr != @nodes fib saddr type != local`.
 //!
 //! ```text
-//! chain prerouting { type filter hook prerouting priority raw
+//! chain select {
 //!   meta l4proto { tcp, udp } meta mark & MARK == MARK th sport 0 drop
 //!   ip daddr . meta l4proto . th dport @services tproxy to LISTENER TAKE
 //!   meta l4proto tcp socket transparent 1 TAKE
+//!   meta l4proto icmp socket transparent 1 TAKE
+//!   icmpv6 type packet-too-big accept
 //!   ip daddr . meta l4proto . th dport @services drop
 //!   ip daddr SERVICES meta l4proto tcp reject with tcp reset
 //!   ip daddr SERVICES reject
@@ -25,12 +27,9 @@
 //!   meta l4proto . th dport @nodeports, not @healthports, ip saddr PODS ip daddr @nodes tproxy to LISTENER TAKE
 //!   a SYN or a datagram from PODS to a port of a peer: tproxy to LISTENER TAKE, or else drop
 //!   a SYN for @external or @nodeports: drop
-//!   meta l4proto udp socket transparent 1 TAKE
-//!   meta l4proto icmp socket transparent 1 TAKE }
+//!   meta l4proto udp socket transparent 1 TAKE }
 //! chain output { type filter hook output priority raw
 //!   socket transparent 1 notrack }
-//! chain reroute { type route hook output priority mangle
-//!   ip daddr . meta l4proto . th dport @pool meta mark set mark }
 //! chain postrouting { type nat hook postrouting priority srcnat
 //!   ip saddr PODS ip daddr != PODS masquerade }
 //! ```
@@ -40,10 +39,8 @@
 //!   and is dropped so that it reaches no endpoint.
 //! - **Open connections.** `tproxy` finds them by itself. The rules on transparent sockets cover
 //!   the rest: connections whose Service was deleted, replies of endpoints to a client's own
-//!   address, and ICMP errors. The UDP rule comes late, because the sockets that reply from a
-//!   Service's address are transparent too and must not receive requests.
+//!   address, and ICMP errors. The UDP rule comes late, so that only replies pay for it.
 //! - **After a crash,** `tproxy` finds no socket. The packets are dropped, so that clients repeat them to the next proxy.
-//! - **Addresses of the pool** are served locally for the node itself, which cannot hear its own announcements.
 //! - **A pod that calls another node's node port** is served here. The masquerade would hide it from policies.
 //!   The same goes for the other ports of a peer. There, only a SYN is redirected: other packets may answer that host.
 //! - **Ports of the host.** A socket that is not transparent belongs to the host, and keeps its
@@ -65,31 +62,30 @@ use xebec_netlink::nftables::PacketField::{Destination, Source};
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
     RTN_LOCAL, TCP, UDP, destination, has_host_socket, has_proxy_socket, leaves_network, outside,
-    pod_tunnel_packet, policy_query, source, tcp_syn, to_local_address, transport,
+    packet_too_big, pod_tunnel_packet, policy_query, source, tcp_syn, to_local_address, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
-use xebec_netlink::policy_routing::PACKET_MARK;
 
+use super::delivery::{TAKE, TAKE_OPEN};
+use super::{
+    ChainRule, FURTHER, HEALTH_PORTS, PEER_ADDRESSES, PEER_PORTS, PEER_SOCKETS, PEERS, TableSettings,
+};
 use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{FURTHER, HEALTH_PORTS, PEER_ADDRESSES, PEER_PORTS, PEER_SOCKETS, PEERS, POOL, TableSettings};
 
-const PREROUTING: &str = "prerouting";
-const OUTPUT: &str = "output";
-const REROUTE: &str = "reroute";
+pub(super) const SELECT: &str = "select";
+pub(super) const OUTPUT: &str = "output";
 const POSTROUTING: &str = "postrouting";
 
-/// The priority before connection tracking.
-pub(super) const RAW: i32 = -300;
+/// The priority before connection tracking, and just before the table `raw` of iptables.
+pub(super) const RAW: i32 = -340;
 
-pub(super) const CHAINS: [Chain; 4] = [
-    Chain { name: REROUTE, kind: "route", hook: Hook::Output, priority: -150 },
-    Chain { name: PREROUTING, kind: "filter", hook: Hook::Prerouting, priority: RAW },
+pub(super) const BASE_CHAINS: [Chain; 2] = [
     Chain { name: OUTPUT, kind: "filter", hook: Hook::Output, priority: RAW },
     Chain { name: POSTROUTING, kind: "nat", hook: Hook::Postrouting, priority: 100 },
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 37] {
+pub(super) fn rules(settings: &TableSettings) -> Vec<ChainRule> {
     let family = settings.family();
     let services = settings.services;
     let pods = settings.pods;
@@ -102,43 +98,43 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 3
     let to_one_peer = |rule| source(rule, pods).lookup(PEER_ADDRESSES);
     let to_any_peer = |rule| source(rule, pods).lookup(PEERS).lookup(PEER_PORTS).lookup_absent(PEER_SOCKETS);
     let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
-    [
-        (PREROUTING, policy_query(family, TCP).drop()),
-        (PREROUTING, policy_query(family, UDP).drop()),
-        (PREROUTING, redirect(in_set(SERVICES), TCP, settings)),
-        (PREROUTING, redirect(in_set(SERVICES), UDP, settings)),
-        (PREROUTING, deliver_locally(has_proxy_socket(transport(family, TCP)))),
-        (PREROUTING, in_set(SERVICES).drop()),
-        (PREROUTING, destination(transport(family, TCP), services).reject_with_reset()),
-        (PREROUTING, destination(Expressions::for_family(family), services).reject_with_icmp()),
-        (PREROUTING, transport(family, TCP).lookup(FURTHER).reject_with_reset()),
-        (PREROUTING, in_set(FURTHER).reject_with_icmp()),
-        (PREROUTING, to_local_address(pod_tunnel_packet(family).lookup_absent(NODES)).drop()),
-        (PREROUTING, has_host_socket(to_local_address(in_set(EXTERNAL))).accept()),
-        (PREROUTING, from_outside(in_set(INSIDE_ONLY_EXTERNAL), pods).drop()),
-        (PREROUTING, redirect(in_set(EXTERNAL), TCP, settings)),
-        (PREROUTING, redirect(in_set(EXTERNAL), UDP, settings)),
-        (PREROUTING, has_host_socket(to_local_address(in_set(NODE_PORTS))).accept()),
-        (PREROUTING, from_outside(to_local_address(in_set(INSIDE_ONLY_NODE_PORTS)), pods).drop()),
-        (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), TCP, settings)),
-        (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), UDP, settings)),
-        (PREROUTING, redirect(to_other_node(Expressions::for_family(family)), TCP, settings)),
-        (PREROUTING, redirect(to_other_node(Expressions::for_family(family)), UDP, settings)),
-        (PREROUTING, redirect(to_one_peer(tcp_syn(family)), TCP, settings)),
-        (PREROUTING, redirect(to_one_peer(transport(family, UDP)), UDP, settings)),
-        (PREROUTING, redirect(to_any_peer(tcp_syn(family)), TCP, settings)),
-        (PREROUTING, redirect(to_any_peer(transport(family, UDP)), UDP, settings)),
-        (PREROUTING, to_one_peer(tcp_syn(family)).drop()),
-        (PREROUTING, to_one_peer(transport(family, UDP)).drop()),
-        (PREROUTING, to_any_peer(tcp_syn(family)).drop()),
-        (PREROUTING, to_any_peer(transport(family, UDP)).drop()),
-        (PREROUTING, to_other_node(tcp_syn(family)).drop()),
-        (PREROUTING, tcp_syn(family).lookup(EXTERNAL).drop()),
-        (PREROUTING, to_local_address(tcp_syn(family).lookup(NODE_PORTS)).drop()),
-        (PREROUTING, deliver_locally(has_proxy_socket(transport(family, UDP)))),
-        (PREROUTING, deliver_locally(has_proxy_socket(transport(family, icmp)))),
+    vec![
+        (SELECT, policy_query(family, TCP).drop()),
+        (SELECT, policy_query(family, UDP).drop()),
+        (SELECT, redirect(in_set(SERVICES), TCP, settings)),
+        (SELECT, redirect(in_set(SERVICES), UDP, settings)),
+        (SELECT, has_proxy_socket(transport(family, TCP)).goto(TAKE_OPEN)),
+        (SELECT, has_proxy_socket(transport(family, icmp)).goto(TAKE_OPEN)),
+        (SELECT, packet_too_big().accept()),
+        (SELECT, in_set(SERVICES).drop()),
+        (SELECT, destination(transport(family, TCP), services).reject_with_reset()),
+        (SELECT, destination(Expressions::for_family(family), services).reject_with_icmp()),
+        (SELECT, transport(family, TCP).lookup(FURTHER).reject_with_reset()),
+        (SELECT, in_set(FURTHER).reject_with_icmp()),
+        (SELECT, to_local_address(pod_tunnel_packet(family).lookup_absent(NODES)).drop()),
+        (SELECT, has_host_socket(to_local_address(in_set(EXTERNAL))).accept()),
+        (SELECT, from_outside(in_set(INSIDE_ONLY_EXTERNAL), pods).drop()),
+        (SELECT, redirect(in_set(EXTERNAL), TCP, settings)),
+        (SELECT, redirect(in_set(EXTERNAL), UDP, settings)),
+        (SELECT, has_host_socket(to_local_address(in_set(NODE_PORTS))).accept()),
+        (SELECT, from_outside(to_local_address(in_set(INSIDE_ONLY_NODE_PORTS)), pods).drop()),
+        (SELECT, redirect(to_local_address(in_set(NODE_PORTS)), TCP, settings)),
+        (SELECT, redirect(to_local_address(in_set(NODE_PORTS)), UDP, settings)),
+        (SELECT, redirect(to_other_node(Expressions::for_family(family)), TCP, settings)),
+        (SELECT, redirect(to_other_node(Expressions::for_family(family)), UDP, settings)),
+        (SELECT, redirect(to_one_peer(tcp_syn(family)), TCP, settings)),
+        (SELECT, redirect(to_one_peer(transport(family, UDP)), UDP, settings)),
+        (SELECT, redirect(to_any_peer(tcp_syn(family)), TCP, settings)),
+        (SELECT, redirect(to_any_peer(transport(family, UDP)), UDP, settings)),
+        (SELECT, to_one_peer(tcp_syn(family)).drop()),
+        (SELECT, to_one_peer(transport(family, UDP)).drop()),
+        (SELECT, to_any_peer(tcp_syn(family)).drop()),
+        (SELECT, to_any_peer(transport(family, UDP)).drop()),
+        (SELECT, to_other_node(tcp_syn(family)).drop()),
+        (SELECT, tcp_syn(family).lookup(EXTERNAL).drop()),
+        (SELECT, to_local_address(tcp_syn(family).lookup(NODE_PORTS)).drop()),
+        (SELECT, has_proxy_socket(transport(family, UDP)).goto(TAKE_OPEN)),
         (OUTPUT, has_proxy_socket(Expressions::for_family(family)).notrack()),
-        (REROUTE, in_set(POOL).add_mark(PACKET_MARK)),
         (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()),
     ]
 }
@@ -152,10 +148,5 @@ fn from_outside(rule: Expressions, pods: IpNet) -> Expressions {
 /// would boot without its firewall.
 fn redirect(rule: Expressions, protocol: u8, settings: &TableSettings) -> Expressions {
     let rule = rule.meta(Meta::Protocol, R0).equals(R0, &[protocol]);
-    deliver_locally(rule.tproxy(settings.listener))
-}
-
-/// The mark makes the kernel deliver a packet locally, whatever its destination.
-fn deliver_locally(rule: Expressions) -> Expressions {
-    rule.notrack().add_mark(PACKET_MARK).accept()
+    rule.tproxy(settings.listener).goto(TAKE)
 }

@@ -13,14 +13,16 @@ use std::time::Duration;
 use lru::LruCache;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
+use socket2::SockRef;
 use xebec_datagram::DatagramBatch;
 use xebec_service_routes::Protocol;
 
+use super::client_ports::{ClientPortClaim, ClientPorts};
 use super::flow_table::{FlowKey, FlowTable};
 use super::sockets;
 use super::{DetachedFlow, WorkerSignals};
-use crate::forward::{Forwarder, MAX_ATTEMPTS, now_ms};
-use crate::routes::{BackendConnection, Route, Routes};
+use crate::forward::{Forwarder, MAX_ATTEMPTS, SourceAddress, now_ms};
+use crate::routes::{Backend, BackendConnection, Route, Routes};
 
 /// The maximum number of ready sockets per iteration.
 const MAX_EVENTS: usize = 64;
@@ -46,6 +48,8 @@ pub(super) struct EventLoop {
     flows: FlowTable<EndpointSocket>,
     /// Sockets that reply from a Service's address. One that was evicted is opened again.
     reply_sockets: LruCache<SocketAddr, OwnedFd>,
+    _path_size_listener: Option<OwnedFd>,
+    client_ports: ClientPorts,
     batch: DatagramBatch,
     swept_ms: u64,
     known_policy_lapses: u64,
@@ -55,6 +59,7 @@ pub(super) struct EventLoop {
 struct EndpointSocket {
     socket: OwnedFd,
     backend: BackendConnection,
+    _client_port: Option<ClientPortClaim>,
 }
 
 impl EventLoop {
@@ -72,6 +77,14 @@ impl EventLoop {
         let mut reply_sockets = LruCache::unbounded();
         reply_sockets.resize(NonZeroUsize::MIN.saturating_add(limit / FLOWS_PER_REPLY_SOCKET));
         let batch = DatagramBatch::new(MAX_DATAGRAM_BYTES);
+        let _path_size_listener = if SockRef::from(&listener).local_addr()?.is_ipv6() {
+            let opened = sockets::path_size_listener();
+            opened
+                .inspect_err(|error| tracing::warn!(%error, "large UDP replies may get lost on narrow paths"))
+                .ok()
+        } else {
+            None
+        };
         Ok(Self {
             epoll,
             signals,
@@ -80,6 +93,8 @@ impl EventLoop {
             routes,
             flows,
             reply_sockets,
+            _path_size_listener,
+            client_ports: ClientPorts::default(),
             batch,
             swept_ms: 0,
             known_policy_lapses: 0,
@@ -87,7 +102,15 @@ impl EventLoop {
     }
 
     pub(super) fn attach(&mut self, DetachedFlow { key, endpoint, is_long_lived, socket }: DetachedFlow) {
-        let flow = EndpointSocket { socket, backend: self.routes.backend(endpoint).track_connection() };
+        let has_client_port =
+            SockRef::from(&socket).local_addr().is_ok_and(|it| it.as_socket() == Some(key.client));
+        let _client_port =
+            if has_client_port { self.client_ports.claim(key, endpoint.address) } else { None };
+        let flow = EndpointSocket {
+            socket,
+            backend: self.routes.backend(endpoint).track_connection(),
+            _client_port,
+        };
         let now_ms = now_ms();
         let number = self.flows.adopt(key, self.tenant(key), flow, now_ms);
         if self.register(number).is_some() && is_long_lived {
@@ -105,7 +128,7 @@ impl EventLoop {
         }
         self.flows
             .into_flows()
-            .map(|(key, EndpointSocket { socket, backend }, is_long_lived)| DetachedFlow {
+            .map(|(key, EndpointSocket { socket, backend, .. }, is_long_lived)| DetachedFlow {
                 key,
                 endpoint: backend.endpoint,
                 is_long_lived,
@@ -208,10 +231,8 @@ impl EventLoop {
             if !self.forwarder.is_allowed(Protocol::Udp, key.client.ip(), endpoint) {
                 continue;
             }
-            let source = self.forwarder.source_address(&backend, key.client.ip());
-            match sockets::upstream(endpoint, source) {
-                Ok(socket) => {
-                    let flow = EndpointSocket { socket, backend: backend.track_connection() };
+            match self.connect(key, backend.clone()) {
+                Ok(flow) => {
                     let number = self.flows.add(key, self.tenant(key), flow, now_ms);
                     return self.register(number);
                 }
@@ -222,6 +243,21 @@ impl EventLoop {
             }
         }
         None
+    }
+
+    fn connect(&self, key: FlowKey, backend: Arc<Backend>) -> io::Result<EndpointSocket> {
+        let endpoint = backend.endpoint.address;
+        let source = self.forwarder.source_address(&backend, key.client.ip());
+        let backend = backend.track_connection();
+        if matches!(source, SourceAddress::Client(_))
+            && let Some(claim) = self.client_ports.claim(key, endpoint)
+        {
+            match sockets::upstream_from(key.client, endpoint) {
+                Ok(socket) => return Ok(EndpointSocket { socket, backend, _client_port: Some(claim) }),
+                Err(error) => tracing::debug!(%error, client = %key.client, "cannot keep a client's port"),
+            }
+        }
+        Ok(EndpointSocket { socket: sockets::upstream(endpoint, source)?, backend, _client_port: None })
     }
 
     fn tenant(&self, key: FlowKey) -> Arc<str> {

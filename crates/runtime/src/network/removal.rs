@@ -3,8 +3,8 @@
 
 use futures::future::BoxFuture;
 use xebec_api::ip::IpFamily;
+use xebec_netlink::local_routes;
 use xebec_netlink::nftables::proxy_table;
-use xebec_netlink::policy_routing;
 
 use super::firewall::{remove_firewall_rules, run_netlink};
 use super::host_state::HostState;
@@ -27,7 +27,7 @@ async fn remove_network() -> Result<(), RuntimeError> {
         IpFamily::BOTH.into_iter().filter(|family| *family == IpFamily::V4 || forwarding::kernel_has_ipv6());
     let proxy = run_netlink(|| {
         families
-            .map(|family| proxy_table(family).delete().and(policy_routing::remove_mark_routing(family)))
+            .map(|family| proxy_table(family).delete().and(local_routes::remove_mark_routing(family)))
             .fold(Ok(()), Result::and)
     });
     let mut outcome = proxy.await.and(remove_firewall_rules().await);

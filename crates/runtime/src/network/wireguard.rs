@@ -12,6 +12,7 @@ use std::fmt;
 use boringtun::x25519::{PublicKey, StaticSecret};
 use ipnet::IpNet;
 use rtnetlink::{LinkUnspec, LinkWireguard};
+pub use xebec_netlink::pod_tunnel::WIREGUARD_PORT;
 use xebec_netlink::wireguard::{self, WireGuardPeers};
 
 use self::tun_worker::TunWorker;
@@ -20,9 +21,6 @@ use super::host_links::{self, WIREGUARD_NAME};
 use super::host_state::HostState;
 use super::{ignore_errno, network_error};
 use crate::RuntimeError;
-
-/// The UDP port. WireGuard's usual one is left to the host's own VPN.
-pub const WIREGUARD_PORT: u16 = 8473;
 
 /// A private key. Any 32 random bytes are one.
 #[derive(Clone, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 //!
 //! `node` has the pods `pod1` (10.42.0.2) and `pod2` (10.42.0.3) behind /32 routes. `pod3`
 //! (10.42.1.2) plays a pod on another node, and `outside` (10.99.0.9) a host beside the node
-//! (10.99.0.1). Names are unique, and the namespaces are deleted on drop.
+//! (10.99.0.1). `container` and `vpn` have no link at first. Names are unique, and the namespaces are deleted on drop.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -15,6 +15,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns};
+use xebec_api::ip::IpFamily;
 use xebec_service_routes::{Protocol, ProxyNode, ServicePort};
 
 use xebec_tests::skips::root_or_skip;
@@ -23,7 +24,7 @@ use crate::engine::Engine;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const HOST_MAC: &str = "ee:ee:ee:ee:ee:ee";
-const HOSTS: [&str; 5] = ["node", "pod1", "pod2", "pod3", "outside"];
+const HOSTS: [&str; 7] = ["node", "pod1", "pod2", "pod3", "outside", "container", "vpn"];
 
 /// The namespaces, which are deleted on drop.
 pub(super) struct TestNetwork {
@@ -102,6 +103,13 @@ impl TestNetwork {
         let name = self.name(host);
         let words: Vec<&str> = ["-n", &name].into_iter().chain(arguments.split(' ')).collect();
         self.ip(&words)
+    }
+
+    /// Runs a script on the node. `$NETNS` is what the names of the namespaces begin with.
+    pub(super) fn shell(&self, script: &str) {
+        let run = || Command::new("bash").args(["-euc", script]).env("NETNS", &self.prefix).output();
+        let output = self.in_namespace("node", run).expect("bash");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 
     /// Runs `work` on a thread inside the namespace of `host`.
@@ -228,18 +236,24 @@ impl TestNetwork {
 
     /// Starts the proxy's engine on the node.
     pub(super) fn engine(&self) -> EngineHandle {
+        self.engine_for(IpFamily::V4)
+    }
+
+    pub(super) fn engine_for(&self, family: IpFamily) -> EngineHandle {
         let (commands, mut inbox) = tokio::sync::mpsc::channel::<EngineCommand>(1);
         let (done, completions) = mpsc::channel();
         let thread = self.start_on_node(move || async move {
             let network = |text: &str| text.parse().expect("a network");
-            let start = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), super::shares());
+            let services = network(family.pick("10.43.0.0/16", "fd43::/112"));
+            let pods = network(family.pick("10.42.0.0/16", "fd42::/96"));
+            let start = Engine::start(services, pods, super::shares());
             let mut engine = start.await.expect("started");
             done.send(()).expect("the test is waiting");
             let mut applied = (Vec::new(), ProxyNode::default());
             while let Some(command) = inbox.recv().await {
                 match command {
                     EngineCommand::Apply(ports, node_addresses) => {
-                        let pod_range = Some(network("10.42.0.0/24"));
+                        let pod_range = Some(network(family.pick("10.42.0.0/24", "fd42::/112")));
                         let node = ProxyNode { node_addresses, pod_range, ..ProxyNode::default() };
                         engine.apply(&ports, &node).await.expect("applied");
                         applied = (ports, node);

@@ -34,14 +34,14 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use xebec_api::ip::{IpFamily, octets};
 use xebec_netlink::NetlinkError;
+use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::PacketField::{Destination, Source};
-use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0};
+use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    TCP, UDP, destination, has_proxy_socket, leaves_network, pod_tunnel_packet, source, to_local_address,
-    to_port, transport,
+    TCP, UDP, destination, from_port, has_proxy_socket, leaves_network, pod_tunnel_packet, source,
+    to_local_address, to_port, transport,
 };
 use xebec_netlink::nftables::{Chain, Family, Hook, NftSet, NftTable, NftTransaction, TableVersion};
-use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::ACCEPT_MARK;
 use crate::network::WIREGUARD_PORT;
@@ -139,10 +139,9 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
         (OUTPUT, pod_tunnel_packet(family).lookup(TO_NODES).notrack()),
     ];
     if settings.has_wireguard {
-        let source_port = transport(family, UDP).payload(Header::Transport, 0, 2, R0);
         matches.extend([
             (INPUT, to_port(transport(family, UDP), WIREGUARD_PORT)),
-            (OUTPUT, source_port.equals(R0, &WIREGUARD_PORT.to_be_bytes())),
+            (OUTPUT, from_port(transport(family, UDP), WIREGUARD_PORT)),
         ]);
     }
     // The metrics ports are open to other nodes, because a pod that scrapes them from there has its node's address.

@@ -118,7 +118,7 @@ pub(super) async fn removal_leaves_the_host_as_it_was() {
         node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
         shell("nft add table inet xebec");
         let services = "10.78.0.0/16".parse().expect("a network");
-        xebec_netlink::policy_routing::install_routes(services).expect("the proxy's routes");
+        xebec_netlink::local_routes::install_routes(services).expect("the proxy's routes");
         check_cluster_networks("10.77.0.0/16", "10.78.0.0/16").await.expect("our routes are no overlap");
         for _ in 0..2 {
             remove_host_network().await.expect("removes");

@@ -1,11 +1,11 @@
-//! The routing rules that deliver packets for Services to this host.
+//! The routes that deliver packets for Services to this host. All are in the table `local`, which the kernel reads
+//! before any rule of another program.
 //!
-//! A rule sends marked packets to a routing table in which every address is local. For clients on
-//! the host itself, the whole Service network is local to `lo`. So is each ClusterIP outside that
-//! network.
+//! The whole Service network is local to `lo`, and so is each ClusterIP outside that network. Packets for other
+//! addresses take the routes of the [`stand_in_networks`].
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use netlink_sys::protocols::NETLINK_ROUTE;
@@ -14,18 +14,17 @@ use xebec_api::ip::{IpFamily, from_octets, octets};
 use crate::message::{
     Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError, family_number,
 };
-
-/// The one bit of the packet mark that the proxy uses.
-pub const PACKET_MARK: u32 = 0x0010_0000;
+use crate::nftables::PACKET_MARK;
 
 const NEW_ROUTE: u16 = 24;
 const DELETE_ROUTE: u16 = 25;
 const GET_ROUTE: u16 = 26;
-const NEW_RULE: u16 = 32;
 const DELETE_RULE: u16 = 33;
 
-/// The number of the routing table, and the preference of the rule.
-const TABLE: u32 = 0x7865;
+/// Up to release 0.3.0, a rule with this preference sent marked packets to a table with this number.
+const MARK_TABLE: u32 = 0x7865;
+/// Tells the route of a single ClusterIP from those of the host.
+const ADDRESS_METRIC: u32 = 0x7865;
 const LOCAL_TABLE: u32 = 255;
 /// The index of `lo`, which is the first device in every network namespace.
 const LOOPBACK: u32 = 1;
@@ -34,19 +33,33 @@ const TYPE_LOCAL: u8 = 2;
 const SCOPE_HOST: u8 = 254;
 const PROTOCOL_STATIC: u8 = 4;
 
-/// Adds the rule and the routes. Existing ones stay.
+/// Reserved addresses that no host has. The proxy gives one to a packet while the kernel routes it.
+pub fn stand_in_networks(family: IpFamily) -> &'static [IpNet] {
+    const IPV4: &[IpNet] = &[IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(255, 120, 0, 0)), 16)];
+    // These are ::/2 and f000::/4, which have all addresses in use, with the first bit inverted.
+    const IPV6: &[IpNet] = &[
+        IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0x8000, 0, 0, 0, 0, 0, 0, 0)), 2),
+        IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0x7000, 0, 0, 0, 0, 0, 0, 0)), 4),
+    ];
+    family.pick(IPV4, IPV6)
+}
+
+/// The networks that are local for as long as the proxy runs.
+fn constant_networks(services: IpNet) -> impl Iterator<Item = IpNet> {
+    stand_in_networks(IpFamily::of(services.addr())).iter().copied().chain([services])
+}
+
+/// Adds the routes. Existing ones stay.
 ///
 /// # Errors
 /// The kernel refused a request.
 pub fn install_routes(services: IpNet) -> Result<(), NetlinkError> {
-    let family = IpFamily::of(services.addr());
-    // A replacement would wake every `NetworkWatch`.
-    let add = |action: &'static str, kind: u16, message: &RouteMessage| {
-        ignore_errno(send(action, kind, NLM_F_CREATE | NLM_F_EXCL, message), nix::libc::EEXIST)
-    };
-    add("add the route for marked packets", NEW_ROUTE, &marked_route(family))?;
-    add("add the route for Services", NEW_ROUTE, &service_route(services))?;
-    add("add the rule for marked packets", NEW_RULE, &rule(family))
+    constant_networks(services).try_for_each(|network| {
+        // A replacement would wake every `NetworkWatch`.
+        let added =
+            send("add a route for Services", NEW_ROUTE, NLM_F_CREATE | NLM_F_EXCL, &service_route(network));
+        ignore_errno(added, nix::libc::EEXIST)
+    })
 }
 
 /// Makes exactly these ClusterIPs outside the Service network local. It also removes the routes that an
@@ -62,7 +75,7 @@ pub fn set_address_routes(family: IpFamily, addresses: &BTreeSet<IpAddr>) -> Res
         &route(family, 0),
         &Attributes::default(),
     )?;
-    let own = all.iter().filter(|route| route.find_array(6) == Some(TABLE.to_ne_bytes()));
+    let own = all.iter().filter(|route| route.find_array(6) == Some(ADDRESS_METRIC.to_ne_bytes()));
     let present: BTreeSet<IpAddr> = own.filter_map(|route| from_octets(route.find(1)?)).collect();
     for address in present.difference(addresses) {
         ignore_errno(
@@ -75,24 +88,28 @@ pub fn set_address_routes(family: IpFamily, addresses: &BTreeSet<IpAddr>) -> Res
     })
 }
 
-/// Removes the rule and the routes. It is not an error if they do not exist.
+/// Removes all routes. It is not an error if they do not exist.
 ///
 /// # Errors
 /// The kernel refused a request.
 pub fn remove_routes(services: IpNet) -> Result<(), NetlinkError> {
-    let service = send("delete the route for Services", DELETE_ROUTE, 0, &service_route(services));
-    remove_mark_routing(IpFamily::of(services.addr())).and(ignore_errno(service, nix::libc::ESRCH))
+    let family = IpFamily::of(services.addr());
+    let mut outcome = remove_mark_routing(family).and(set_address_routes(family, &BTreeSet::new()));
+    for network in constant_networks(services) {
+        let deleted = send("delete a route for Services", DELETE_ROUTE, 0, &service_route(network));
+        outcome = outcome.and(ignore_errno(deleted, nix::libc::ESRCH));
+    }
+    outcome
 }
 
-/// Removes the part that does not depend on the Service network, if it exists.
+/// Removes the rule and the table of releases up to 0.3.0, if they exist.
 ///
 /// # Errors
 /// The kernel refused a request.
 pub fn remove_mark_routing(family: IpFamily) -> Result<(), NetlinkError> {
     let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule(family));
     let route = send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route(family));
-    let addresses = set_address_routes(family, &BTreeSet::new());
-    ignore_errno(rule, nix::libc::ENOENT).and(ignore_errno(route, nix::libc::ESRCH)).and(addresses)
+    ignore_errno(rule, nix::libc::ENOENT).and(ignore_errno(route, nix::libc::ESRCH))
 }
 
 fn ignore_errno(result: Result<(), NetlinkError>, errno: i32) -> Result<(), NetlinkError> {
@@ -114,11 +131,11 @@ fn send(action: &'static str, kind: u16, flags: u16, message: &RouteMessage) -> 
     messages.send(NETLINK_ROUTE)
 }
 
-/// `local default dev lo table TABLE`.
+/// `local default dev lo table MARK_TABLE`.
 fn marked_route(family: IpFamily) -> RouteMessage {
     RouteMessage {
         fixed: route(family, 0),
-        attributes: Attributes::default().ne32(4, LOOPBACK).ne32(15, TABLE),
+        attributes: Attributes::default().ne32(4, LOOPBACK).ne32(15, MARK_TABLE),
     }
 }
 
@@ -131,10 +148,10 @@ fn service_route(services: IpNet) -> RouteMessage {
     RouteMessage { fixed: route(family, services.prefix_len()), attributes }
 }
 
-/// Like [`service_route`], with `metric TABLE`, which tells it from the routes of the host.
+/// Like [`service_route`], with [`ADDRESS_METRIC`].
 fn address_route(address: IpAddr) -> RouteMessage {
     let RouteMessage { fixed, attributes } = service_route(address.into());
-    RouteMessage { fixed, attributes: attributes.ne32(6, TABLE) }
+    RouteMessage { fixed, attributes: attributes.ne32(6, ADDRESS_METRIC) }
 }
 
 /// `struct rtmsg` of a local route. The table is an attribute.
@@ -142,9 +159,12 @@ fn route(family: IpFamily, prefix: u8) -> [u8; 12] {
     [family_number(family), prefix, 0, 0, 0, PROTOCOL_STATIC, SCOPE_HOST, TYPE_LOCAL, 0, 0, 0, 0]
 }
 
-/// `fwmark PACKET_MARK/PACKET_MARK lookup TABLE pref TABLE`.
+/// `fwmark PACKET_MARK/PACKET_MARK lookup MARK_TABLE pref MARK_TABLE`.
 fn rule(family: IpFamily) -> RouteMessage {
-    let attributes =
-        Attributes::default().ne32(6, TABLE).ne32(10, PACKET_MARK).ne32(16, PACKET_MARK).ne32(15, TABLE);
+    let attributes = Attributes::default()
+        .ne32(6, MARK_TABLE)
+        .ne32(10, PACKET_MARK)
+        .ne32(16, PACKET_MARK)
+        .ne32(15, MARK_TABLE);
     RouteMessage { fixed: [family_number(family), 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], attributes }
 }
