@@ -10,7 +10,6 @@ use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::{node, node_address, object};
 
-use crate::endpoints::Protocol;
 use crate::host_port_routes::HostPortRoute;
 use crate::peer_ports::PeerPorts;
 use crate::service_pods::ZONE_LABEL;
@@ -45,12 +44,7 @@ impl ProxyNode {
         let all = nodes.into_iter().flat_map(|node| node.as_peer.clone()).filter(|(address, _)| {
             self.family.has(*address) && !self.cluster_networks.iter().any(|it| it.contains(address))
         });
-        let (own, mut peers): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            all.partition(|(address, _)| self.own_addresses.contains(address));
-        // The proxy cannot reply from a UDP port that a program of its own host has bound.
-        for port in own.values().flat_map(|it| &it.host_sockets).filter(|it| it.protocol == Protocol::Udp) {
-            peers.values_mut().for_each(|peer| peer.host_sockets.extend([*port]));
-        }
+        let peers = all.filter(|(address, _)| !self.own_addresses.contains(address)).collect();
         Self { peers, ..self }
     }
 
@@ -108,6 +102,7 @@ impl NodeNetwork {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::endpoints::Protocol;
 
     /// A proxy that restarts without masters reads it from its saved copy.
     #[test]
