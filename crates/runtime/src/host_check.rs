@@ -1,21 +1,26 @@
 //! Finds out what a host lacks for pods, by trying each feature of the kernel. A kernel's configuration would not
 //! tell whether its modules are installed. The trials run in namespaces of their own, and leave nothing behind.
 
+mod container_trial;
+
 use std::fs;
 use std::path::Path;
 
 use nix::sched::{CloneFlags, unshare};
 use rtnetlink::{LinkVeth, LinkVxlan};
 use xebec_api::ip::IpFamily;
-use xebec_netlink::nftables::expression::{Expressions, R0};
+use xebec_netlink::NetlinkError;
+use xebec_netlink::nftables::expression::{Expressions, Header, R0};
 use xebec_netlink::nftables::{Chain, Family, Hook, NftTable, NftTransaction, matches};
 
+pub use self::container_trial::check_container;
 use crate::cgroup::{CgroupHierarchies, explain_missing_controller};
 use crate::mount_api::read_only_clone;
 use crate::{RuntimeError, check_overlay_support, network};
 
 /// The controllers without which a pod's limits have no effect.
 const CONTROLLERS: [&str; 3] = ["cpu", "memory", "pids"];
+const NEEDS_REAL_ROOT: &str = "if this host is a container, make it privileged or use a virtual machine";
 
 /// The result of one trial.
 #[derive(Debug, PartialEq, Eq)]
@@ -71,10 +76,14 @@ pub fn check_cgroups() -> Vec<HostFinding> {
     CONTROLLERS.map(|name| HostFinding::new(format!("cgroup {name}"), check(name))).into()
 }
 
-fn try_overlay(data_dir: &Path) -> Result<(), String> {
+/// A folder on the file system of `data_dir`.
+fn trial_folder(data_dir: &Path) -> Result<tempfile::TempDir, String> {
     let existing = data_dir.ancestors().find(|folder| folder.exists()).unwrap_or(data_dir);
-    let trial =
-        tempfile::tempdir_in(existing).map_err(|error| format!("{error}: choose another data_dir"))?;
+    tempfile::tempdir_in(existing).map_err(|error| format!("{error}: choose another data_dir"))
+}
+
+fn try_overlay(data_dir: &Path) -> Result<(), String> {
+    let trial = trial_folder(data_dir)?;
     check_overlay_support(trial.path()).map_err(|error| error.to_string())
 }
 
@@ -107,10 +116,17 @@ fn try_rules() -> impl IntoIterator<Item = HostFinding> {
         ("nft_nat", "nat", Hook::Prerouting, rule().dnat(socket)),
         ("nft_masq", "nat", Hook::Postrouting, rule().masquerade()),
     ];
-    trials.map(|(module, kind, hook, rule)| {
-        let mut transaction = NftTransaction::new(NftTable { family: Family::Inet, name: module });
-        transaction.replace_table(&[Chain { name: "trial", kind, hook, priority: 0 }]);
-        transaction.append_rule("trial", &rule.into_attributes());
-        HostFinding::for_module(module, transaction.commit())
-    })
+    let modules =
+        trials.map(|(module, kind, hook, rule)| HostFinding::for_module(module, try_rule(kind, hook, rule)));
+    let rewrite = rule().payload(Header::Transport, 0, 2, R0).set_payload(Header::Transport, 0, 2, None);
+    let rewritten =
+        try_rule("filter", Hook::Output, rewrite).map_err(|error| format!("{error}: {NEEDS_REAL_ROOT}"));
+    modules.into_iter().chain([HostFinding::new("rewriting packets", rewritten)])
+}
+
+fn try_rule(kind: &'static str, hook: Hook, rule: Expressions) -> Result<(), NetlinkError> {
+    let mut transaction = NftTransaction::new(NftTable { family: Family::Inet, name: "trial" });
+    transaction.replace_table(&[Chain { name: "trial", kind, hook, priority: 0 }]);
+    transaction.append_rule("trial", &rule.into_attributes());
+    transaction.commit()
 }

@@ -21,6 +21,7 @@ pub(crate) async fn run(node: NodeArgs) -> Result<()> {
     );
     let dir = std::path::absolute(node.node_dir()?)?;
     let mut findings = xebec_runtime::check_kernel(&dir);
+    findings.push(xebec_runtime::check_container(&dir).await);
     // Later, the ports and the networks are Xebec's own.
     if !is_node_dir(&dir) {
         findings.extend(find_conflicts().await?);

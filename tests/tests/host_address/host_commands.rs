@@ -1,9 +1,25 @@
-//! What `xebec up` refuses on a host, and what `xebec down` removes from it.
+//! What `xebec check` and `xebec up` refuse on a host, and what `xebec down` removes from it.
 
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::programs;
 
 use crate::{IsolatedHost, command_in_namespace, marked_pids, xebec_command};
+
+pub(crate) fn check_starts_a_container_beside_the_node(host: &mut IsolatedHost) {
+    let data_dir = host.dir.path().join("data");
+    let check = |wrapper: &[&str]| {
+        let mut command = command_in_namespace("env".as_ref());
+        command.args(wrapper).arg(programs::xebec()).args(["check", "--data-dir"]).arg(&data_dir);
+        String::from_utf8_lossy(&command.output().expect("starts").stdout).into_owned()
+    };
+    let report = check(&[]);
+    assert!(report.contains("ok      a container") && !report.contains("FAILED"), "{report}");
+    let unprivileged = check(&["unshare", "--map-root-user", "--mount", "--net"]);
+    assert!(unprivileged.contains("FAILED  a container: "), "{unprivileged}");
+    let mut entries = std::fs::read_dir(data_dir.join("node")).expect("a folder").flatten();
+    assert!(entries.all(|entry| !entry.file_name().to_string_lossy().starts_with(".tmp")));
+    host.wait_until_ready_at(host.address);
+}
 
 pub(crate) fn overlapping_network_is_refused_before_any_data_exists(host: &mut IsolatedHost) {
     host.ensure_connected();
@@ -36,7 +52,7 @@ pub(crate) fn down_leaves_only_the_data(host: &mut IsolatedHost) {
 
 /// The cluster's links, routes and rules on the host.
 fn cluster_network() -> String {
-    let script = "{ ip link; ip rule; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|fwmark|10.4[23]\\.'";
+    let script = "{ ip link; ip rule; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|fwmark|10.4[23]\\.|255.120'";
     let output = command_in_namespace("sh".as_ref()).args(["-c", script]).output().expect("sh starts");
     String::from_utf8_lossy(&output.stdout).into_owned()
 }

@@ -34,6 +34,7 @@ fn main() -> ExitCode {
             restores::node_and_its_pods_follow_the_restore_of_retired_keys,
             restores::expired_node_joins_without_the_admins_kubeconfig,
             restores::restore_on_a_new_host_starts_the_pods_again,
+            host_commands::check_starts_a_container_beside_the_node,
             host_commands::overlapping_network_is_refused_before_any_data_exists,
             host_commands::down_leaves_only_the_data,
             more_masters::node_follows_while_one_master_becomes_three_and_one_again
