@@ -65,11 +65,16 @@ pub(crate) struct PodNetwork {
     last_sync: tokio::sync::Mutex<LastSync>,
 }
 
+/// Finds a process in the network namespace of the pod with this UID.
+pub(crate) type FindPodProcess<'a> = &'a (dyn Fn(&str) -> Option<i32> + Sync);
+
 /// What one call of [`PodNetwork::set`] leaves for the next.
 #[derive(Default)]
 struct LastSync {
     firewall: HostFirewall,
     wireguard: WireGuardDevice,
+    /// How often the link of each pod had come up, by the pod's UID.
+    carrier_gains: BTreeMap<String, u32>,
     /// A problem is logged once for as long as it lasts.
     warnings: Vec<String>,
 }
@@ -87,10 +92,14 @@ impl PodNetwork {
     }
 
     /// Sets the routes, the tunnel, the sysctls and the firewall rules. Logs and skips invalid CIDRs.
-    pub(crate) async fn set(&self, network: &NodeNetwork) -> Result<(), RuntimeError> {
+    pub(crate) async fn set(
+        &self,
+        network: &NodeNetwork,
+        find_process: FindPodProcess<'_>,
+    ) -> Result<(), RuntimeError> {
         let mut last = self.last_sync.lock().await;
         let mut warnings = forwarding::enable(network.pod_cidrs.iter().any(|range| range.contains(':')));
-        let outcome = self.sync(network, &mut last, &mut warnings).await;
+        let outcome = self.sync(network, find_process, &mut last, &mut warnings).await;
         for warning in warnings.iter().filter(|warning| !last.warnings.contains(warning)) {
             tracing::warn!("{warning}");
         }
@@ -102,7 +111,8 @@ impl PodNetwork {
     async fn sync(
         &self,
         network: &NodeNetwork,
-        LastSync { firewall, wireguard, .. }: &mut LastSync,
+        find_process: FindPodProcess<'_>,
+        LastSync { firewall, wireguard, carrier_gains, .. }: &mut LastSync,
         warnings: &mut Vec<String>,
     ) -> Result<(), RuntimeError> {
         let own = own_ranges(network, warnings);
@@ -149,11 +159,7 @@ impl PodNetwork {
             encrypted.iter().flat_map(|it| it.peers.values()).filter_map(|peer| Some(peer.endpoint?.ip()));
         let nodes: Vec<IpAddr> =
             plan.direct.iter().chain(&plan.tunneled).map(|(_, node)| *node).chain(endpoints).collect();
-        let assigned = IpFamily::BOTH.map(|family| self.lock(family).assigned());
-        for pod_uid in assigned.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
-            let ips: Vec<IpAddr> = assigned.iter().filter_map(|pods| pods.get(pod_uid).copied()).collect();
-            outcome = outcome.and(veth::restore_host_end(&host, &veth::host_name(pod_uid), &ips, &own).await);
-        }
+        outcome = outcome.and(self.restore_pod_links(&host, &own, find_process, carrier_gains).await);
         let settings = IpFamily::BOTH.map(|family| {
             // Masters of version 0.1.0 do not send the pod network.
             let ranges = own
@@ -174,6 +180,33 @@ impl PodNetwork {
             }
         });
         outcome.and(firewall.sync(settings, warnings).await)
+    }
+
+    async fn restore_pod_links(
+        &self,
+        host: &HostState,
+        own: &[IpNet],
+        find_process: FindPodProcess<'_>,
+        carrier_gains: &mut BTreeMap<String, u32>,
+    ) -> Result<(), RuntimeError> {
+        let mut outcome = Ok(());
+        let known_gains = std::mem::take(carrier_gains);
+        let assigned = IpFamily::BOTH.map(|family| self.lock(family).assigned());
+        for pod_uid in assigned.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
+            let ips: Vec<IpAddr> = assigned.iter().filter_map(|pods| pods.get(pod_uid).copied()).collect();
+            let name = veth::host_name(pod_uid);
+            outcome = outcome.and(veth::restore_host_end(host, &name, &ips, own).await);
+            // The first gain is that of the pod's start.
+            let gains = host_links::find(&host.links, &name).map_or(1, |(_, link)| link.carrier_gains.max(1));
+            carrier_gains.insert(pod_uid.clone(), gains);
+            if gains > known_gains.get(pod_uid).copied().unwrap_or(1)
+                && let Some(pid) = find_process(pod_uid)
+                && let Err(error) = veth::restore_pod_end(pid, &ips).await
+            {
+                tracing::warn!(pod_uid, %error, "cannot restore the gateway of a pod whose link was down");
+            }
+        }
+        outcome
     }
 
     /// Returns the pod's address of each family, or assigns them.

@@ -356,7 +356,8 @@ impl Runtime for NodeRuntime {
     }
 
     async fn set_network(&self, network: NodeNetwork) -> Result<(), RuntimeError> {
-        self.shared.network.set(&network).await
+        let find_process = |pod_uid: &str| Some(sandboxes::live_identity(&self.run_dir(pod_uid))?.pid);
+        self.shared.network.set(&network, &find_process).await
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {

@@ -69,6 +69,7 @@ fn main() -> ExitCode {
             traces::cluster_policies_come_before_and_after_those_of_a_namespace,
             a_running_cluster_gains_ipv6,
             traces::policies_hold_for_ipv6,
+            a_pod_that_takes_its_link_down_and_up_keeps_its_gateway,
             shared_addresses::the_virtual_ip_leaves_a_frozen_and_a_killed_master,
             shared_addresses::a_pool_address_follows_the_ready_pods,
             far_nodes::encryption_comes_and_goes_without_a_failed_call,
@@ -107,6 +108,12 @@ fn a_running_cluster_gains_ipv6(demo: &Demo) {
     shell("n1", &format!("curl -fsm5 http://[{service}]/cgi-bin/client"));
 }
 
+fn a_pod_that_takes_its_link_down_and_up_keeps_its_gateway(demo: &Demo) {
+    let network = network_of("new1").expect("it runs");
+    shell("n1", &format!("for state in down up; do nsenter --net={network} ip link set eth0 $state; done"));
+    expect_connected(demo, &["new1", "new2"]);
+}
+
 /// Each name ends with the number of its node.
 fn start_servers(demo: &Demo, names: &[&str]) {
     for name in names {
@@ -122,12 +129,17 @@ fn addresses(demo: &Demo, kind: &str, name: &str) -> Vec<IpAddr> {
     text.split_whitespace().map(|address| address.parse().expect("an address")).collect()
 }
 
-fn connect(pod: &str, to: SocketAddr, patience: Duration) -> Result<TcpStream> {
+/// The path of a pod's network namespace.
+fn network_of(pod: &str) -> Result<String> {
     let server = *pids_with_command_line(format!("httpd\0-f\0-h\0/tmp/{pod}\0").as_bytes())
         .iter()
         .min()
         .context("it does not run")?;
-    let stream = in_network(&format!("/proc/{server}/ns/net"), || TcpStream::connect_timeout(&to, patience));
+    Ok(format!("/proc/{server}/ns/net"))
+}
+
+fn connect(pod: &str, to: SocketAddr, patience: Duration) -> Result<TcpStream> {
+    let stream = in_network(&network_of(pod)?, || TcpStream::connect_timeout(&to, patience));
     let stream = stream.with_context(|| format!("{pod} to {to}"))?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     Ok(stream)

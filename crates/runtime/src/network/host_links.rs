@@ -32,6 +32,8 @@ pub(super) struct HostLink {
     pub(super) mac: Vec<u8>,
     pub(super) mtu: u32,
     pub(super) is_up: bool,
+    /// How often the link has got its carrier. A veth gets it when the second end comes up.
+    pub(super) carrier_gains: u32,
     pub(super) is_loopback: bool,
     /// Whether it is a WireGuard device of the kernel.
     pub(super) is_wireguard: bool,
@@ -50,6 +52,7 @@ impl HostLink {
                 LinkAttribute::IfName(name) => link.name = name,
                 LinkAttribute::Address(mac) => link.mac = mac,
                 LinkAttribute::Mtu(mtu) => link.mtu = mtu,
+                LinkAttribute::CarrierUpCount(count) => link.carrier_gains = count,
                 LinkAttribute::LinkInfo(infos) => {
                     link.tunnel_source = infos.iter().find_map(tunnel_source);
                     link.is_wireguard = infos.contains(&LinkInfo::Kind(InfoKind::Wireguard));

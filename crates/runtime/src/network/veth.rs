@@ -28,6 +28,14 @@ const IPV6_GATEWAY: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1);
 /// The name of the interface in the pod.
 const POD_NAME: &str = "eth0";
 
+/// The state in which the pod's end is configured.
+#[derive(Clone, Copy)]
+enum PodEnd {
+    New,
+    /// The pod took it down and up. What the pod has set itself since then stays.
+    UpAgain,
+}
+
 /// The name of the host end, at most 15 bytes. It is derived from the pod's uid.
 pub(super) fn host_name(pod_uid: &str) -> String {
     format!("{POD_LINK_PREFIX}{}", &Digest::from_bytes(pod_uid.as_bytes()).hex()[..POD_LINK_DIGITS])
@@ -59,7 +67,12 @@ pub(super) async fn attach(
     // Nobody else uses this name.
     let routed = route_to_pod(&handle, host_links::index_by_name(name)?, ips, ranges).await;
     routed.map_err(network_error("adding the route to the pod"))?;
-    configure_pod_end(pid, ips.to_vec()).await
+    configure_pod_end(pid, ips.to_vec(), PodEnd::New).await
+}
+
+/// Restores the gateway and the addresses that the kernel has removed when a pod took its link down.
+pub(super) async fn restore_pod_end(pid: i32, ips: &[IpAddr]) -> Result<(), RuntimeError> {
+    configure_pod_end(pid, ips.to_vec(), PodEnd::UpAgain).await
 }
 
 /// Restores the host's route to a pod, if another program removed it or took the link down.
@@ -127,49 +140,56 @@ pub(super) async fn detach(name: &str) -> Result<(), RuntimeError> {
 }
 
 /// Configures the pod end on a separate thread, which stays in the pod's network namespace.
-async fn configure_pod_end(pid: i32, ips: Vec<IpAddr>) -> Result<(), RuntimeError> {
+async fn configure_pod_end(pid: i32, ips: Vec<IpAddr>, end: PodEnd) -> Result<(), RuntimeError> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let thread = std::thread::Builder::new().name("pod-network".into()).spawn(move || {
         // The caller may have been canceled.
-        let _ = sender.send(enter_and_set_up(pid, &ips));
+        let _ = sender.send(enter_and_set_up(pid, &ips, end));
     });
     thread.map_err(|error| RuntimeError::io("starting a thread", error))?;
     receiver.await.unwrap_or_else(|_| Err(RuntimeError::Network("the setup thread panicked".into())))
 }
 
-fn enter_and_set_up(pid: i32, ips: &[IpAddr]) -> Result<(), RuntimeError> {
+fn enter_and_set_up(pid: i32, ips: &[IpAddr], end: PodEnd) -> Result<(), RuntimeError> {
     let fail = |error: std::io::Error| RuntimeError::Network(format!("entering the pod's network: {error}"));
     let namespace = std::fs::File::open(format!("/proc/{pid}/ns/net")).map_err(fail)?;
     setns(namespace, CloneFlags::CLONE_NEWNET).map_err(|errno| fail(errno.into()))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().map_err(fail)?;
-    runtime.block_on(set_up(ips))
+    runtime.block_on(set_up(ips, end))
 }
 
-async fn set_up(ips: &[IpAddr]) -> Result<(), RuntimeError> {
+async fn set_up(ips: &[IpAddr], end: PodEnd) -> Result<(), RuntimeError> {
     let (handle, _connection) = connect()?;
-    let index = host_links::index_by_name(POD_NAME)?;
-
-    let up = LinkUnspec::new_with_index(index).up().build();
-    handle.link().set(up).execute().await.map_err(network_error("bringing the pod's link up"))?;
-    for &ip in ips {
-        let family = IpFamily::of(ip);
-        let gateway = family.pick(IpAddr::V4(IPV4_GATEWAY), IpAddr::V6(IPV6_GATEWAY));
-        host_links::add_address(&handle, index, ip)
-            .await
-            .map_err(network_error("adding the pod's address"))?;
-        let neighbor = handle.neighbours().add(index, gateway).link_layer_address(&HOST_MAC).execute();
-        neighbor.await.map_err(network_error("adding the pod's neighbor entry"))?;
-        let everything = IpNet::new_assert(family.unspecified(), 0);
-        for route in
-            [route_to(gateway.into(), None).scope(RouteScope::Link), route_to(everything, Some(gateway))]
-        {
-            handle
-                .route()
-                .add(route.output_interface(index).build())
-                .execute()
-                .await
-                .map_err(network_error("adding the pod's route"))?;
+    let index = match end {
+        PodEnd::New => {
+            let index = host_links::index_by_name(POD_NAME)?;
+            let up = LinkUnspec::new_with_index(index).up().build();
+            handle.link().set(up).execute().await.map_err(network_error("bringing the pod's link up"))?;
+            index
         }
+        PodEnd::UpAgain => match host_links::find(&host_links::list(&handle).await?, POD_NAME) {
+            Some((index, link)) if link.is_up && link.mac == pod_mac(ips) => index,
+            // The pod has made something else of its link.
+            _ => return Ok(()),
+        },
+    };
+    for &ip in ips {
+        add_address_and_gateway(&handle, index, ip).await?;
+    }
+    Ok(())
+}
+
+async fn add_address_and_gateway(handle: &Handle, index: u32, ip: IpAddr) -> Result<(), RuntimeError> {
+    let family = IpFamily::of(ip);
+    let gateway = family.pick(IpAddr::V4(IPV4_GATEWAY), IpAddr::V6(IPV6_GATEWAY));
+    host_links::add_address(handle, index, ip).await.map_err(network_error("adding the pod's address"))?;
+    let neighbor = handle.neighbours().add(index, gateway).link_layer_address(&HOST_MAC).replace().execute();
+    neighbor.await.map_err(network_error("adding the pod's neighbor entry"))?;
+    let everything = IpNet::new_assert(family.unspecified(), 0);
+    for route in [route_to(gateway.into(), None).scope(RouteScope::Link), route_to(everything, Some(gateway))]
+    {
+        let added = handle.route().add(route.output_interface(index).build()).execute().await;
+        ignore_errno(added, libc::EEXIST).map_err(network_error("adding the pod's route"))?;
     }
     Ok(())
 }
