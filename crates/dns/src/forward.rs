@@ -18,6 +18,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use hickory_proto::rr::RecordType;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
@@ -35,10 +37,12 @@ const MAX_WAITING_CLIENTS: usize = 2048;
 /// The maximum number of clients that wait for the same query, so that one unanswered name cannot
 /// take a tenant's whole share.
 const MAX_CLIENTS_PER_QUERY: usize = 512;
-/// The maximum number of distinct queries in flight. Each takes a socket.
+/// The maximum number of distinct queries in flight. Each takes a socket, and one more after each [`TURN_TIME`].
 const MAX_IN_FLIGHT: usize = 1024;
 /// How long a client waits. Most clients retry after five seconds.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a resolver has before the next one is asked too. Its response counts whenever it comes.
+const TURN_TIME: Duration = Duration::from_millis(1500);
 /// How often to try all resolvers if none responds. Datagrams get lost, and many hosts have a
 /// single resolver.
 const ROUNDS: usize = 2;
@@ -172,10 +176,18 @@ impl Forwarder {
     /// only if no resolver has a better response.
     async fn ask_upstreams(&self, question: &UpstreamQuery, tenant: &str) -> Option<Arc<UpstreamResponse>> {
         let upstreams = self.upstreams_for(&question.name);
-        for _ in 0..ROUNDS {
+        let mut pending = FuturesUnordered::new();
+        for round in 1..=ROUNDS {
             let mut fallback = None;
-            for upstream in in_order(&upstreams) {
-                match upstream.ask_and_judge(question, upstreams.len() > 1).await {
+            for (position, upstream) in in_order(&upstreams).into_iter().enumerate() {
+                pending.push(upstream.ask(question));
+                let is_last_hope = round == ROUNDS && position + 1 == upstreams.len() && fallback.is_none();
+                let turn = timeout(if is_last_hope { CLIENT_TIMEOUT } else { TURN_TIME }, pending.next());
+                let Ok(Some(outcome)) = upstream.judge_during(turn, upstreams.len() > 1).await else {
+                    tracing::debug!(upstream = %upstream.address, "no response yet");
+                    continue;
+                };
+                match outcome {
                     Ok(response) if response.is_final() => {
                         let response = Arc::new(response);
                         lock(&self.cache).insert(question.clone(), Arc::clone(&response), tenant);
@@ -235,11 +247,7 @@ impl UpstreamResolver {
 
     /// Avoids the resolver if it responds to nothing meanwhile. Otherwise one tenant's dead names would send the queries
     /// of all others to a second choice, which may not know their private names.
-    async fn ask_and_judge(
-        &self,
-        question: &UpstreamQuery,
-        has_alternative: bool,
-    ) -> Result<UpstreamResponse, ExchangeError> {
+    async fn judge_during<T>(&self, turn: impl Future<Output = T>, has_alternative: bool) -> T {
         let asked_at = Instant::now();
         let probe = async {
             sleep(PROBE_DELAY).await;
@@ -247,7 +255,7 @@ impl UpstreamResolver {
             std::future::pending::<Infallible>().await
         };
         let outcome = tokio::select! {
-            outcome = self.ask(question) => outcome,
+            outcome = turn => outcome,
             never = probe, if has_alternative => match never {},
         };
         *lock(&self.avoided_until) = self.is_silent_since(asked_at).then(|| Instant::now() + AVOID_TIME);

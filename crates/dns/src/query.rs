@@ -24,6 +24,7 @@ pub(crate) mod bits {
     pub(crate) const TRUNCATED: u16 = 0x0200;
     pub(crate) const RECURSION_DESIRED: u16 = 0x0100;
     pub(crate) const RECURSION_AVAILABLE: u16 = 0x0080;
+    pub(crate) const AUTHENTIC_DATA: u16 = 0x0020;
     pub(crate) const CHECKING_DISABLED: u16 = 0x0010;
     /// A flag of the EDNS record.
     pub(crate) const DNSSEC_OK: u16 = 0x8000;

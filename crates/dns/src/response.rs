@@ -47,12 +47,18 @@ pub(crate) struct ResponseWriter<'b> {
     /// The size limit in bytes, without the EDNS record.
     limit: usize,
     edns: bool,
+    /// The client wants the records of DNSSEC. The response says so too (RFC 3225, 3).
+    dnssec_ok: bool,
 }
 
 impl<'b> ResponseWriter<'b> {
     /// Starts the response to a query, of at most `limit` bytes.
     pub(crate) fn start(out: &'b mut Vec<u8>, query: &Query<'_>, limit: usize) -> Self {
-        Self::new(out, query.id, query.flags, query.question, query.edns.is_some(), limit)
+        let dnssec_ok = query.edns.is_some_and(|edns| edns.dnssec_ok);
+        Self {
+            dnssec_ok,
+            ..Self::new(out, query.id, query.flags, query.question, query.edns.is_some(), limit)
+        }
     }
 
     /// Writes the whole response to an invalid or unsupported message.
@@ -70,7 +76,7 @@ impl<'b> ResponseWriter<'b> {
         }
         out.extend_from_slice(question);
         let limit = limit.saturating_sub(if edns { OPT_BYTES } else { 0 });
-        Self { out, limit, edns }
+        Self { out, limit, edns, dnssec_ok: false }
     }
 
     /// Completes the response.
@@ -78,7 +84,8 @@ impl<'b> ResponseWriter<'b> {
         let code = rcode as u16;
         self.out[3] = (self.out[3] & 0xF0) | (code & 0xF) as u8;
         if self.edns {
-            let extended = u32::from(code >> 4) << 24;
+            let flags = if self.dnssec_ok { bits::DNSSEC_OK } else { 0 };
+            let extended = (u32::from(code >> 4) << 24) | u32::from(flags);
             self.out.push(0);
             self.write_u16s(&[41, MAX_UDP_BYTES as u16]);
             self.out.extend_from_slice(&extended.to_be_bytes());
@@ -90,6 +97,13 @@ impl<'b> ResponseWriter<'b> {
     /// Marks the response as authoritative.
     pub(crate) fn set_authoritative(&mut self) {
         self.set_flags(bits::AUTHORITATIVE);
+    }
+
+    /// Marks the response as validated, for a client that has shown that it knows the flag (RFC 6840, 5.8).
+    pub(crate) fn set_authentic(&mut self, query: &Query<'_>) {
+        if self.dnssec_ok || query.flags & bits::AUTHENTIC_DATA != 0 {
+            self.set_flags(bits::AUTHENTIC_DATA);
+        }
     }
 
     /// Marks the response as truncated, so that the client retries over TCP.

@@ -19,8 +19,8 @@ use tokio::time::{Instant, timeout};
 use super::{UpstreamQuery, UpstreamResponse};
 use crate::response::MAX_UDP_BYTES;
 
-/// How long to wait for one resolver, over UDP and TCP each.
-const EXCHANGE_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long to wait for a response over TCP.
+const TCP_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The receive buffer, which is larger than the advertised size. A longer response is cut off, and
 /// counts as truncated.
 const RECEIVE_BYTES: usize = 4096;
@@ -32,24 +32,20 @@ pub(super) enum ExchangeError {
     Io(#[from] io::Error),
     #[error("cannot encode the query: {0}")]
     Encode(#[from] ProtoError),
-    #[error("no response within {EXCHANGE_TIMEOUT:?}")]
-    Timeout,
     #[error("the TCP response does not match the query")]
     Mismatch,
 }
 
-/// Sends a query and waits for the response.
+/// Sends a query and waits for the response, for as long as the caller does.
 ///
 /// # Errors
-/// The resolver is unreachable or does not respond in time.
+/// The resolver is unreachable.
 pub(super) async fn send_query(
     upstream: SocketAddr,
     question: &UpstreamQuery,
 ) -> Result<UpstreamResponse, ExchangeError> {
     let message = encode_query(question)?;
-    let response = timeout(EXCHANGE_TIMEOUT, exchange_by_udp(upstream, &message))
-        .await
-        .map_err(|_| ExchangeError::Timeout)??;
+    let response = exchange_by_udp(upstream, &message).await?;
     let response = if response.metadata.truncation {
         retry_by_tcp(upstream, &message, response).await
     } else {
@@ -61,7 +57,7 @@ pub(super) async fn send_query(
 /// Repeats a truncated exchange over TCP. Some resolvers and networks do not support TCP: then
 /// returns the partial response, which is marked as truncated.
 async fn retry_by_tcp(upstream: SocketAddr, message: &Message, truncated: Message) -> Message {
-    match timeout(EXCHANGE_TIMEOUT, exchange_by_tcp(upstream, message)).await {
+    match timeout(TCP_TIMEOUT, exchange_by_tcp(upstream, message)).await {
         Ok(Ok(response)) => response,
         Ok(Err(error)) => {
             tracing::debug!(%upstream, %error, "the retry over TCP failed");
@@ -75,6 +71,8 @@ fn encode_query(question: &UpstreamQuery) -> Result<Message, ExchangeError> {
     let name = Name::read(&mut BinDecoder::new(&question.name)).map_err(ProtoError::from)?;
     let mut message = Message::query();
     message.metadata.recursion_desired = true;
+    // Clients that ask for the flag share the response with those that do not.
+    message.metadata.authentic_data = true;
     message.metadata.checking_disabled = question.checking_disabled;
     message.add_query(Query::query(name, RecordType::from(question.kind)));
     let mut edns = Edns::new();

@@ -30,6 +30,8 @@ pub(crate) struct UpstreamResponse {
     rcode: ResponseCode,
     /// It is truncated, and therefore not cached.
     truncated: bool,
+    /// The resolver has validated it by DNSSEC.
+    is_authentic: bool,
     received_at: Instant,
     cache_seconds: u32,
 }
@@ -41,6 +43,7 @@ impl UpstreamResponse {
     /// The message cannot be encoded again.
     pub(super) fn new(mut message: Message, now: Instant) -> Result<Self, ProtoError> {
         let truncated = message.metadata.truncation;
+        let is_authentic = message.metadata.authentic_data;
         let cache_seconds = if truncated { 0 } else { cache_seconds(&message) };
         message.edns = None;
         message.signature = None;
@@ -57,6 +60,7 @@ impl UpstreamResponse {
             ttls,
             rcode,
             truncated,
+            is_authentic,
             received_at: now,
             cache_seconds,
         })
@@ -92,6 +96,9 @@ impl UpstreamResponse {
         let has_records = same_length && response.copy_records(records, &self.message);
         if has_records {
             response.reduce_ttls(&self.ttls, self.age_seconds());
+        }
+        if self.is_authentic {
+            response.set_authentic(query);
         }
         self.finish(response, has_records);
     }
@@ -156,6 +163,7 @@ impl UpstreamResponse {
             ttls: Box::default(),
             rcode,
             truncated: false,
+            is_authentic: false,
             received_at,
             cache_seconds,
         }

@@ -21,6 +21,8 @@ const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 42, 0, 2));
 enum UpstreamBehavior {
     Answers,
     AnswersNxDomain,
+    /// Says that it has validated its response, if it is asked.
+    Validates,
     Fails,
     /// Truncates its UDP responses.
     Truncates,
@@ -112,6 +114,7 @@ async fn bind_udp_and_tcp() -> (UdpSocket, TcpListener) {
 fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
     let mut answer = Message::from_vec(query).expect("a query");
     answer.metadata.message_type = MessageType::Response;
+    answer.metadata.authentic_data &= matches!(behavior, UpstreamBehavior::Validates);
     let name = answer.queries[0].name().clone();
     let address = |last| Record::from_rdata(name.clone(), 60, RData::A(A(Ipv4Addr::new(192, 0, 2, last))));
     match behavior {
@@ -138,6 +141,7 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
         UpstreamBehavior::IgnoresOneName if name.to_string() == "dead.test." => return Vec::new(),
         UpstreamBehavior::LosesFirstProbe if name.to_string().ends_with(".dead.test.") => return Vec::new(),
         UpstreamBehavior::Answers
+        | UpstreamBehavior::Validates
         | UpstreamBehavior::LosesFirstProbe
         | UpstreamBehavior::LosesEveryOtherQuery
         | UpstreamBehavior::IgnoresOneName => drop(answer.add_answer(address(1))),
@@ -406,4 +410,36 @@ async fn only_the_resolvers_of_the_nearest_zone_are_asked() {
             "{name}"
         );
     }
+}
+
+#[tokio::test]
+async fn clients_that_know_dnssec_learn_that_a_response_is_validated() {
+    for (behavior, is_validated) in [(UpstreamBehavior::Validates, true), (UpstreamBehavior::Answers, false)]
+    {
+        let upstream = TestUpstream::start(behavior).await;
+        let resolver = Resolver::new(table(), Forwarder::new(vec![upstream.address]));
+        for (asks_for_flag, dnssec_ok) in [(false, false), (true, false), (false, true)] {
+            let mut question = with_edns(query("A signed.test."), 1232, 0);
+            question.metadata.authentic_data = asks_for_flag;
+            question.edns.as_mut().expect("it was added").set_dnssec_ok(dnssec_ok);
+            let answer = resolver.answer(&bytes(&question), Transport::Udp, CLIENT).await.expect("an answer");
+            let answer = Message::from_vec(&answer).expect("a message");
+            assert_eq!(answer.metadata.authentic_data, is_validated && (asks_for_flag || dnssec_ok));
+            assert_eq!(answer.edns.expect("as in the query").flags().dnssec_ok, dnssec_ok);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_response_counts_also_after_the_query_was_repeated() {
+    let (socket, _) = bind_udp_and_tcp().await;
+    let resolver = Resolver::new(table(), Forwarder::new(vec![socket.local_addr().expect("bound")]));
+    let slow_upstream = async {
+        let mut first = [0; 512];
+        let (length, asker) = socket.recv_from(&mut first).await.expect("the query");
+        socket.recv_from(&mut [0]).await.expect("its repetition");
+        socket.send_to(&answers(UpstreamBehavior::Answers, &first[..length])[0], asker).await.expect("sent");
+    };
+    let (answer, ()) = tokio::join!(ask(&resolver, "A slow.test."), slow_upstream);
+    assert!(answer.contains("192.0.2.1"), "{answer}");
 }
