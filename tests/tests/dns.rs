@@ -2,6 +2,7 @@
 //! DNS server or all masters are down. Containers restart during that outage too.
 
 use std::fs;
+use std::net::UdpSocket;
 use std::os::unix::fs::MetadataExt;
 use std::process::{Command, ExitCode};
 use std::thread;
@@ -14,6 +15,7 @@ use serde_json::{Value, json};
 use xebec_model::{deployment, endpoint_slice, pod};
 use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;
+use xebec_tests::demo_hosts::{in_network, shell};
 use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
@@ -89,6 +91,7 @@ fn main() -> ExitCode {
         boot,
         test_cases![
             every_record_type_resolves,
+            a_resolver_that_appears_on_the_hosts_loopback_answers_pods,
             missing_records_get_negative_answers,
             external_names_are_forwarded_upstream,
             short_names_work_in_a_pod,
@@ -393,4 +396,43 @@ fn dig_server(server: &str, host: &str, args: &[&str]) -> Result<String> {
     // dig reports failed attempts even if a retry succeeds.
     let lines = text.lines().filter(|line| !line.starts_with(";; communications error"));
     Ok(lines.collect::<Vec<_>>().join("\n").trim_end().to_owned())
+}
+
+/// Answers one query for an address with 192.0.2.77.
+fn answer_as_host_resolver(socket: &UdpSocket) -> std::io::Result<()> {
+    let mut query = [0; 512];
+    let (_, client) = socket.recv_from(&mut query)?;
+    let question_end = 12 + query[12..].iter().take_while(|byte| **byte != 0).count() + 5;
+    let header = [query[0], query[1], 0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0];
+    let record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 192, 0, 2, 77];
+    socket.send_to(&[&header, &query[12..question_end], &record].concat(), client).map(drop)
+}
+
+fn a_resolver_that_appears_on_the_hosts_loopback_answers_pods(demo: &Demo) {
+    let file = demo.dir().join("resolv.conf");
+    fs::write(&file, "nameserver 127.0.0.1\n").expect("written");
+    let on_nodes = |command: &str| {
+        for node in ["n1", "n2"] {
+            shell(
+                node,
+                &format!("nsenter -m -t {} {command} /etc/resolv.conf", demo.pid(node).expect("it runs")),
+            );
+        }
+    };
+    on_nodes(&format!("mount --bind {}", file.display()));
+    for node in ["n1", "n2"] {
+        let socket = in_network(&format!("/run/netns/xeb-{node}"), || UdpSocket::bind("0.0.0.0:53"));
+        let socket = socket.expect("the proxy leaves the port free");
+        socket.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+        thread::spawn(move || while answer_as_host_resolver(&socket).is_ok() {});
+    }
+    let ask = |server| {
+        demo.xctl(&["exec", "box", "--", "timeout", "2", "nslookup", "-type=a", "nas.test.", server])
+    };
+    eventually("the host's resolver to answer", 2 * TIMEOUT, || {
+        ensure!(ask(CLUSTER_DNS)?.contains("192.0.2.77"));
+        Ok(())
+    });
+    ask("169.254.1.53").expect_err("only the DNS servers may use the relay");
+    on_nodes("umount --lazy");
 }

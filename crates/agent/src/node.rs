@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub(crate) mod capacity;
 pub(crate) mod cpu_topology;
+pub(crate) mod dns_upstreams;
 pub(crate) mod drain_order;
 pub(crate) mod eviction_signal;
 pub(crate) mod eviction_thresholds;

@@ -48,8 +48,8 @@ use crate::node::network::NetworkSync;
 use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
 use crate::node::restart_notice::RestartNotice;
-use crate::node::system_pods;
 use crate::node::wireguard_identity::{IdentityPublisher, new_key};
+use crate::node::{dns_upstreams, system_pods};
 use crate::plugins::PluginWatcher;
 use crate::pod::cpu_pinning::CpuPinning;
 use crate::pod::images::credential_providers::CredentialProviders;
@@ -292,6 +292,8 @@ pub(crate) fn spawn_pod_tasks(
         container_specs: Arc::new(container_specs),
         allocator: Arc::new(RequestAllocator::new(pods.clone(), CapacityReader::new(config, host))),
     };
+    let dns_upkeep =
+        dns_upstreams::keep_current(pods.clone(), runtime.clone(), factory.sandbox_specs.clone());
     let static_pods = StaticPodRunner::new(config, factory.clone(), stop.clone());
     let supervisor = PodSupervisor::new(factory, stop.clone());
 
@@ -307,6 +309,7 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(devices.clone().maintain()))));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), image_collection)));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), upgrade)));
+    tasks.spawn(until_stopped(stop, when_synced(caches.clone(), dns_upkeep)));
     tasks.spawn(supervisor.run(pod_changes, evictions, upgrades));
     tasks.spawn(until_stopped(stop, when_synced(caches, eviction.run(victims))));
     tasks.spawn(static_pods.run());

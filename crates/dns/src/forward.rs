@@ -28,7 +28,7 @@ use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::query::{Query, bits};
 use exchange::ExchangeError;
-pub(crate) use resolv_conf::read_upstreams;
+pub(crate) use resolv_conf::ResolvConfWatch;
 use response_cache::ResponseCache;
 pub(crate) use upstream_response::UpstreamResponse;
 
@@ -99,7 +99,7 @@ struct SharedRequest {
 
 /// The upstream resolvers with their cache and the queries in flight.
 pub(crate) struct Forwarder {
-    host_upstreams: Arc<[UpstreamResolver]>,
+    host_upstreams: Mutex<Arc<[UpstreamResolver]>>,
     zones: Mutex<Vec<(Name, Arc<[UpstreamResolver]>)>>,
     cache: Mutex<ResponseCache>,
     in_flight: Mutex<HashMap<UpstreamQuery, Arc<SharedRequest>>>,
@@ -111,13 +111,19 @@ impl Forwarder {
     /// Forwards to these resolvers, the first one preferred.
     pub(crate) fn new(addresses: Vec<SocketAddr>) -> Self {
         Self {
-            host_upstreams: UpstreamResolver::all(addresses),
+            host_upstreams: Mutex::new(UpstreamResolver::all(addresses)),
             zones: Mutex::default(),
             cache: Mutex::new(ResponseCache::default()),
             in_flight: Mutex::default(),
             requests: SharedLimit::new("requests to upstream resolvers", MAX_IN_FLIGHT, TenantShare::Half),
             waiting: SharedLimit::new("waiting DNS queries", MAX_WAITING_CLIENTS, TenantShare::Half),
         }
+    }
+
+    /// Replaces the host's resolvers, and forgets what the earlier ones have answered.
+    fn set_host_upstreams(&self, addresses: Vec<SocketAddr>) {
+        *lock(&self.host_upstreams) = UpstreamResolver::all(addresses);
+        *lock(&self.cache) = ResponseCache::default();
     }
 
     /// Replaces the zones that have resolvers of their own, and forgets what the earlier ones have answered.
@@ -216,7 +222,7 @@ impl Forwarder {
         let zones = lock(&self.zones);
         let nearest =
             zones.iter().filter(|(zone, _)| zone.contains(name)).max_by_key(|(zone, _)| zone.wire().len());
-        Arc::clone(nearest.map_or(&self.host_upstreams, |(_, upstreams)| upstreams))
+        nearest.map_or_else(|| lock(&self.host_upstreams).clone(), |(_, upstreams)| upstreams.clone())
     }
 }
 

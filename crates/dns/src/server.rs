@@ -15,7 +15,7 @@ use xebec_client::kubeconfig::KubeconfigError;
 use xebec_client::{CacheGroup, Client, InClusterError};
 
 use crate::config::{ApiAccess, DnsConfig};
-use crate::forward::{self, Forwarder};
+use crate::forward::{Forwarder, ResolvConfWatch};
 use crate::health::{self, HealthState};
 use crate::metrics::METRICS_PORT;
 use crate::resolver::{Resolver, Transport};
@@ -112,10 +112,9 @@ async fn serve_queries(
     };
     let mut watcher = ZoneWatcher::start(client, caches, config.zone.clone());
     let Some(table) = watcher.first_table(stop).await else { return Ok(()) };
-    let resolv_conf = std::fs::read_to_string(&config.resolv_conf).unwrap_or_default();
-    let upstreams = forward::read_upstreams(&resolv_conf, &config.own_addresses);
-    tracing::info!(address = %config.listen, ?upstreams, "serving DNS");
-    let resolver = Resolver::new(table, Forwarder::new(upstreams));
+    tracing::info!(address = %config.listen, "serving DNS");
+    let resolver = Resolver::new(table, Forwarder::new(Vec::new()));
+    let resolv_conf = ResolvConfWatch::start(config, &resolver.forwarder);
     watcher.publish(&resolver);
 
     let listen_error = |source| DnsError::Listen { address: config.listen, source };
@@ -130,6 +129,7 @@ async fn serve_queries(
     health.ready.store(true, Ordering::Relaxed);
     tokio::join!(
         watcher.run(&resolver, stop),
+        stop.run_until_cancelled(resolv_conf.run()),
         stop.run_until_cancelled(resolver.tenants.follow_pods_while_busy(client)),
         tcp::serve(listener, Arc::clone(&resolver), stop.clone()),
         answer_pending(pending_queries, &resolver, stop),

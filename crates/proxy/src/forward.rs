@@ -247,10 +247,12 @@ impl Forwarder {
         Some(backend)
     }
 
-    /// Whether the policies that this node enforces allow a connection. A pod may always reach itself.
+    /// Whether the policies that this node enforces allow a connection. A pod may always reach itself,
+    /// and no policy can name the host's resolver on loopback.
     pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
         client == endpoint.ip()
             || client.is_loopback()
+            || (endpoint.port() == 53 && endpoint.ip().is_loopback())
             || self.raw_sender.as_ref().is_none_or(|sender| sender.is_allowed(protocol, client, endpoint))
     }
 

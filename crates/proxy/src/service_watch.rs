@@ -225,6 +225,7 @@ fn proxy_node(
             .collect(),
         pod_range: own.pod_ranges.iter().copied().find(|range| family.has(range.addr())),
         host_ports: own.host_ports.iter().copied().filter(|route| family.has(route.host.ip())).collect(),
+        host_resolver: own.host_resolver,
         ..ProxyNode::default()
     }
     .with_peers(nodes.list().iter().map(Arc::as_ref))

@@ -334,6 +334,12 @@ impl Runtime for NodeRuntime {
         self.open_inside(pod_uid, family).await
     }
 
+    fn replace_resolv_conf(&self, pod_uid: &str, text: &str) -> Result<(), RuntimeError> {
+        // The file is written in place, because containers have mounted it.
+        let path = self.run_dir(pod_uid).join("resolv.conf");
+        std::fs::write(&path, text).map_err(|error| RuntimeError::io_at("writing", &path, error))
+    }
+
     fn resolv_conf(&self, pod_uid: &str) -> String {
         self.stored_resolv_conf(pod_uid)
     }

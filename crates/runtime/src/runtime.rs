@@ -83,6 +83,11 @@ pub trait Runtime: Send + Sync + 'static {
     /// The `resolv.conf` that the pod was started with.
     fn resolv_conf(&self, pod_uid: &str) -> String;
 
+    /// Changes the `resolv.conf` that the pod's containers see.
+    fn replace_resolv_conf(&self, _pod_uid: &str, _text: &str) -> Result<(), RuntimeError> {
+        Ok(())
+    }
+
     /// All sandboxes on this node, sorted by uid.
     async fn list(&self) -> Result<Vec<Sandbox>, RuntimeError>;
 

@@ -21,6 +21,7 @@ use std::net::{IpAddr, SocketAddr};
 use xebec_api::ip::is_special;
 
 use crate::endpoints::Protocol;
+use crate::host_resolver::relay_address;
 use crate::load_balancer::TransportPort;
 use crate::peer_ports::PeerPorts;
 use crate::proxy_node::ProxyNode;
@@ -110,6 +111,7 @@ impl<'a> AddressClaims<'a> {
     fn belongs_to_other(&self, protocol: Protocol, address: SocketAddr) -> bool {
         let host = address.ip();
         is_special(host)
+            || host == relay_address(self.node.family)
             || self.node.cluster_networks.iter().any(|network| network.contains(&host))
             || self.other_hosts.contains(&host)
             || self.is_master(protocol, address)

@@ -8,6 +8,7 @@ mod address_claims;
 pub mod dns;
 pub mod endpoints;
 mod host_port_routes;
+pub mod host_resolver;
 pub mod load_balancer;
 mod peer_ports;
 mod pod_addresses;

@@ -11,6 +11,7 @@ use xebec_model::field::{Field, Json};
 use xebec_model::{node, node_address, object};
 
 use crate::host_port_routes::HostPortRoute;
+use crate::host_resolver::HOST_RESOLVER;
 use crate::peer_ports::PeerPorts;
 use crate::service_pods::ZONE_LABEL;
 
@@ -35,6 +36,8 @@ pub struct ProxyNode {
     pub host_ports: Vec<HostPortRoute>,
     /// The addresses of other nodes that this proxy serves to its pods.
     pub peers: BTreeMap<IpAddr, PeerPorts>,
+    /// The loopback address of [the host's resolver](crate::host_resolver), of either family.
+    pub host_resolver: Option<IpAddr>,
 }
 
 impl ProxyNode {
@@ -69,6 +72,8 @@ pub struct NodeNetwork {
     /// What the proxies of other nodes need to serve its addresses.
     #[serde(default)]
     pub as_peer: BTreeMap<IpAddr, PeerPorts>,
+    /// The address of its resolver, if that is on loopback.
+    pub host_resolver: Option<IpAddr>,
 }
 
 impl NodeNetwork {
@@ -94,6 +99,10 @@ impl NodeNetwork {
             pod_ranges: ranges.filter_map(|text| text.parse().ok()).collect(),
             host_ports: HostPortRoute::for_node(node),
             as_peer: PeerPorts::for_node(node),
+            host_resolver: node
+                .annotation(HOST_RESOLVER)
+                .and_then(|text| text.parse().ok())
+                .filter(IpAddr::is_loopback),
             zone: object::metadata::LABELS.get(node).text(ZONE_LABEL).to_owned(),
         }
     }
@@ -118,6 +127,7 @@ mod tests {
             zone: String::new(),
             pod_ranges: vec!["10.42.1.0/24".parse().expect("a network")],
             host_ports: vec![route],
+            host_resolver: None,
             as_peer: [(IpAddr::from([192, 0, 2, 1]), PeerPorts::default())].into(),
         };
         let saved = serde_json::to_string(&network).expect("it is saved");

@@ -24,6 +24,7 @@ use xebec_model::{ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ing
 use crate::address_claims::AddressClaims;
 use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
 use crate::host_port_routes::HostPortRoute;
+use crate::host_resolver;
 use crate::load_balancer::{
     TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses, health_check_port,
     pool_addresses,
@@ -153,6 +154,7 @@ pub fn build_route_table<O: Borrow<Object>>(
             ports.push(port);
         }
     }
+    ports.extend(host_resolver::compile(node, &ports));
     ports
 }
 

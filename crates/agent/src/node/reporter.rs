@@ -17,6 +17,7 @@ use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
 use xebec_package::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
+use xebec_service_routes::host_resolver::HOST_RESOLVER;
 
 use super::RUNTIME_HANDLER;
 use super::addresses::{find_secondary, internal_ips};
@@ -27,6 +28,7 @@ use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
 use crate::clock::Clock;
 use crate::device_plugins::inventory::DeviceInventory;
+use crate::pod::runtime_spec::dns;
 
 /// How often the status is checked without a change.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -178,16 +180,22 @@ impl NodeReporter {
         labels
     }
 
+    /// A merge patch: one that the node does not have is null.
     fn annotations(&self) -> Value {
         json!({
             ABILITIES_ANNOTATION: abilities::declaration(),
             ROUTING_ANNOTATION: self.routing.as_str(),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
+            HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),
         })
     }
 
     fn new_node(&self) -> Object {
-        let metadata = json!({"name": self.name, "labels": self.labels(), "annotations": self.annotations()});
+        let mut annotations = self.annotations();
+        if let Value::Object(all) = &mut annotations {
+            all.retain(|_, value| !value.is_null());
+        }
+        let metadata = json!({"name": self.name, "labels": self.labels(), "annotations": annotations});
         Object::from_typed(&json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}}))
     }
 

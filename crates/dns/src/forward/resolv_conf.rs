@@ -1,14 +1,55 @@
-//! Reads the host's resolvers from /etc/resolv.conf.
+//! Reads the host's resolvers from /etc/resolv.conf, which the node's agent keeps current.
 
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use super::Forwarder;
+use crate::config::DnsConfig;
 
 /// The C library uses at most three.
 const MAX_UPSTREAMS: usize = 3;
 const DNS_PORT: u16 = 53;
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Keeps a forwarder's resolvers equal to those of the file.
+pub(crate) struct ResolvConfWatch<'a> {
+    config: &'a DnsConfig,
+    forwarder: &'a Forwarder,
+    applied: String,
+}
+
+impl<'a> ResolvConfWatch<'a> {
+    /// Applies the file as it is now.
+    pub(crate) fn start(config: &'a DnsConfig, forwarder: &'a Forwarder) -> Self {
+        let mut watch = Self { config, forwarder, applied: String::new() };
+        watch.apply_change();
+        watch
+    }
+
+    /// Never returns.
+    pub(crate) async fn run(mut self) {
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.apply_change();
+        }
+    }
+
+    /// An empty or missing file changes nothing: somebody is about to write it.
+    fn apply_change(&mut self) {
+        let text = std::fs::read_to_string(&self.config.resolv_conf).unwrap_or_default();
+        if text.is_empty() || text == self.applied {
+            return;
+        }
+        let upstreams = read_upstreams(&text, &self.config.own_addresses);
+        tracing::info!(?upstreams, "forwarding other names to these resolvers");
+        self.forwarder.set_host_upstreams(upstreams);
+        self.applied = text;
+    }
+}
 
 /// The resolvers in order. Skips `own_addresses`, which would cause a forwarding loop, and loopback
 /// addresses, where nothing listens in a pod.
-pub(crate) fn read_upstreams(resolv_conf: &str, own_addresses: &[IpAddr]) -> Vec<SocketAddr> {
+fn read_upstreams(resolv_conf: &str, own_addresses: &[IpAddr]) -> Vec<SocketAddr> {
     let mut upstreams = Vec::new();
     for line in resolv_conf.lines() {
         let mut words = line.split_whitespace();

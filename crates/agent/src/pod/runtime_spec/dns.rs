@@ -2,11 +2,17 @@
 //!
 //! The cluster's DNS server is the Service `kube-system/kube-dns`, as in Kubernetes. Without that Service,
 //! `ClusterFirst` uses the host's file.
+//!
+//! No pod reaches a resolver on its host's loopback address. In its place, the DNS servers get the proxy's
+//! [relay](xebec_service_routes::host_resolver), and other pods get the DNS servers.
 
 use std::fmt::Write as _;
+use std::net::IpAddr;
 
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::{DnsPolicy, PodDnsConfig, pod, pod_dns_config, pod_dns_config_option};
+use xebec_service_routes::host_resolver::relay_address;
 
 /// The domain of the cluster.
 const CLUSTER_DOMAIN: &str = "cluster.local";
@@ -23,6 +29,12 @@ pub(crate) struct ResolvConf {
 }
 
 impl ResolvConf {
+    /// The first nameserver, if all are on loopback.
+    pub(crate) fn loopback_resolver(&self) -> Option<IpAddr> {
+        let mut addresses = self.nameservers.iter().filter_map(|text| text.parse::<IpAddr>().ok());
+        if addresses.clone().all(|address| address.is_loopback()) { addresses.next() } else { None }
+    }
+
     /// The complete names that a resolver tries, in its order.
     pub(crate) fn candidates(&self, name: &str) -> Vec<String> {
         if let Some(absolute) = name.strip_suffix('.') {
@@ -43,14 +55,25 @@ pub(super) fn resolv_conf(pod: &Object, namespace: &str, server: Option<&str>, h
         Some(DnsPolicy::ClusterFirstWithHostNet) => true,
         Some(DnsPolicy::Default | DnsPolicy::None) => false,
     };
+    let host = parse(host);
     let mut resolver = match server {
         _ if pod::spec::DNS_POLICY.is(pod, DnsPolicy::None) => ResolvConf::default(),
-        Some(server) if is_cluster_first => cluster_resolv_conf(namespace, server, &parse(host)),
+        Some(server) if is_cluster_first => cluster_resolv_conf(namespace, server, &host),
+        Some(server) if !pod::is_host_network(pod) && host.loopback_resolver().is_some() => {
+            let relay = relay_address(server.parse().map(IpFamily::of).unwrap_or_default());
+            let nameserver = if is_dns_server(pod) { relay.to_string() } else { server.to_owned() };
+            ResolvConf { nameservers: vec![nameserver], ..host }
+        }
         _ if !pod::spec::DNS_CONFIG.is_set(pod) => return None,
-        _ => parse(host),
+        _ => host,
     };
     apply_dns_config(&mut resolver, pod::spec::DNS_CONFIG.get(pod));
     Some(format_resolv_conf(&resolver))
+}
+
+/// Whether a pod is one of the cluster's DNS servers: a built-in one, or a replacement.
+pub(crate) fn is_dns_server(pod: &Object) -> bool {
+    pod.namespace() == "kube-system" && pod.labels().any(|label| label == ("k8s-app", "kube-dns"))
 }
 
 fn cluster_resolv_conf(namespace: &str, server: &str, host: &ResolvConf) -> ResolvConf {
@@ -148,5 +171,17 @@ mod tests {
             options edns0 ndots:2 rotate\n";
         assert_eq!(text(spec("Default"), None).as_deref(), Some(both));
         assert_eq!(text(spec("ClusterFirst"), None).as_deref(), Some(both));
+    }
+
+    #[test]
+    fn only_pods_in_the_hosts_network_keep_its_loopback_resolver() {
+        let text = |app: &str, is_on_host: bool| {
+            let pod = json!({"metadata": {"namespace": "kube-system", "labels": {"k8s-app": app}},
+                "spec": {"dnsPolicy": "Default", "hostNetwork": is_on_host}});
+            resolv_conf(&Object::from_typed(&pod), "kube-system", Some("10.43.0.10"), "nameserver ::1")
+        };
+        assert_eq!(text("kube-dns", false).as_deref(), Some("nameserver 169.254.1.53\n"));
+        assert_eq!(text("other", false).as_deref(), Some("nameserver 10.43.0.10\n"));
+        assert_eq!(text("other", true), None);
     }
 }

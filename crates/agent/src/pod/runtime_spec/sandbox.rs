@@ -50,7 +50,7 @@ impl SandboxSpecBuilder {
             user_namespace: isolation::has_user_namespace(pod),
             hostname_as_fqdn: pod::spec::SET_HOSTNAME_AS_FQDN.get(pod),
             host_aliases: host_aliases(pod),
-            resolv_conf: self.resolv_conf(pod, namespace),
+            resolv_conf: self.resolv_conf(pod),
             resources: resources::pod_resources(pod, self.pids_limit),
             memory_dirs: volumes::memory_dirs(&self.data_dir, bound),
             sysctls: sysctls::requested_sysctls(pod),
@@ -60,11 +60,12 @@ impl SandboxSpecBuilder {
         }
     }
 
-    fn resolv_conf(&self, pod: &Object, namespace: &str) -> Option<String> {
+    /// `None` stands for the host's file.
+    pub(crate) fn resolv_conf(&self, pod: &Object) -> Option<String> {
         let service = self.services.get("kube-system", "kube-dns");
         let server = service.as_deref().map(|service| service::spec::CLUSTER_IP.get(service));
         let server = server.filter(|address| !matches!(*address, "" | "None"));
-        dns::resolv_conf(pod, namespace, server, &host_resolv_conf())
+        dns::resolv_conf(pod, pod.namespace(), server, &host_resolv_conf())
     }
 }
 
