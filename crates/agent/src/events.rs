@@ -1,4 +1,4 @@
-//! Records Kubernetes Events about pods. Best effort: workers put events into a bounded queue without
+//! Records Kubernetes Events about pods and the node. Best effort: workers put events into a bounded queue without
 //! waiting, and one task sends them.
 
 mod correlator;
@@ -19,11 +19,12 @@ const QUEUE_LEN: usize = 256;
 /// The size limit of a message, as in Kubernetes.
 const MAX_MESSAGE_BYTES: usize = 1024;
 
-/// An event about a pod.
+/// An event about a pod or the Node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PodEvent {
+pub(crate) struct AgentEvent {
+    /// Empty for the Node.
     namespace: String,
-    pod: String,
+    name: String,
     uid: String,
     /// For example `spec.containers{web}`; `""` for the pod itself.
     field_path: String,
@@ -36,47 +37,54 @@ pub(crate) struct PodEvent {
 /// Queues events without waiting.
 #[derive(Clone)]
 pub(crate) struct EventRecorder {
-    queue: mpsc::Sender<PodEvent>,
+    queue: mpsc::Sender<AgentEvent>,
     clock: Clock,
 }
 
 impl EventRecorder {
     /// Returns a recorder, and the queue for the [`sender`].
-    pub(crate) fn new(clock: Clock) -> (Self, mpsc::Receiver<PodEvent>) {
+    pub(crate) fn new(clock: Clock) -> (Self, mpsc::Receiver<AgentEvent>) {
         let (queue, receiver) = mpsc::channel(QUEUE_LEN);
         (Self { queue, clock }, receiver)
     }
 
-    pub(crate) fn normal(&self, pod: &Object, container: &str, reason: &'static str, message: String) {
-        self.record(pod, container, false, reason, message);
+    pub(crate) fn normal(&self, subject: &Object, container: &str, reason: &'static str, message: String) {
+        self.record(subject, container, false, reason, message);
     }
 
-    pub(crate) fn warning(&self, pod: &Object, container: &str, reason: &'static str, message: String) {
-        self.record(pod, container, true, reason, message);
+    pub(crate) fn warning(&self, subject: &Object, container: &str, reason: &'static str, message: String) {
+        self.record(subject, container, true, reason, message);
     }
 
-    fn record(&self, pod: &Object, container: &str, warning: bool, reason: &'static str, message: String) {
-        let event = PodEvent {
-            namespace: pod.namespace().to_owned(),
-            pod: pod.name().to_owned(),
-            uid: pod.uid().to_owned(),
-            field_path: field_path(pod, container),
+    fn record(
+        &self,
+        subject: &Object,
+        container: &str,
+        warning: bool,
+        reason: &'static str,
+        message: String,
+    ) {
+        let event = AgentEvent {
+            namespace: subject.namespace().to_owned(),
+            name: subject.name().to_owned(),
+            uid: subject.uid().to_owned(),
+            field_path: field_path(subject, container),
             warning,
             reason,
             message: shorten(message, MAX_MESSAGE_BYTES),
             at: self.clock.now(),
         };
         if self.queue.try_send(event).is_err() {
-            tracing::debug!(pod = pod.name(), reason, "dropping event: the queue is full");
+            tracing::debug!(subject = subject.name(), reason, "dropping event: the queue is full");
         }
     }
 }
 
-fn field_path(pod: &Object, container: &str) -> String {
+fn field_path(subject: &Object, container: &str) -> String {
     if container.is_empty() {
         return String::new();
     }
     let mut lists = [INIT_CONTAINERS, EPHEMERAL_CONTAINERS].into_iter();
-    let list = lists.find(|list| list.get(pod).any(|other| container::NAME.get(other) == container));
+    let list = lists.find(|list| list.get(subject).any(|other| container::NAME.get(other) == container));
     format!("{}{{{container}}}", list.unwrap_or(CONTAINERS))
 }

@@ -85,6 +85,7 @@ impl HollowNode {
             drain_orders,
             lists: RequiredLists(Vec::new()),
             devices: Default::default(),
+            network: Default::default(),
         })
         .await;
     }

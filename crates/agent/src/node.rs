@@ -13,6 +13,7 @@ pub(crate) mod huge_pages;
 pub(crate) mod meminfo;
 pub(crate) mod network;
 pub(crate) mod network_config;
+pub(crate) mod network_test;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
 pub(crate) mod required_lists;

@@ -45,6 +45,7 @@ use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
+use crate::node::network_test::NetworkTest;
 use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
 use crate::node::restart_notice::RestartNotice;
@@ -109,7 +110,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, metrics, pods, events } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
     let (policies_found, has_policies) = watch::channel(None);
-    let enforcer = PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events);
+    let enforcer = PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events.clone());
     tasks.spawn(until_stopped(&stop, enforcer.run(policies_found)));
     tasks.spawn(until_stopped(&stop, reserve.keep_filled()));
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health, &stop);
@@ -120,7 +121,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     }
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, Some(pods.clone()), &clock, &stop),
-        stats: StatsService { runtime: runtime.clone(), pods: Some(pods), metrics },
+        stats: StatsService { runtime: runtime.clone(), pods: Some(pods.clone()), metrics },
         images: ImageService::new(&config),
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
@@ -155,6 +156,18 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     };
     tasks.spawn(until_stopped(&stop, sockets.run()));
     tasks.spawn(until_stopped(&stop, identity.run()));
+    let network_test = NetworkTest {
+        node_name: config.name.clone(),
+        nodes: nodes.clone(),
+        own_node: health.own_node.clone(),
+        services: pod_network.services.clone(),
+        pods,
+        runtime: runtime.clone(),
+        cluster_cidr: session.cluster_cidr.subscribe(),
+        events,
+        finding: health.network.clone(),
+    };
+    tasks.spawn(until_stopped(&stop, network_test.run()));
     let network = NetworkSync {
         wireguard_key,
         encrypts_all: session.encrypts_all.subscribe(),
@@ -326,6 +339,7 @@ pub(crate) fn spawn_pod_tasks(
             lists,
             own_node: node_addresses.own_node,
             devices: inventory,
+            network: watch::Sender::default(),
         },
         drains,
         volumes,

@@ -18,6 +18,8 @@ pub const IS_DEFAULT_INGRESS_CLASS: &str = "ingressclass.kubernetes.io/is-defaul
 /// The group of the Gateway API.
 pub const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
 
+/// The condition of a Node whose own test of a Service, another node or DNS fails.
+pub const NETWORK_TEST_FAILED: &str = "NetworkTestFailed";
 /// The annotation of a Node with the folder that contains its volumes of the StorageClass `local-path`.
 pub const LOCAL_PATH_ROOT: &str = "xebec.io/local-path-root";
 /// The annotation of a Node with the time until which its agent may be silent while its pods run.

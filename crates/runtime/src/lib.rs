@@ -38,8 +38,9 @@ pub use disk::{DiskUsage, check_disk_headroom, disk_usage};
 pub use error::RuntimeError;
 pub use host_check::{HostFinding, check_cgroups, check_container, check_kernel, check_mount_calls};
 pub use network::{
-    POD_LINK_PREFIX, WIREGUARD_PORT, WireGuardKey, WireGuardNetwork, check_cluster_networks,
-    count_pod_addresses, is_cluster_interface, remove_firewall_rules, remove_host_network,
+    NetworkObstacles, POD_LINK_PREFIX, WIREGUARD_PORT, WireGuardKey, WireGuardNetwork,
+    check_cluster_networks, count_pod_addresses, find_obstacles, is_cluster_interface, remove_firewall_rules,
+    remove_host_network,
 };
 pub use node::{NodeRuntime, RuntimeConfig, purge_sandboxes};
 pub use resolv_conf::host_resolv_conf;

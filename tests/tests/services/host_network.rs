@@ -109,6 +109,37 @@ pub(crate) fn removed_rules_and_routes_come_back(demo: &Demo) {
     assert_cluster_works(demo);
 }
 
+pub(crate) fn a_node_says_what_breaks_its_network(demo: &Demo) {
+    let expect = |reason: &str, advice: &str| {
+        eventually(reason, 2 * TIMEOUT, || {
+            let path = "jsonpath={.status.conditions[?(@.type=='NetworkTestFailed')]}";
+            let condition = demo.xctl(&["get", "node", "n1", "-o", path])?;
+            ensure!(condition.contains(reason) && condition.contains(advice), "{condition}");
+            Ok(())
+        });
+    };
+    expect("NetworkWorks", "False");
+    // Each fault stops the test at an earlier step than the one before.
+    shell(
+        "n1",
+        "nft 'table ip mine { chain early { type filter hook prerouting priority 0; udp dport 53 drop; }; }'",
+    );
+    expect("DnsUnreachable", "mine/early");
+    shell("n1", "nft add rule mine early udp dport 8472 drop");
+    expect("NodesUnreachable", "does not reach n2: open 8472/udp");
+    shell("n1", "nft add rule mine early tcp dport 443 drop");
+    expect("ServiceUnreachable", "mine/early");
+    shell("n1", "ip route add 10.42.0.0/16 dev eth0 table 52; ip rule add pref 5270 lookup 52");
+    expect("True", "to eth0: run `ip rule add to 10.42.0.0/16 lookup main`");
+    let why = demo.xctl_output(&["why", "node/n1"]).expect("it runs");
+    assert!(String::from_utf8_lossy(&why.stdout).contains("lookup main"), "{why:?}");
+    assert!(demo.xctl(&["describe", "node", "n1"]).expect("described").contains("DnsUnreachable"));
+    shell("n1", "nft delete table mine; ip rule add to 10.42.0.0/16 lookup main");
+    expect("NetworkWorks", "False");
+    shell("n1", "ip rule del pref 5270; ip rule del pref 5269; ip route flush table 52");
+    assert_cluster_works(demo);
+}
+
 pub(crate) fn masquerade_needs_no_proxy(demo: &Demo) {
     let proxy = proxy_of("n1").expect("the proxy runs");
     kill(proxy, Signal::SIGSTOP).expect("the proxy pauses");

@@ -127,6 +127,7 @@ fn main() -> ExitCode {
             host_network::cluster_works_with_a_forward_policy_of_drop,
             host_network::cluster_works_with_an_input_policy_of_drop,
             host_network::removed_rules_and_routes_come_back,
+            host_network::a_node_says_what_breaks_its_network,
             host_network::masquerade_needs_no_proxy,
             host_network::one_node_asks_for_direct_routes,
             host_network::host_with_an_overlapping_network_cannot_join,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::PodEvent;
+use super::AgentEvent;
 
 /// The limits of Kubernetes for each pod: a burst, then one event in five minutes.
 const BURST: f64 = 25.0;
@@ -53,7 +53,7 @@ pub(super) struct EventCorrelator {
     last_number: i128,
 }
 
-fn key(event: &PodEvent) -> EventKey {
+fn key(event: &AgentEvent) -> EventKey {
     EventKey {
         pod_uid: event.uid.clone(),
         field_path: event.field_path.clone(),
@@ -63,7 +63,7 @@ fn key(event: &PodEvent) -> EventKey {
 }
 
 impl EventCorrelator {
-    pub(super) fn admit(&mut self, event: &PodEvent) -> SendAction {
+    pub(super) fn admit(&mut self, event: &AgentEvent) -> SendAction {
         if !self.take_token(&event.uid, event.at) {
             return SendAction::Drop;
         }
@@ -78,13 +78,13 @@ impl EventCorrelator {
     }
 
     /// The name of a new event. It rises with time, because kubectl lists events of one second by name.
-    pub(super) fn next_name(&mut self, event: &PodEvent) -> String {
+    pub(super) fn next_name(&mut self, event: &AgentEvent) -> String {
         self.last_number = event.at.as_nanosecond().max(self.last_number + 1);
-        format!("{}.{:016x}", event.pod, self.last_number)
+        format!("{}.{:016x}", event.name, self.last_number)
     }
 
     /// Records that the API has created an event under this name.
-    pub(super) fn record_created(&mut self, event: &PodEvent, name: &str) {
+    pub(super) fn record_created(&mut self, event: &AgentEvent, name: &str) {
         self.sent.insert(key(event), SentEvent { name: name.to_owned(), count: 1, last_seen: event.at });
         if self.sent.len() > MAX_REMEMBERED {
             let oldest = self.sent.iter().min_by_key(|(_, sent)| sent.last_seen).map(|(key, _)| key.clone());
@@ -92,7 +92,7 @@ impl EventCorrelator {
         }
     }
 
-    pub(super) fn forget(&mut self, event: &PodEvent) {
+    pub(super) fn forget(&mut self, event: &AgentEvent) {
         self.sent.remove(&key(event));
     }
 
@@ -117,10 +117,10 @@ impl EventCorrelator {
 mod tests {
     use super::*;
 
-    fn event(pod: &str, message: &str, second: i64) -> PodEvent {
-        PodEvent {
+    fn event(pod: &str, message: &str, second: i64) -> AgentEvent {
+        AgentEvent {
             namespace: "default".into(),
-            pod: pod.into(),
+            name: pod.into(),
             uid: pod.into(),
             field_path: String::new(),
             warning: true,

@@ -7,10 +7,10 @@ use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Client, Patch, Reason};
 use xebec_model::event;
 
-use super::PodEvent;
+use super::AgentEvent;
 use super::correlator::{EventCorrelator, SendAction, SentEvent};
 
-/// Sends the events of this node's pods.
+/// Sends the events of this node and its pods.
 pub(crate) struct EventSender {
     pub(crate) node_name: String,
     pub(crate) client: Client,
@@ -18,7 +18,7 @@ pub(crate) struct EventSender {
 
 impl EventSender {
     /// Sends queued events until no recorder is left.
-    pub(crate) async fn run(self, mut queue: mpsc::Receiver<PodEvent>) {
+    pub(crate) async fn run(self, mut queue: mpsc::Receiver<AgentEvent>) {
         let mut correlator = EventCorrelator::default();
         while let Some(event) = queue.recv().await {
             if let Err(error) = self.send(&mut correlator, &event).await {
@@ -27,13 +27,17 @@ impl EventSender {
         }
     }
 
-    async fn send(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
+    async fn send(&self, correlator: &mut EventCorrelator, event: &AgentEvent) -> Result<(), ApiError> {
         match correlator.admit(event) {
             SendAction::Drop => Ok(()),
             SendAction::Create => self.create(correlator, event).await,
             SendAction::UpdateCount(SentEvent { name, count, .. }) => {
                 let patch = json!({"count": count, "lastTimestamp": rfc3339(event.at)});
-                match self.client.patch(event::KIND, &event.namespace, &name, &Patch::Merge(patch)).await {
+                match self
+                    .client
+                    .patch(event::KIND, stored_namespace(event), &name, &Patch::Merge(patch))
+                    .await
+                {
                     // The event has expired: create a new one.
                     Err(error) if error.reason == Reason::NotFound => {
                         correlator.forget(event);
@@ -45,7 +49,7 @@ impl EventSender {
         }
     }
 
-    async fn create(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
+    async fn create(&self, correlator: &mut EventCorrelator, event: &AgentEvent) -> Result<(), ApiError> {
         let object = event_object(&correlator.next_name(event), &self.node_name, event);
         let created = self.client.create(event::KIND, &object).await?;
         correlator.record_created(event, created.name());
@@ -53,13 +57,18 @@ impl EventSender {
     }
 }
 
-fn event_object(name: &str, node: &str, event: &PodEvent) -> Object {
+/// The events of a Node are in the default namespace.
+fn stored_namespace(event: &AgentEvent) -> &str {
+    if event.namespace.is_empty() { "default" } else { &event.namespace }
+}
+
+fn event_object(name: &str, node: &str, event: &AgentEvent) -> Object {
     let time = rfc3339(event.at);
     let mut object = Object::from_typed(&json!({
-        "apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": event.namespace},
+        "apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": stored_namespace(event)},
         "involvedObject": {
-            "apiVersion": "v1", "kind": "Pod",
-            "namespace": event.namespace, "name": event.pod, "uid": event.uid,
+            "apiVersion": "v1", "kind": if event.namespace.is_empty() { "Node" } else { "Pod" },
+            "name": event.name, "uid": event.uid,
         },
         "type": if event.warning { "Warning" } else { "Normal" },
         "reason": event.reason, "message": event.message,
@@ -67,6 +76,7 @@ fn event_object(name: &str, node: &str, event: &PodEvent) -> Object {
         "reportingComponent": "kubelet", "reportingInstance": node,
         "firstTimestamp": time, "lastTimestamp": time, "count": 1,
     }));
+    event::involved_object::NAMESPACE.set_or_omit(&mut object, &event.namespace);
     event::involved_object::FIELD_PATH.set_or_omit(&mut object, &event.field_path);
     object
 }

@@ -24,6 +24,7 @@ use super::addresses::{find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
+use super::network_test::NetworkFinding;
 use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
 use crate::clock::Clock;
@@ -60,6 +61,8 @@ pub(crate) struct NodeHealth {
     pub(crate) lists: RequiredLists,
     pub(crate) own_node: Arc<Cache>,
     pub(crate) devices: DeviceInventory,
+    /// `None` until the network is tested. The stored condition stays until then.
+    pub(crate) network: watch::Sender<Option<NetworkFinding>>,
 }
 
 impl NodeReporter {
@@ -77,9 +80,11 @@ impl NodeReporter {
         let mut pressure = self.health.pressure.clone();
         let mut drain_orders = self.health.drain_orders.clone();
         let mut devices = self.health.devices.changes();
+        let mut network = self.health.network.subscribe();
         loop {
             pressure.mark_unchanged();
             devices.mark_unchanged();
+            network.mark_unchanged();
             drain_orders.mark_unchanged();
             let reported = self
                 .report()
@@ -98,6 +103,7 @@ impl NodeReporter {
                 Ok(()) = pressure.changed() => {}
                 Ok(()) = drain_orders.changed() => {}
                 Ok(()) = devices.changed() => {}
+                Ok(()) = network.changed() => {}
             }
         }
     }
@@ -213,6 +219,12 @@ impl NodeReporter {
             message: cause,
         };
         let unready = drain.or(missing_list.as_deref().map(not_ready));
+        let network = self.health.network.borrow();
+        let mut own_conditions = Vec::from_iter(network.as_ref().map(NetworkFinding::condition));
+        own_conditions.extend(self.health.pressure.borrow().conditions().map(|condition| match unready {
+            Some(unready) if condition.kind == unready.kind => unready,
+            _ => condition,
+        }));
         let addresses = std::iter::once(self.address).chain(find_secondary(self.address, stored));
         let addresses = addresses.map(|address| json!({"type": "InternalIP", "address": address}));
         json!({
@@ -223,7 +235,7 @@ impl NodeReporter {
             "nodeInfo": Self::node_info(),
             "features": {"supplementalGroupsPolicy": true},
             "runtimeHandlers": runtime_handlers(),
-            "conditions": conditions(stored, *self.health.pressure.borrow(), unready, &rfc3339(now)),
+            "conditions": conditions(stored, &own_conditions, &rfc3339(now)),
         })
     }
 
@@ -267,21 +279,12 @@ fn runtime_handlers() -> Value {
 }
 
 /// The agent's conditions merged with those of others. A transition time changes only with its status.
-fn conditions(
-    stored: &Object,
-    pressure: NodePressure,
-    unready: Option<NodeCondition<'_>>,
-    now: &str,
-) -> Vec<Value> {
-    let agent_owned = pressure.conditions().map(|condition| match unready {
-        Some(unready) if condition.kind == unready.kind => unready,
-        _ => condition,
-    });
+fn conditions(stored: &Object, agent_owned: &[NodeCondition<'_>], now: &str) -> Vec<Value> {
     let old = node::status::CONDITIONS.get(stored);
     let others =
         old.clone().filter(|it| !agent_owned.iter().any(|owned| condition::TYPE.get(it) == owned.kind));
     let mut all: Vec<Value> = others.map(|it| it.json().clone()).collect();
-    for NodeCondition { kind, status, reason, message } in agent_owned {
+    for &NodeCondition { kind, status, reason, message } in agent_owned {
         let before =
             old.clone().find(|it| condition::TYPE.get(it) == kind && condition::STATUS.is(it, status));
         let since = before.and_then(|it| condition::LAST_TRANSITION_TIME.json(it)?.as_str()).unwrap_or(now);

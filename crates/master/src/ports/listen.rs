@@ -171,6 +171,10 @@ async fn acquire_handshake_slot(
 async fn accept_tls(acceptor: TlsAcceptor, tcp: TcpStream, from: SocketAddr) -> Option<TlsStream<TcpStream>> {
     match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake(acceptor, tcp)).await {
         Ok(Ok(stream)) => return Some(stream),
+        // Nodes and load balancers connect only to see whether they can.
+        Ok(Err((error, _))) if error.kind() == std::io::ErrorKind::UnexpectedEof => {
+            tracing::debug!(%from, "the client left before the TLS handshake");
+        }
         Ok(Err((error, tcp))) => {
             tracing::warn!(%from, %error, "refused: the TLS handshake failed");
             let _ = tokio::time::timeout(ALERT_TIMEOUT, drain_after_alert(tcp)).await;

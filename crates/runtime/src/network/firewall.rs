@@ -24,7 +24,7 @@ use crate::blocking::run_blocking;
 /// The bit of the packet mark that foreign chains accept.
 const ACCEPT_MARK: u32 = 0x0100_0000;
 /// Identifies our rule in a foreign chain.
-const RULE_COMMENT: &str = "xebec-cluster-traffic";
+pub(super) const RULE_COMMENT: &str = "xebec-cluster-traffic";
 
 /// The node's part of the host's firewall.
 #[derive(Default)]

@@ -34,6 +34,7 @@ const GOOD_WHEN_FALSE: &[&str] = &[
     "NamespaceDeletionDiscoveryFailure",
     "NamespaceDeletionGroupVersionParsingFailure",
     "NamespaceFinalizersRemaining",
+    "NetworkTestFailed",
     "NetworkUnavailable",
     "PIDPressure",
     "ReplicaFailure",

@@ -4,6 +4,7 @@ use xebec_api::object::Object;
 use xebec_model::pod::is_active;
 use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::taints;
+use xebec_model::well_known::NETWORK_TEST_FAILED;
 use xebec_model::{Condition, ConditionStatus, TaintEffect, condition, node, object, owner_reference};
 
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -101,6 +102,11 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
     if !pressures.is_empty() {
         let summary = format!("is ready but has {}, so it accepts no new pods.", list(&pressures));
         return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
+    }
+    if condition::is_true(node, NETWORK_TEST_FAILED) {
+        let cause = inline_message(condition::MESSAGE.get(condition::get(node, NETWORK_TEST_FAILED)));
+        return Explanation::unhealthy(node, format!("is ready, but {cause}."))
+            .fix(format!("Until that is corrected, keep new pods away with `xctl cordon {}`.", node.name()));
     }
     if node::spec::UNSCHEDULABLE.get(node) {
         let summary = "is ready but cordoned: it keeps its pods but accepts no new ones.";
