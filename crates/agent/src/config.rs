@@ -1,5 +1,6 @@
 //! The configuration of a node: one TOML file. Unknown keys are errors.
 
+pub(crate) mod taints;
 mod unsafe_sysctls;
 
 use std::collections::BTreeMap;
@@ -57,6 +58,9 @@ pub struct AgentConfig {
     /// Labels that the node sets on itself.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
+    /// The taints of its new Node object, as `KEY[=VALUE]:EFFECT`.
+    #[serde(default)]
+    pub taints: Vec<String>,
     /// The resources that the host keeps for itself.
     #[serde(default)]
     pub system_reserved: SystemReserved,
@@ -125,6 +129,7 @@ impl AgentConfig {
                 .map_err(|message| format!("labels: {key:?} is not a valid label key: {message}"))?;
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
+        taints::parse_all(&self.taints)?;
         self.eviction.check()?;
         self.fencing.iter().try_for_each(FencingConfig::check)?;
         self.container_logs.check()?;

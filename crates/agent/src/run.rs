@@ -17,7 +17,7 @@ use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
 use crate::cluster_caches::{watch_nodes, watch_own_node, watch_services};
-use crate::config::AgentConfig;
+use crate::config::{AgentConfig, taints};
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
 use crate::device_plugins::DeviceAllocator;
@@ -451,6 +451,7 @@ pub(crate) fn node_reporter(
         routing: config.network.routing,
         local_path_root: DataDir::new(&config.data_dir).local_path_root(),
         configured_labels: config.labels.clone(),
+        first_taints: taints::parse_all(&config.taints).unwrap_or_default(),
         client: client.clone(),
         clock: clock.clone(),
         resources: CapacityReader::new(config, host),

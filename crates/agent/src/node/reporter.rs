@@ -14,8 +14,9 @@ use xebec_api::time::rfc3339;
 use xebec_client::{Cache, Client, Patch, Reason};
 use xebec_files::boot_id;
 use xebec_model::node_labels::is_set_by_agents;
+use xebec_model::taint::taints;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
-use xebec_model::{ConditionStatus, condition, node, object};
+use xebec_model::{ConditionStatus, TaintSpec, condition, node, object};
 use xebec_package::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
 use xebec_service_routes::host_resolver::HOST_RESOLVER;
 
@@ -45,6 +46,7 @@ pub(crate) struct NodeReporter {
     pub(crate) routing: PodRouting,
     pub(crate) local_path_root: PathBuf,
     pub(crate) configured_labels: BTreeMap<String, String>,
+    pub(crate) first_taints: Vec<TaintSpec>,
     pub(crate) client: Client,
     pub(crate) clock: Clock,
     pub(crate) resources: CapacityReader,
@@ -77,6 +79,7 @@ impl NodeReporter {
                 "a node may not set this configured label on itself; an administrator can run `{command}`"
             );
         }
+        self.warn_of_missing_taints().await;
         let mut pressure = self.health.pressure.clone();
         let mut drain_orders = self.health.drain_orders.clone();
         let mut devices = self.health.devices.changes();
@@ -104,6 +107,21 @@ impl NodeReporter {
                 Ok(()) = drain_orders.changed() => {}
                 Ok(()) = devices.changed() => {}
                 Ok(()) = network.changed() => {}
+            }
+        }
+    }
+
+    async fn warn_of_missing_taints(&self) {
+        if self.first_taints.is_empty() {
+            return;
+        }
+        let Ok(Some(stored)) = self.client.find(node::KIND, "", &self.name).await else { return };
+        for taint in self.first_taints.iter().filter_map(TaintSpec::to_taint) {
+            if taints(&stored).iter().all(|it| it.key != taint.key) {
+                tracing::warn!(
+                    key = taint.key,
+                    "only a new Node gets a configured taint: add it with `xctl taint`"
+                );
             }
         }
     }
@@ -202,7 +220,11 @@ impl NodeReporter {
             all.retain(|_, value| !value.is_null());
         }
         let metadata = json!({"name": self.name, "labels": self.labels(), "annotations": annotations});
-        Object::from_typed(&json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}}))
+        let mut new = Object::from_typed(
+            &json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}}),
+        );
+        node::spec::TAINTS.set_or_omit(&mut new, self.first_taints.clone());
+        new
     }
 
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
