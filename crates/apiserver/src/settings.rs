@@ -101,7 +101,7 @@ impl Default for ApiServerSettings {
         Self {
             token_issuer: "https://kubernetes.default.svc.cluster.local".into(),
             service_cidr: DEFAULT_SERVICE_CIDR,
-            node_ports: 30_000..=32_767,
+            node_ports: xebec_model::well_known::DEFAULT_NODE_PORTS,
             pod_cidr: DEFAULT_POD_CIDR,
             shared_addresses: Vec::new(),
             external_ip_ranges: None,

@@ -1,6 +1,7 @@
 //! The cluster state that controllers read, and the cluster's settings.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::well_known::{
-    DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR, SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG,
+    DEFAULT_NODE_PORTS, DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR, SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG,
 };
 
 use crate::AddressPool;
@@ -160,6 +161,8 @@ pub struct ClusterSettings {
     pub service_cidr: DualStackCidr,
     /// The prefix length of a node's IPv4 pod CIDR.
     pub node_prefix: u8,
+    /// The ports that Services may have as node ports.
+    pub node_ports: RangeInclusive<u16>,
     /// The addresses for Services of type LoadBalancer.
     pub load_balancer_pool: AddressPool,
     /// The names and addresses that all masters answer to.
@@ -191,6 +194,7 @@ impl Default for ClusterSettings {
             pod_cidr: DEFAULT_POD_CIDR,
             service_cidr: DEFAULT_SERVICE_CIDR,
             node_prefix: 24,
+            node_ports: DEFAULT_NODE_PORTS,
             load_balancer_pool: AddressPool::default(),
             api_names: Vec::new(),
             node_timeout: Duration::from_secs(5),

@@ -12,6 +12,7 @@ pub use xebec_apiserver::authentication::login::{OidcConfig, TokenWebhookConfig}
 use xebec_files::config_text;
 
 pub use self::cluster_config::ClusterConfig;
+pub(crate) use self::cluster_config::parse_port_range;
 use crate::envtest::EnvtestSettings;
 
 /// The configuration of a master.

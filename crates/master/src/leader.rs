@@ -168,6 +168,7 @@ impl LeaderContext {
         let settings = ClusterSettings {
             pod_cidr: shared.api.settings().pod_cidr,
             service_cidr: shared.api.settings().service_cidr,
+            node_ports: shared.api.settings().node_ports.clone(),
             api_names: shared.config.cluster.api_names(),
             // The master that stored it has checked it.
             load_balancer_pool: shared.config.cluster.load_balancer_pool().unwrap_or_default(),

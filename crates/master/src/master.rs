@@ -335,6 +335,7 @@ fn create_api_server(
     let mut settings = ApiServerSettings {
         service_cidr: parse_setting(config.cluster.service_cidr().parse())?,
         pod_cidr: parse_setting(config.cluster.pod_cidr().parse())?,
+        node_ports: parse_setting(config.cluster.node_ports())?,
         shared_addresses: config.cluster.shared_addresses(),
         external_ip_ranges: parse_setting(config.cluster.external_ip_ranges())?,
         pod_security: config.cluster.pod_security.clone().unwrap_or_default(),

@@ -190,6 +190,7 @@ impl AllocationPlanner<'_> {
             .flat_map(|old| spec::PORTS.get(old))
             .filter_map(|port| Some((port_identity(port), node_port(port)?)))
             .collect();
+        let held: BTreeSet<u64> = before.values().copied().collect();
         let health_check = health_check_port(new).map(u64::from);
         let mut candidates = self.port_candidates().filter(|port| Some(*port) != health_check);
         let only_requested = spec::TYPE.is(new, ServiceType::LoadBalancer)
@@ -206,7 +207,10 @@ impl AllocationPlanner<'_> {
             let path = format!("spec.ports[{index}].nodePort");
             match number.or_else(|| self.free_port(&mut candidates, &assigned)) {
                 Some(number) => {
-                    if let Some(detail) = self.port_violation(number) {
+                    // A Service keeps a port from before the range was changed.
+                    if !held.contains(&number)
+                        && let Some(detail) = self.port_violation(number)
+                    {
                         self.refuse(&path, detail);
                     }
                     service_port::NODE_PORT.set(port, number);

@@ -10,6 +10,7 @@ use xebec_api::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::{AddressPool, ClusterSettings};
 use xebec_model::built_in_part::BuiltInPart;
+use xebec_model::well_known::DEFAULT_NODE_PORTS;
 use xebec_raft::HistoryLimits;
 
 /// A master takes a few times the size of its objects in memory, and twice that while it receives a snapshot.
@@ -55,6 +56,8 @@ pub struct ClusterConfig {
     pub load_balancer_pool: Option<Vec<String>>,
     /// Whether the packets between pods of different nodes go through WireGuard.
     pub encrypt_pod_traffic: Option<bool>,
+    /// The ports from which Services get their node ports, such as `30000-32767`.
+    pub service_node_port_range: Option<String>,
     /// The built-in parts that are switched off.
     pub disable: Option<Vec<BuiltInPart>>,
 }
@@ -91,6 +94,7 @@ impl ClusterConfig {
         }
         self.store_quota()?;
         self.history_limits()?;
+        self.node_ports()?;
         if let Some(size) = self.node_cidr_mask_size.filter(|size| !NODE_MASK_SIZES.contains(size)) {
             let (least, most) = NODE_MASK_SIZES.into_inner();
             return Err(format!(
@@ -222,6 +226,13 @@ impl ClusterConfig {
         Ok(())
     }
 
+    pub(crate) fn node_ports(&self) -> Result<RangeInclusive<u16>, String> {
+        let Some(text) = &self.service_node_port_range else { return Ok(DEFAULT_NODE_PORTS) };
+        parse_port_range(text).ok_or_else(|| {
+            format!("cluster.service_node_port_range = {text:?}: expected a range of ports, such as \"30000-32767\"")
+        })
+    }
+
     /// The quota in bytes. By default, it follows from this host's memory.
     pub(crate) fn store_quota(&self) -> Result<u64, String> {
         let Some(text) = &self.store_quota else {
@@ -249,6 +260,12 @@ impl ClusterConfig {
         let ranges = self.external_ip_ranges.as_ref();
         ranges.map(|ranges| ranges.iter().map(|range| range.parse()).collect()).transpose()
     }
+}
+
+pub(crate) fn parse_port_range(text: &str) -> Option<RangeInclusive<u16>> {
+    let (first, last) = text.split_once('-')?;
+    let range = first.trim().parse().ok()?..=last.trim().parse().ok()?;
+    (!range.is_empty() && !range.contains(&0)).then_some(range)
 }
 
 fn parse_bytes(text: &str) -> Option<u64> {

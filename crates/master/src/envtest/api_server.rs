@@ -12,6 +12,7 @@ use xebec_apiserver::{ApiServerSettings, OptionalPlugin};
 
 use super::etcd;
 use super::flags::{UnreadFlags, invalid, missing};
+use crate::config::parse_port_range;
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::leader::LeaderDuties;
@@ -165,10 +166,9 @@ impl EnvtestSettings {
 fn take_node_ports(flags: &mut UnreadFlags) -> Result<Option<RangeInclusive<u16>>, MasterError> {
     let name = "service-node-port-range";
     let Some(text) = flags.optional::<String>(name)? else { return Ok(None) };
-    match text.split_once('-').map(|(first, last)| (first.parse(), last.parse())) {
-        Some((Ok(first @ 1..), Ok(last))) if first <= last => Ok(Some(first..=last)),
-        _ => Err(invalid(name, &text, "expected a range of ports, such as 30000-32767")),
-    }
+    parse_port_range(&text)
+        .map(Some)
+        .ok_or_else(|| invalid(name, &text, "expected a range of ports, such as 30000-32767"))
 }
 
 fn take_disabled_plugins(flags: &mut UnreadFlags) -> Vec<OptionalPlugin> {

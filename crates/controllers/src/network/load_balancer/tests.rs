@@ -239,3 +239,20 @@ fn a_disabled_balancer_takes_its_addresses_back() {
         );
     }
 }
+
+#[test]
+fn a_disabled_ingress_frees_its_node_ports_and_takes_back_the_free_ones() {
+    let mut cluster = cluster();
+    let node_ports = |cluster: &mut TestCluster, disabled: &[BuiltInPart]| {
+        cluster.settings.disabled_parts = disabled.to_vec();
+        cluster.run_controllers(&[&SystemComponents]);
+        let ingress = cluster.get(SERVICES, "kube-system", "ingress").expect("it exists");
+        Vec::from_iter(declared_ports(&ingress).filter_map(|(_, node_port)| Some(node_port?.number)))
+    };
+    assert_eq!(node_ports(&mut cluster, &[]), [30880, 30443]);
+    assert!(node_ports(&mut cluster, &[BuiltInPart::Ingress]).is_empty());
+    put_service(&mut cluster, "other", &[443]);
+    change(&mut cluster, SERVICES, "other", &["spec", "ports"], json!([{"port": 443, "nodePort": 30443}]));
+    let again = node_ports(&mut cluster, &[]);
+    assert!(again.contains(&30880) && !again.contains(&30443), "{again:?}");
+}

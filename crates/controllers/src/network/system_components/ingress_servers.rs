@@ -13,14 +13,15 @@ use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::ingress_class::CONTROLLER;
 use xebec_model::object::metadata;
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
-use xebec_model::{Container, PodSpec, container};
-use xebec_service_routes::load_balancer::IN_USE_SINCE;
+use xebec_model::{Container, PodSpec, ServiceType, container, service, service_port};
+use xebec_service_routes::load_balancer::{IN_USE_SINCE, declared_ports};
 
 use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_service, spread_deployment};
 use super::pod_templates::ensure_workload;
 use super::{node_spread, privileges, second_family};
 use crate::ensure::{ensure, object};
 use crate::network::gateway::has_served_gateway;
+use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{DAEMON_SETS, DEPLOYMENTS, INGRESS_CLASSES, NODES, PODS, SERVICE_ACCOUNTS, SERVICES};
 use crate::view::{ClusterSettings, ClusterView};
@@ -62,7 +63,7 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
             return plan.update(&settings, unmarked);
         }
         (true, _) => {
-            let mut marked = service(view.settings());
+            let mut marked = closed_service(view.settings());
             metadata::ANNOTATIONS.insert(&mut marked, DISABLED_BY_CONFIG, "true");
             return ensure(view, SERVICES, marked, plan);
         }
@@ -75,14 +76,14 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
         ] {
             view.get(resource, namespace, name).iter().for_each(|stored| plan.delete(resource, stored));
         }
-        return;
+        return ensure(view, SERVICES, closed_service(view.settings()), plan);
     }
     // Its spec cannot change, and whether it is the default is up to the user.
     if view.get(INGRESS_CLASSES, "", CLASS).is_none() {
         plan.create(class());
     }
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
-    ensure(view, SERVICES, service(view.settings()), plan);
+    ensure(view, SERVICES, open_service(view, &settings), plan);
     ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
     let earlier_writes = plan.actions.len();
     ensure_workload(
@@ -125,18 +126,39 @@ fn class() -> Object {
     }))
 }
 
-fn service(settings: &ClusterSettings) -> Object {
+/// The Service while the ingress is switched off: it has the settings, and no port of the nodes.
+fn closed_service(settings: &ClusterSettings) -> Object {
     let policy = if settings.service_cidr.ranges().count() > 1 { "PreferDualStack" } else { "SingleStack" };
-    let port = |name: &str, port: u16, node_port: u16| json!({"name": name, "port": port, "protocol": "TCP", "targetPort": name, "nodePort": node_port});
+    let port =
+        |name: &str, port: u16| json!({"name": name, "port": port, "protocol": "TCP", "targetPort": name});
     object(json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": {"k8s-app": NAME}},
         "spec": {
-            "type": "NodePort",
+            "type": "ClusterIP",
             "ipFamilyPolicy": policy, "selector": {"k8s-app": NAME},
-            "ports": [port("http", 80, HTTP_NODE_PORT), port("https", 443, HTTPS_NODE_PORT)],
+            "ports": [port("http", 80), port("https", 443)],
         },
     }))
+}
+
+/// The Service with its usual node ports. For one that it cannot have, the API chooses another.
+fn open_service(view: &dyn ClusterView, stored: &Object) -> Object {
+    let has_port = |service: &Object, number: u16| {
+        declared_ports(service).any(|(_, node_port)| node_port.is_some_and(|port| port.number == number))
+    };
+    let is_free = |number: u16| {
+        view.settings().node_ports.contains(&number)
+            && view.related(&ObjectLink::EdgeServices).iter().all(|other| !has_port(other, number))
+    };
+    let mut open = closed_service(view.settings());
+    service::spec::TYPE.set(&mut open, ServiceType::NodePort);
+    for (port, number) in service::spec::PORTS.items_mut(&mut open).zip([HTTP_NODE_PORT, HTTPS_NODE_PORT]) {
+        if has_port(stored, number) || is_free(number) {
+            service_port::NODE_PORT.set(port, number);
+        }
+    }
+    open
 }
 
 /// The pods reach the masters through the Service `kubernetes`, so that a change of the masters

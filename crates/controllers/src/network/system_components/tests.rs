@@ -243,6 +243,7 @@ fn disabled_parts_leave_and_return() {
         update Service ingress
         create StorageClass local-path
         create IngressClass xebec
+        update Service ingress
         create Deployment ingress
     "#]]
     .assert_eq(&cluster.run_controllers(&controllers));

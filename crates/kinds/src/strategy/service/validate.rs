@@ -18,9 +18,6 @@ use crate::address::non_special;
 use crate::field_ref::FieldRef;
 use crate::metadata;
 
-/// The valid node ports.
-const NODE_PORTS: std::ops::RangeInclusive<i64> = 30_000..=32_767;
-
 /// All violations of a Service.
 pub(super) fn service(object: &Object) -> Vec<FieldError> {
     let spec = FieldRef::in_object(object, service::SPEC);
@@ -127,12 +124,8 @@ fn validate_ports(spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>
         }
         if spec::TYPE.is(spec.part(), ServiceType::ClusterIp) {
             errors.push(node_port.forbidden("may not be used when `type` is 'ClusterIP'"));
-        } else if !NODE_PORTS.contains(&requested) {
-            errors.push(
-                node_port.invalid(
-                    "provided port is not in the valid range. The range of valid ports is 30000-32767",
-                ),
-            );
+        } else if u16::try_from(requested).is_err() {
+            errors.push(node_port.invalid("must be between 1 and 65535, inclusive"));
         } else if !node_ports.insert((requested, protocol)) {
             errors.push(node_port.duplicate());
         }

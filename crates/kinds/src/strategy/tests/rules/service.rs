@@ -26,14 +26,15 @@ fn services() {
         spec.selector: Invalid value: "a b": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')
         spec.externalTrafficPolicy: Invalid value: "Local": may only be set for externally-accessible services
     "#]].assert_eq(&create_errors(&bad));
-    let ports = json!([{"port": 80, "name": "a", "nodePort": 80}, {"port": 81, "name": "b", "nodePort": 30000}, {"port": 82, "name": "c", "nodePort": 30000}]);
+    let ports = json!([{"port": 80, "name": "a", "nodePort": 80000}, {"port": 81, "name": "b", "nodePort": 30000}, {"port": 82, "name": "c", "nodePort": 30000}]);
     let node_port =
         manifest("v1", "Service", json!({"spec": {"type": "NodePort", "clusterIP": "None", "ports": ports}}));
     expect![[r#"
         spec.clusterIP: Invalid value: "None": may not be set to 'None' for NodePort services
-        spec.ports[0].nodePort: Invalid value: 80: provided port is not in the valid range. The range of valid ports is 30000-32767
+        spec.ports[0].nodePort: Invalid value: 80000: must be between 1 and 65535, inclusive
         spec.ports[2].nodePort: Duplicate value: 30000
-    "#]].assert_eq(&create_errors(&node_port));
+    "#]]
+    .assert_eq(&create_errors(&node_port));
     let external = manifest("v1", "Service", json!({"spec": {"type": "ExternalName"}}));
     expect![[r#"
         spec.externalName: Required value
