@@ -43,6 +43,10 @@ impl DataDir {
         Self(root.into())
     }
 
+    pub(crate) fn root(&self) -> &Path {
+        &self.0
+    }
+
     pub(crate) fn pod_logs(&self, uid: &str) -> PathBuf {
         self.0.join("logs").join(uid)
     }

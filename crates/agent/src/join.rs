@@ -6,6 +6,7 @@
 //! - The key never changes: a master binds the name of a Node to it.
 
 pub(crate) mod certificate;
+pub(crate) mod cluster_domain;
 pub(crate) mod masters;
 pub(crate) mod membership;
 pub(crate) mod nat;
@@ -155,6 +156,7 @@ async fn join_with_token(
     if !is_known_cluster {
         masters::forget_epoch(pki)?;
     }
+    cluster_domain::record(pki, &response.cluster_domain)?;
     pki.write("ca.crt", response.ca_certificate.as_bytes())?;
     pki.write("node.crt", response.certificate.as_bytes())?;
     tracing::info!(node = config.name, "joined");

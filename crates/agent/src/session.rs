@@ -19,6 +19,7 @@ use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
 
 use self::tunnel::TunnelServer;
+use crate::join::cluster_domain;
 use crate::join::masters::update_masters;
 use crate::join::pki::NodePki;
 
@@ -112,6 +113,9 @@ impl MasterSession {
             Message::Masters(masters) => {
                 if let Err(error) = update_masters(&self.client, &self.pki, masters.client_addresses) {
                     tracing::warn!(%error, "failed to update the list of masters");
+                }
+                if let Err(error) = cluster_domain::record(&self.pki, &masters.cluster_domain) {
+                    tracing::warn!(%error, "failed to record the cluster's domain");
                 }
                 self.encrypts_all.send_replace(masters.encrypt_pod_traffic);
                 if !masters.pod_cidr.is_empty() {

@@ -161,6 +161,8 @@ pub struct ClusterSettings {
     pub service_cidr: DualStackCidr,
     /// The prefix length of a node's IPv4 pod CIDR.
     pub node_prefix: u8,
+    /// The DNS domain, unless it is the default one.
+    pub domain: Option<String>,
     /// The ports that Services may have as node ports.
     pub node_ports: RangeInclusive<u16>,
     /// The addresses for Services of type LoadBalancer.
@@ -194,6 +196,7 @@ impl Default for ClusterSettings {
             pod_cidr: DEFAULT_POD_CIDR,
             service_cidr: DEFAULT_SERVICE_CIDR,
             node_prefix: 24,
+            domain: None,
             node_ports: DEFAULT_NODE_PORTS,
             load_balancer_pool: AddressPool::default(),
             api_names: Vec::new(),

@@ -169,6 +169,7 @@ impl LeaderContext {
             pod_cidr: shared.api.settings().pod_cidr,
             service_cidr: shared.api.settings().service_cidr,
             node_ports: shared.api.settings().node_ports.clone(),
+            domain: shared.config.cluster.domain.clone(),
             api_names: shared.config.cluster.api_names(),
             // The master that stored it has checked it.
             load_balancer_pool: shared.config.cluster.load_balancer_pool().unwrap_or_default(),

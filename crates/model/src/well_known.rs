@@ -46,6 +46,8 @@ pub const LOAD_BALANCER_PORTS_ERROR: &str = "LoadBalancerPortsError";
 pub const DEFAULT_POD_CIDR: DualStackCidr = DualStackCidr::from_ipv4(Ipv4Addr::new(10, 42, 0, 0), 16);
 /// The node ports of a cluster that sets no others.
 pub const DEFAULT_NODE_PORTS: std::ops::RangeInclusive<u16> = 30_000..=32_767;
+/// The DNS domain of a cluster that sets no other.
+pub const DEFAULT_CLUSTER_DOMAIN: &str = "cluster.local";
 /// The default network of Services.
 pub const DEFAULT_SERVICE_CIDR: DualStackCidr = DualStackCidr::from_ipv4(Ipv4Addr::new(10, 43, 0, 0), 16);
 

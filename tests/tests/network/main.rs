@@ -74,7 +74,8 @@ fn main() -> ExitCode {
             shared_addresses::a_pool_address_follows_the_ready_pods,
             far_nodes::encryption_comes_and_goes_without_a_failed_call,
             far_nodes::nodes_behind_two_nats_reach_each_other,
-            far_nodes::a_running_cluster_turns_encryption_on
+            far_nodes::a_running_cluster_turns_encryption_on,
+            a_cluster_gets_another_domain_and_other_node_ports
         ],
     )
 }
@@ -112,6 +113,27 @@ fn a_pod_that_takes_its_link_down_and_up_keeps_its_gateway(demo: &Demo) {
     let network = network_of("new1").expect("it runs");
     shell("n1", &format!("for state in down up; do nsenter --net={network} ip link set eth0 $state; done"));
     expect_connected(demo, &["new1", "new2"]);
+}
+
+fn a_cluster_gets_another_domain_and_other_node_ports(demo: &Demo) {
+    demo.configure_masters(&format!(
+        "{SETTINGS}domain = 'corp.test'\nservice_node_port_range = '8000-8001'\n"
+    ));
+    start_servers(demo, &["named1"]);
+    eventually("the new names", TIMEOUT, || {
+        let [short, full] = ["new2/cgi-bin/client", "new2.default.svc.corp.test/cgi-bin/client"];
+        demo.xctl(&["exec", "named1", "--", "wget", "-qO-", short, full])
+    });
+    let publish = |port: u16| {
+        let patch =
+            format!(r#"{{"spec": {{"type": "NodePort", "ports": [{{"port": 80, "nodePort": {port}}}]}}}}"#);
+        demo.xctl(&["patch", "service", "named1", "--type=merge", "-p", &patch])
+    };
+    assert!(format!("{:?}", publish(31_000)).contains("valid ports is 8000-8001"));
+    publish(8001).expect("it is in the range");
+    eventually("the node port", TIMEOUT, || curl(&["http://10.99.0.21:8001/cgi-bin/client"]));
+    demo.xctl(&["label", "-n", "kube-system", "service", "ingress", "a=b"])
+        .expect("older node ports stay valid");
 }
 
 /// Each name ends with the number of its node.

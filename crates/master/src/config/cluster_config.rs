@@ -10,7 +10,7 @@ use xebec_api::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::{AddressPool, ClusterSettings};
 use xebec_model::built_in_part::BuiltInPart;
-use xebec_model::well_known::DEFAULT_NODE_PORTS;
+use xebec_model::well_known::{DEFAULT_CLUSTER_DOMAIN, DEFAULT_NODE_PORTS};
 use xebec_raft::HistoryLimits;
 
 /// A master takes a few times the size of its objects in memory, and twice that while it receives a snapshot.
@@ -22,6 +22,8 @@ const MAX_DEFAULT_QUOTA_BYTES: u64 = 8 << 30;
 const HISTORY_BYTES: RangeInclusive<u64> = 16 << 20..=4 << 30;
 /// A /28 has addresses for 13 pods.
 const NODE_MASK_SIZES: RangeInclusive<u8> = 16..=28;
+/// The longest name has three labels of 63 bytes and `svc` before the domain, and must fit into 253.
+const MAX_DOMAIN_BYTES: usize = 57;
 
 /// Settings of the whole cluster. `None` stands for the cluster's value, or else the default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -58,6 +60,8 @@ pub struct ClusterConfig {
     pub encrypt_pod_traffic: Option<bool>,
     /// The ports from which Services get their node ports, such as `30000-32767`.
     pub service_node_port_range: Option<String>,
+    /// The DNS domain of Services and pods.
+    pub domain: Option<String>,
     /// The built-in parts that are switched off.
     pub disable: Option<Vec<BuiltInPart>>,
 }
@@ -80,6 +84,10 @@ impl ClusterConfig {
         self.node_cidr_mask_size.unwrap_or_else(|| ClusterSettings::default().node_prefix)
     }
 
+    pub(crate) fn domain(&self) -> &str {
+        self.domain.as_deref().unwrap_or(DEFAULT_CLUSTER_DOMAIN)
+    }
+
     pub(crate) fn disabled_parts(&self) -> &[BuiltInPart] {
         self.disable.as_deref().unwrap_or_default()
     }
@@ -95,6 +103,12 @@ impl ClusterConfig {
         self.store_quota()?;
         self.history_limits()?;
         self.node_ports()?;
+        let domain = self.domain();
+        if dns_subdomain(domain).is_err() || domain.len() > MAX_DOMAIN_BYTES {
+            return Err(format!(
+                "cluster.domain = {domain:?}: expected a lowercase DNS name of up to {MAX_DOMAIN_BYTES} bytes, without a final dot"
+            ));
+        }
         if let Some(size) = self.node_cidr_mask_size.filter(|size| !NODE_MASK_SIZES.contains(size)) {
             let (least, most) = NODE_MASK_SIZES.into_inner();
             return Err(format!(
@@ -166,6 +180,7 @@ impl ClusterConfig {
             .map(|address| address.to_string())
             .into_iter()
             .chain(self.tls_sans.iter().flatten().cloned())
+            .chain(self.domain.iter().map(|domain| format!("kubernetes.default.svc.{domain}")))
             .collect()
     }
 

@@ -257,6 +257,7 @@ impl MasterContext {
             masters: self.master_addresses(),
             pod_cidr: self.config.cluster.pod_cidr().to_owned(),
             service_cidr: self.config.cluster.service_cidr().to_owned(),
+            cluster_domain: self.config.cluster.domain().to_owned(),
             observed_address: String::new(),
         })
     }
@@ -268,7 +269,13 @@ impl MasterContext {
         let encrypt_pod_traffic = settings.encrypt_pod_traffic.or(Some(false));
         let client_addresses = self.master_addresses();
         let ca_certificate = self.keys().client_bundle();
-        let masters = v1::Masters { client_addresses, pod_cidr, ca_certificate, encrypt_pod_traffic };
+        let masters = v1::Masters {
+            client_addresses,
+            pod_cidr,
+            ca_certificate,
+            encrypt_pod_traffic,
+            cluster_domain: settings.domain().to_owned(),
+        };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }
 }

@@ -14,8 +14,6 @@ use xebec_api::object::Object;
 use xebec_model::{DnsPolicy, PodDnsConfig, pod, pod_dns_config, pod_dns_config_option};
 use xebec_service_routes::host_resolver::relay_address;
 
-/// The domain of the cluster.
-const CLUSTER_DOMAIN: &str = "cluster.local";
 /// The limits of common resolvers; further entries are dropped.
 const MAX_NAMESERVERS: usize = 3;
 const MAX_SEARCHES: usize = 32;
@@ -49,7 +47,7 @@ impl ResolvConf {
 }
 
 /// Returns the text of the file, or `None` to use the host's file unchanged.
-pub(super) fn resolv_conf(pod: &Object, namespace: &str, server: Option<&str>, host: &str) -> Option<String> {
+pub(super) fn resolv_conf(pod: &Object, domain: &str, server: Option<&str>, host: &str) -> Option<String> {
     let is_cluster_first = match pod::spec::DNS_POLICY.find(pod) {
         Some(DnsPolicy::ClusterFirst) | None => !pod::is_host_network(pod),
         Some(DnsPolicy::ClusterFirstWithHostNet) => true,
@@ -58,7 +56,7 @@ pub(super) fn resolv_conf(pod: &Object, namespace: &str, server: Option<&str>, h
     let host = parse(host);
     let mut resolver = match server {
         _ if pod::spec::DNS_POLICY.is(pod, DnsPolicy::None) => ResolvConf::default(),
-        Some(server) if is_cluster_first => cluster_resolv_conf(namespace, server, &host),
+        Some(server) if is_cluster_first => cluster_resolv_conf(pod.namespace(), domain, server, &host),
         Some(server) if !pod::is_host_network(pod) && host.loopback_resolver().is_some() => {
             let relay = relay_address(server.parse().map(IpFamily::of).unwrap_or_default());
             let nameserver = if is_dns_server(pod) { relay.to_string() } else { server.to_owned() };
@@ -76,12 +74,8 @@ pub(crate) fn is_dns_server(pod: &Object) -> bool {
     pod.namespace() == "kube-system" && pod.labels().any(|label| label == ("k8s-app", "kube-dns"))
 }
 
-fn cluster_resolv_conf(namespace: &str, server: &str, host: &ResolvConf) -> ResolvConf {
-    let mut searches = vec![
-        format!("{namespace}.svc.{CLUSTER_DOMAIN}"),
-        format!("svc.{CLUSTER_DOMAIN}"),
-        CLUSTER_DOMAIN.to_owned(),
-    ];
+fn cluster_resolv_conf(namespace: &str, domain: &str, server: &str, host: &ResolvConf) -> ResolvConf {
+    let mut searches = vec![format!("{namespace}.svc.{domain}"), format!("svc.{domain}"), domain.to_owned()];
     searches.extend(host.searches.iter().cloned());
     ResolvConf { nameservers: vec![server.to_owned()], searches, options: vec!["ndots:5".to_owned()] }
 }
@@ -146,7 +140,12 @@ mod tests {
         nameserver 10.43.0.10\noptions ndots:5\n";
 
     fn text(spec: Value, server: Option<&str>) -> Option<String> {
-        resolv_conf(&Object::from_typed(&json!({"spec": spec})), "shop", server, HOST)
+        resolv_conf(
+            &Object::from_typed(&json!({"metadata": {"namespace": "shop"}, "spec": spec})),
+            "cluster.local",
+            server,
+            HOST,
+        )
     }
 
     #[test]
@@ -178,7 +177,7 @@ mod tests {
         let text = |app: &str, is_on_host: bool| {
             let pod = json!({"metadata": {"namespace": "kube-system", "labels": {"k8s-app": app}},
                 "spec": {"dnsPolicy": "Default", "hostNetwork": is_on_host}});
-            resolv_conf(&Object::from_typed(&pod), "kube-system", Some("10.43.0.10"), "nameserver ::1")
+            resolv_conf(&Object::from_typed(&pod), "cluster.local", Some("10.43.0.10"), "nameserver ::1")
         };
         assert_eq!(text("kube-dns", false).as_deref(), Some("nameserver 169.254.1.53\n"));
         assert_eq!(text("other", false).as_deref(), Some("nameserver 10.43.0.10\n"));

@@ -9,6 +9,7 @@ use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
 use super::{dns, resources, selinux};
 use crate::data_dir::DataDir;
+use crate::join::cluster_domain;
 use crate::pod::admission::{isolation, sysctls};
 use crate::pod::machine::spec_grace_seconds;
 use crate::pod::model::BoundPod;
@@ -37,11 +38,12 @@ impl SandboxSpecBuilder {
         let subdomain =
             if pod::spec::HOSTNAME_OVERRIDE.is_set(pod) { None } else { pod::spec::SUBDOMAIN.non_empty(pod) };
         let namespace = pod.namespace();
+        let domain = cluster_domain::read(self.data_dir.root());
         SandboxSpec {
             pod_uid: pod.uid().to_owned(),
             namespace: namespace.to_owned(),
             name: pod.name().to_owned(),
-            fqdn: subdomain.map(|subdomain| format!("{hostname}.{subdomain}.{namespace}.svc.cluster.local")),
+            fqdn: subdomain.map(|subdomain| format!("{hostname}.{subdomain}.{namespace}.svc.{domain}")),
             hostname,
             host_network: pod::spec::HOST_NETWORK.get(pod),
             host_pid: pod::spec::HOST_PID.get(pod),
@@ -65,7 +67,7 @@ impl SandboxSpecBuilder {
         let service = self.services.get("kube-system", "kube-dns");
         let server = service.as_deref().map(|service| service::spec::CLUSTER_IP.get(service));
         let server = server.filter(|address| !matches!(*address, "" | "None"));
-        dns::resolv_conf(pod, pod.namespace(), server, &host_resolv_conf())
+        dns::resolv_conf(pod, &cluster_domain::read(self.data_dir.root()), server, &host_resolv_conf())
     }
 }
 

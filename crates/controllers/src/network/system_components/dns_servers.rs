@@ -9,7 +9,7 @@ use serde_json::json;
 use xebec_api::ip::address_at;
 use xebec_api::object::Object;
 use xebec_model::built_in_part::BuiltInPart;
-use xebec_model::{PodSpec, container, workload};
+use xebec_model::{Container, PodSpec, container, workload};
 
 use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_port, spread_deployment};
 use super::pod_templates::ensure_workload;
@@ -94,7 +94,7 @@ fn service(settings: &ClusterSettings) -> Object {
 /// does not restart them.
 fn server_spec(settings: &ClusterSettings) -> PodSpec {
     let probe = |path: &str| json!({"path": path, "port": HEALTH_PORT, "scheme": "HTTP"});
-    let container = json!({
+    let mut container = Container::from(json!({
         "name": "dns", "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
         "command": COMMAND,
         "env": [
@@ -110,7 +110,10 @@ fn server_spec(settings: &ClusterSettings) -> PodSpec {
         "livenessProbe": {"httpGet": probe("/healthz"), "periodSeconds": 10, "timeoutSeconds": 5},
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}},
         "securityContext": privileges::server_container_context(),
-    });
+    }));
+    if let Some(domain) = &settings.domain {
+        container::ENV.push(&mut container, json!({"name": "XEBEC_CLUSTER_DOMAIN", "value": domain}));
+    }
     let spec = json!({
         "serviceAccountName": NAME, "dnsPolicy": "Default", "securityContext": privileges::server_pod_context(),
         "priorityClassName": "system-cluster-critical", "terminationGracePeriodSeconds": 10,
