@@ -212,6 +212,14 @@ impl Demo {
     /// # Panics
     /// If it cannot be started.
     pub fn start_node(&self, host: &str, config: &Path) {
+        self.start_component(host, "node", config);
+    }
+
+    /// The same for `xebec master` or `xebec node`.
+    ///
+    /// # Panics
+    /// If it does not start.
+    pub fn start_component(&self, host: &str, subcommand: &str, config: &Path) {
         let dir = self.dir.join(host);
         let log = || {
             fs::File::options()
@@ -225,7 +233,7 @@ impl Demo {
         let started = Command::new("setsid")
             .args(["--fork", "ip", "netns", "exec", &format!("xeb-{host}"), "sh", "-c", &script, "sh"])
             .arg(programs::xebec())
-            .args(["node", "--config"])
+            .args([subcommand, "--config"])
             .arg(config)
             .env("XEBEC_DEMO_HOST", host)
             .env("XEBEC_DEMO_DIR", &self.dir)

@@ -222,7 +222,7 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
     let errors =
         errors.replace(&dir.path().display().to_string(), "DIR").replace(&occupied.to_string(), "TAKEN");
     expect![[r#"
-        error: DIR/config.toml: line 5 (boostrap = true): unknown field `boostrap`, expected one of `name`, `data_dir`, `client_address`, `peer_address`, `bootstrap`, `join`, `token_file`, `admin_kubeconfig`, `oidc`, `token_webhook`, `audit`, `encryption_provider_config`, `manifests_dir`, `allow_upgrades`, `cluster`
+        error: DIR/config.toml: line 5 (boostrap = true): unknown field `boostrap`, expected one of `name`, `data_dir`, `client_address`, `peer_address`, `external_address`, `bootstrap`, `join`, `token_file`, `admin_kubeconfig`, `oidc`, `token_webhook`, `audit`, `encryption_provider_config`, `manifests_dir`, `allow_upgrades`, `cluster`
         error: DIR/config.toml: cluster.service_cidr = "10.43.0.0/24": expected a /16 of IPv4, or a /64 to /112 of IPv6
         error: DIR/config.toml: peer_address = "localhost": expected an IP address and a port, such as "10.0.0.1:6443"
         error: DIR/config.toml: missing field `name`
@@ -232,7 +232,7 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
         error: client_address = "TAKEN": Address already in use (os error 98): choose a free port on this host, or stop the process using it
         error: client_address = "192.0.2.1:6443": Cannot assign requested address (os error 99): set an address that this host has now
         error: this master has no data yet: set bootstrap = true on the master that creates the cluster, or join = ["host:port"] and token_file on all others
-        error: DIR/config.toml: line 5 (lables = {}): unknown field `lables`, expected one of `name`, `data_dir`, `address`, `masters`, `token_file`, `images_dir`, `registries`, `registries_file`, `image_credential_provider`, `network`, `labels`, `system_reserved`, `eviction`, `pod_pids_limit`, `fencing`, `kubelet`, `static_pods_dir`, `allowed_unsafe_sysctls`, `container_logs`, `cpu_manager_policy`, `enable_selinux`, `allow_upgrades`
+        error: DIR/config.toml: line 5 (lables = {}): unknown field `lables`, expected one of `name`, `data_dir`, `address`, `external_address`, `masters`, `token_file`, `images_dir`, `registries`, `registries_file`, `image_credential_provider`, `network`, `labels`, `taints`, `system_reserved`, `eviction`, `pod_pids_limit`, `fencing`, `kubelet`, `static_pods_dir`, `allowed_unsafe_sysctls`, `container_logs`, `cpu_manager_policy`, `enable_selinux`, `allow_upgrades`
         error: DIR/config.toml: masters: list at least one, such as ["10.0.0.1:6443"]
         error: DIR/config.toml: line 3 (address = "here"): invalid IP address syntax
         error: join: token_file: specify a file with a node token (`xctl token create`)

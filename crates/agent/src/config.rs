@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use xebec_api::ip::check_external_address;
 use xebec_api::name;
 use xebec_files::config_text;
 use xebec_runtime::image::RegistriesConfig;
@@ -35,6 +36,9 @@ pub struct AgentConfig {
     pub data_dir: PathBuf,
     /// The address at which other nodes reach this one.
     pub address: IpAddr,
+    /// The address of a NAT that passes this host's ports on to it.
+    #[serde(default)]
+    pub external_address: Option<IpAddr>,
     /// Client addresses of masters, `host:port`. The node finds the others from any one of them.
     pub masters: Vec<String>,
     /// A file with a node token, for the first start and after the certificate has expired.
@@ -129,6 +133,7 @@ impl AgentConfig {
                 .map_err(|message| format!("labels: {key:?} is not a valid label key: {message}"))?;
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
+        check_external_address(self.external_address, self.address)?;
         taints::parse_all(&self.taints)?;
         self.eviction.check()?;
         self.fencing.iter().try_for_each(FencingConfig::check)?;

@@ -108,6 +108,8 @@ impl HollowNode {
             packages: PackageInstaller { is_allowed: false },
         };
         let session = MasterSession {
+            configured_masters: config.masters,
+            external_masters: watch::Sender::default(),
             node_name: config.name,
             client,
             pki,

@@ -7,6 +7,7 @@
 
 pub(crate) mod certificate;
 pub(crate) mod cluster_domain;
+pub(crate) mod external_masters;
 pub(crate) mod masters;
 pub(crate) mod membership;
 pub(crate) mod nat;

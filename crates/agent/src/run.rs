@@ -32,6 +32,7 @@ use crate::events::sender::EventSender;
 use crate::eviction::EvictionLoop;
 use crate::fencing::SelfFencing;
 use crate::join;
+use crate::join::external_masters::keep_translating;
 use crate::join::masters::connect;
 use crate::join::pki::NodePki;
 use crate::join::renewal::keep_renewed;
@@ -131,6 +132,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         client: client.clone(),
         pki: pki.clone(),
         tunnels,
+        configured_masters: config.masters.clone(),
+        external_masters: watch::Sender::default(),
         cluster_cidr: watch::Sender::default(),
         encrypts_all: watch::Sender::default(),
         ca_certificate: watch::Sender::default(),
@@ -144,6 +147,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         client: client.clone(),
         nodes: nodes.clone(),
         nat: join::nat::site(&config, &pki),
+        external_masters: session.external_masters.subscribe(),
         encrypts_all: session.encrypts_all.subscribe(),
         key,
     };
@@ -156,6 +160,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     };
     tasks.spawn(until_stopped(&stop, sockets.run()));
     tasks.spawn(until_stopped(&stop, identity.run()));
+    tasks.spawn(until_stopped(&stop, keep_translating(session.external_masters.subscribe())));
     let network_test = NetworkTest {
         node_name: config.name.clone(),
         nodes: nodes.clone(),
@@ -447,6 +452,7 @@ pub(crate) fn node_reporter(
     NodeReporter {
         name: config.name.clone(),
         address: config.address,
+        external_address: config.external_address,
         kubelet_port,
         routing: config.network.routing,
         local_path_root: DataDir::new(&config.data_dir).local_path_root(),

@@ -20,6 +20,7 @@ use xebec_rpc::v1::session_down::Message;
 
 use self::tunnel::TunnelServer;
 use crate::join::cluster_domain;
+use crate::join::external_masters::ExternalMasters;
 use crate::join::masters::update_masters;
 use crate::join::pki::NodePki;
 
@@ -29,7 +30,7 @@ const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The pause after a master has refused the node's certificate. That seldom changes without an administrator.
 const REFUSED_RETRY_INTERVAL: Duration = Duration::from_secs(2);
-const MOVED_ADVICE: &str = "if the masters have new addresses, set masters in the configuration and restart";
+const MOVED_ADVICE: &str = "if the masters have new addresses, set masters in the configuration and restart; if they are behind NAT, set their external_address";
 
 /// The session of this node with any one master.
 pub(crate) struct MasterSession {
@@ -37,6 +38,9 @@ pub(crate) struct MasterSession {
     pub(crate) client: Client,
     pub(crate) pki: NodePki,
     pub(crate) tunnels: TunnelServer,
+    pub(crate) configured_masters: Vec<String>,
+    /// Publishes the masters' external addresses, once it is known whether this node needs them.
+    pub(crate) external_masters: watch::Sender<Option<ExternalMasters>>,
     /// Publishes the range of all pod addresses when a master sends it.
     pub(crate) cluster_cidr: watch::Sender<String>,
     /// Publishes whether the cluster encrypts the traffic between nodes.
@@ -96,7 +100,7 @@ impl MasterSession {
         loop {
             tokio::select! {
                 command = commands.message() => match command?.and_then(|command| command.message) {
-                    Some(command) => self.handle_command(&channel, command),
+                    Some(command) => self.handle_command(&channel, command).await,
                     None => return Err(Status::unavailable("the master ended the session")),
                 },
                 _ = tick.tick() => {
@@ -108,12 +112,21 @@ impl MasterSession {
         }
     }
 
-    fn handle_command(&self, channel: &Channel, command: Message) {
+    async fn follow_masters(&self, client_addresses: Vec<String>, external: &[v1::ExternalMaster]) {
+        let Some(external) = ExternalMasters::select(external, &self.configured_masters).await else {
+            return tracing::warn!("keeping the known masters, because no name in `masters` can be resolved");
+        };
+        let addresses = client_addresses.into_iter().map(|address| external.translate(address)).collect();
+        if let Err(error) = update_masters(&self.client, &self.pki, addresses) {
+            tracing::warn!(%error, "failed to update the list of masters");
+        }
+        self.external_masters.send_if_modified(|known| known.replace(external.clone()) != Some(external));
+    }
+
+    async fn handle_command(&self, channel: &Channel, command: Message) {
         match command {
             Message::Masters(masters) => {
-                if let Err(error) = update_masters(&self.client, &self.pki, masters.client_addresses) {
-                    tracing::warn!(%error, "failed to update the list of masters");
-                }
+                self.follow_masters(masters.client_addresses, &masters.external_masters).await;
                 if let Err(error) = cluster_domain::record(&self.pki, &masters.cluster_domain) {
                     tracing::warn!(%error, "failed to record the cluster's domain");
                 }

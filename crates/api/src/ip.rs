@@ -132,6 +132,21 @@ pub fn is_special(address: IpAddr) -> bool {
     is_special_in_family || address.is_unspecified() || address.is_loopback() || address.is_multicast()
 }
 
+/// Checks the key `external_address` of a host whose own address is `own`.
+///
+/// # Errors
+/// No NAT could lead from that address to `own`.
+pub fn check_external_address(external: Option<IpAddr>, own: IpAddr) -> Result<(), String> {
+    let family = IpFamily::of(own);
+    match external {
+        Some(external) if is_special(external) || !family.has(external) => Err(format!(
+            "external_address = \"{external}\": expected the {} address at which other networks reach this host",
+            family.name()
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// `host:port`, with brackets around an IPv6 address.
 pub fn join_host_port(host: &str, port: impl fmt::Display) -> String {
     if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]:{port}") } else { format!("{host}:{port}") }

@@ -3,6 +3,7 @@
 
 mod record;
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use xebec_raft::RaftNode;
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
 
 use self::record::{SettingsRecord, unreadable_error};
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::json_record::put_json;
 use crate::master::MasterContext;
@@ -21,9 +22,16 @@ use crate::master::MasterContext;
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The operation that stores the settings of a new cluster.
-pub(crate) fn initial_record(own_id: u64, configured: &ClusterConfig) -> Result<Operation, MasterError> {
-    let record = SettingsRecord::new(configured, [].into()).merge(own_id, configured);
-    Ok(put(&record.map_err(MasterError::Refused)?))
+pub(crate) fn initial_record(own_id: u64, founder: &MasterConfig) -> Result<Operation, MasterError> {
+    let configured = founder.founding_settings().map_err(MasterError::Refused)?;
+    let mut record = SettingsRecord::new(&configured, [].into());
+    // Whoever chooses loopback wants no other host to connect.
+    if founder.envtest.is_none()
+        && founder.client_address.parse().is_ok_and(|own: SocketAddr| !own.ip().is_loopback())
+    {
+        record.listen_on_all_addresses();
+    }
+    Ok(put(&record.merge(own_id, &configured).map_err(MasterError::Refused)?))
 }
 
 /// The settings that this master runs with: its own, and the cluster's for the rest.

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
+use xebec_api::ip::check_external_address;
 pub use xebec_apiserver::audit::AuditConfig;
 pub use xebec_apiserver::authentication::login::{OidcConfig, TokenWebhookConfig};
 use xebec_files::config_text;
@@ -27,6 +28,8 @@ pub struct MasterConfig {
     pub client_address: String,
     /// host:port of the peer port, reachable by the other masters.
     pub peer_address: String,
+    /// The address of a NAT that passes the client port on to this host.
+    pub external_address: Option<IpAddr>,
     /// Creates the cluster. Set it on exactly one master, with an empty data folder. If the admin's
     /// kubeconfig exists or a master in `join` answers, there is a cluster already. This master
     /// then joins it if it has a token, and otherwise refuses to start.
@@ -93,6 +96,9 @@ impl MasterConfig {
                 "cluster.virtual_ip = \"{}\": choose a free address in the masters' network",
                 shared.ip()
             ));
+        }
+        if let Ok(own) = self.client_address.parse::<SocketAddr>() {
+            check_external_address(self.external_address, own.ip())?;
         }
         self.cluster.check()
     }

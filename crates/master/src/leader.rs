@@ -31,6 +31,7 @@ mod view;
 mod wakeups;
 mod work_queue;
 
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +50,7 @@ use xebec_raft::Leadership;
 use crate::agents::returned_nodes::ReturnedNodes;
 use crate::cluster_settings;
 use crate::events::EventRecorder;
+use crate::further_addresses::FurtherAddresses;
 use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
@@ -118,7 +120,7 @@ pub(crate) struct LeaderContext {
     pub(crate) masters: MasterAddresses,
     /// Those of them that are silent or cut off.
     pub(crate) unavailable_masters: MasterAddresses,
-    /// The addresses of their peer ports.
+    /// The addresses of their peer ports, and their further addresses with any port.
     pub(crate) peers: MasterAddresses,
     /// The nodes that were heard from for the first time, or after a silence.
     pub(crate) returned_nodes: Arc<ReturnedNodes>,
@@ -216,7 +218,13 @@ impl LeaderContext {
                 unavailable.map(|(status, _)| status.member.client_address).collect()
             }),
             peers: Arc::new(move || {
-                for_peers.node.members().into_iter().map(|known| known.member.peer_address).collect()
+                let mut addresses = Vec::new();
+                for known in for_peers.node.members() {
+                    let further = FurtherAddresses::stored(&for_peers.node, known.raft_id).into_all();
+                    addresses.extend(further.map(|address| SocketAddr::new(address, 0).to_string()));
+                    addresses.push(known.member.peer_address);
+                }
+                addresses
             }),
             returned_nodes: shared.liveness.returned_nodes(),
             max_held_bytes: MAX_HELD_BYTES,

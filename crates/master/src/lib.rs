@@ -16,6 +16,7 @@ pub mod config;
 pub mod envtest;
 mod error;
 mod events;
+mod further_addresses;
 mod ingress_rules;
 mod json_record;
 mod leader;

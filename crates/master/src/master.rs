@@ -44,6 +44,7 @@ use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::events::webhook_failures;
+use crate::further_addresses::{self, FurtherAddresses};
 use crate::ingress_rules::BuiltInIngressRules;
 use crate::leader;
 use crate::manifests;
@@ -218,6 +219,7 @@ async fn start(
     node.set_history_limits(parse_setting(config.cluster.history_limits())?).await;
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
     api.aggregator().set_front_proxy(issue_front_proxy(&keys)?);
+    let certified = FurtherAddresses::find(&config);
     let client_port = PortTls::new(MasterPort::Client);
     let renewed =
         unless_disk_is_full(client_port.renew(&config, &keys, &membership.files, SystemClock.now()))?;
@@ -253,7 +255,12 @@ async fn start(
         tasks.spawn(until_stopped(&stop, access_setup::reconcile_defaults(shared.api.clone())));
     }
     write_missing_kubeconfig(&shared);
-    tasks.spawn(until_stopped(&stop, key_upkeep::run(shared.clone(), saved)));
+    tasks.spawn(until_stopped(&stop, key_upkeep::run(shared.clone(), saved, certified)));
+    tasks.spawn(until_stopped(&stop, further_addresses::publish(shared.clone())));
+    let clients = match shared.config.cluster.listen_on_all_addresses {
+        Some(true) => listen::extend_to_all_addresses(clients),
+        Some(false) | None => vec![clients],
+    };
     let (incoming, accepting) = listen::accept(clients, tls, stop.clone());
     tasks.spawn(accepting);
     tasks.spawn(serve::serve_clients(incoming, shared.clone()));

@@ -25,6 +25,10 @@ pub const PACKET_MARK: u32 = 0x0010_0000;
 /// The table that leads the API's virtual IP to a master.
 pub const VIRTUAL_IP_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-api" };
 
+/// The table that leads the masters' addresses to their external ones.
+pub const EXTERNAL_MASTERS_TABLE: NftTable<'static> =
+    NftTable { family: Family::Inet, name: "xebec-masters" };
+
 /// The Service proxy's table for one IP family.
 pub fn proxy_table(family: IpFamily) -> NftTable<'static> {
     NftTable { family: Family::Inet, name: family.pick("xebec", "xebec6") }

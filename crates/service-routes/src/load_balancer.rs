@@ -14,8 +14,8 @@ use xebec_model::service::spec;
 use xebec_model::service::status::load_balancer;
 use xebec_model::well_known::SERVICE_PROXY_NAME;
 use xebec_model::{
-    ServicePort, ServiceType, TrafficPolicy, condition, load_balancer_ingress, object, port_status,
-    service_port,
+    ServicePort, ServiceType, TrafficPolicy, condition, load_balancer_ingress, node, node_address, object,
+    port_status, service_port,
 };
 
 use crate::endpoints::{Protocol, port_number};
@@ -135,4 +135,12 @@ pub fn claim_order(service: &Object) -> impl Ord {
         false => Some(object::metadata::CREATION_TIMESTAMP.text(service)),
     };
     (since.is_none(), since, service.namespace(), service.name())
+}
+
+/// The address at which other networks reach a node that is behind one-to-one NAT.
+#[must_use]
+pub fn external_address(node: &Object) -> Option<IpAddr> {
+    let entry =
+        node::status::ADDRESSES.get(node).find(|entry| node_address::TYPE.get(entry) == "ExternalIP")?;
+    node_address::ADDRESS.get(entry).parse().ok()
 }

@@ -37,26 +37,28 @@ pub(crate) fn encryption_comes_and_goes_without_a_failed_call(demo: &Demo) {
     }
 }
 
+/// `keys` are further lines of the node's configuration.
+fn join(demo: &Demo, node: &str, master: &str, keys: &str) {
+    let config = demo.dir().join(node).join("node.toml");
+    fs::create_dir(demo.dir().join(node)).expect("a folder");
+    let text =
+        keys.to_owned() + &include_str!("../../../cluster-configs/three-masters/n1.toml").replace("n1", node);
+    fs::write(&config, text.replace("${XEBEC_DEMO_DIR}", &demo.dir().to_string_lossy())).expect("written");
+    let xebec = programs::xebec();
+    let token = demo.xctl(&["token", "create"]).expect("a token");
+    shell(node, &format!("{xebec:?} join {master} --name {node} --config {config:?} --token {token}"));
+    demo.start_node(node, &config);
+    eventually("the node", TIMEOUT, || {
+        demo.xctl(&["wait", "--for=condition=Ready", &format!("node/{node}")])
+    });
+}
+
 pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
     for (node, router) in [("n3", "m2"), ("n4", "m3")] {
-        let config = demo.dir().join(node).join("node.toml");
-        fs::create_dir(demo.dir().join(node)).expect("a folder");
         run_command_line(&format!("ip netns add xeb-{node}"));
         shell(router, &ROUTER.replace("NODE", node));
         shell(node, BEHIND_ROUTER);
-        let text = include_str!("../../../cluster-configs/three-masters/n1.toml").replace("n1", node);
-        fs::write(&config, text.replace("${XEBEC_DEMO_DIR}", &demo.dir().to_string_lossy()))
-            .expect("written");
-        let xebec = programs::xebec();
-        let token = demo.xctl(&["token", "create"]).expect("a token");
-        shell(
-            node,
-            &format!("{xebec:?} join 10.99.0.11:6443 --name {node} --config {config:?} --token {token}"),
-        );
-        demo.start_node(node, &config);
-        eventually("the node", TIMEOUT, || {
-            demo.xctl(&["wait", "--for=condition=Ready", &format!("node/{node}")])
-        });
+        join(demo, node, "10.99.0.11:6443", "");
     }
     start_servers(demo, &PODS[2..]);
     expect_connected(demo, &PODS);
@@ -83,4 +85,39 @@ pub(crate) fn a_running_cluster_turns_encryption_on(demo: &Demo) {
         eventually("a new key", TIMEOUT, || (identity() != first).then_some(()).context("the same"));
     });
     expect_connected(demo, &PODS);
+}
+
+/// Gives m1 and n1 public addresses, and lets nothing else into the cluster's network.
+const ONE_TO_ONE_NAT: &str = "
+ip link add wan up type veth peer name eth0 netns xeb-n5; ip address add 203.0.113.1/24 dev wan
+sysctl net.ipv4.ip_forward=1
+nft 'table ip cloud { chain in { type nat hook prerouting priority -100; iifname wan ip daddr 10.0.0.0/8 drop;
+    dnat to ip daddr map { 198.51.100.11 : 10.99.0.11, 198.51.100.21 : 10.99.0.21 }; }; }'";
+
+pub(crate) fn an_outside_node_joins_a_cluster_behind_nat(demo: &Demo) {
+    run_command_line("ip netns add xeb-n5");
+    shell("m2", ONE_TO_ONE_NAT);
+    shell("n5", &BEHIND_ROUTER.replace("192.168.7.", "203.0.113."));
+    for (host, command, external) in [("m1", "master", "198.51.100.11"), ("n1", "node", "198.51.100.21")] {
+        shell(host, "ip route add 203.0.113.0/24 via 10.99.0.12");
+        let config = demo.dir().join(format!("configs/{host}.toml"));
+        let text = fs::read_to_string(&config).expect("a configuration");
+        fs::write(&config, format!("external_address = '{external}'\n{text}")).expect("written");
+        demo.kill_component(host);
+        demo.start_component(host, command, &config);
+    }
+    let get_health = |host: &str, address: &str| {
+        let ca = demo.dir().join("m1/data/pki/ca.crt");
+        let retries = "--retry 30 --retry-delay 1 --retry-all-errors";
+        shell(host, &format!("curl -fsm2 {retries} --cacert {ca:?} https://{address}:6443/livez"))
+    };
+    assert_eq!(get_health("n5", "198.51.100.11"), "ok");
+    assert_eq!(get_health("m2", "203.0.113.1"), "ok", "the certificate follows a new address of the host");
+    assert_eq!(get_health("m2", "localhost"), "ok");
+    join(demo, "n5", "198.51.100.11:6443", "taints = ['outside:PreferNoSchedule']\n");
+    start_servers(demo, &["far5"]);
+    expect_connected(demo, &["new1", "new2", "far5"]);
+    let described = demo.xctl(&["describe", "node", "n5"]).expect("described");
+    assert!(described.contains("outside:PreferNoSchedule"), "{described}");
+    assert!(demo.xctl(&["get", "ingress", "-A", "-o", "json"]).expect("listed").contains("198.51.100.21"));
 }

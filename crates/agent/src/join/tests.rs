@@ -151,6 +151,8 @@ impl TestNode {
         let dir = tempfile::tempdir().expect("a folder");
         let config = AgentConfig {
             name: "n1".to_owned(),
+            taints: Vec::new(),
+            external_address: None,
             data_dir: dir.path().join("data"),
             address: "127.0.0.1".parse().expect("an address"),
             masters: vec![address],

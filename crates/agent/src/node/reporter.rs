@@ -41,6 +41,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct NodeReporter {
     pub(crate) name: String,
     pub(crate) address: IpAddr,
+    pub(crate) external_address: Option<IpAddr>,
     /// The kubelet port, if it is open.
     pub(crate) kubelet_port: Option<u16>,
     pub(crate) routing: PodRouting,
@@ -249,6 +250,8 @@ impl NodeReporter {
         }));
         let addresses = std::iter::once(self.address).chain(find_secondary(self.address, stored));
         let addresses = addresses.map(|address| json!({"type": "InternalIP", "address": address}));
+        let addresses =
+            addresses.chain(self.external_address.map(|it| json!({"type": "ExternalIP", "address": it})));
         json!({
             "capacity": capacity,
             "allocatable": allocatable,

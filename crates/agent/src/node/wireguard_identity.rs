@@ -16,6 +16,8 @@ use xebec_client::{Cache, Client, Patch};
 use xebec_model::node;
 use xebec_runtime::WireGuardKey;
 
+use crate::join::external_masters::ExternalMasters;
+
 const ANNOTATION: &str = "xebec.io/wireguard";
 const KEY_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,6 +53,8 @@ pub(crate) struct IdentityPublisher {
     pub(crate) client: Client,
     pub(crate) nodes: Arc<Cache>,
     pub(crate) nat: Option<String>,
+    /// A node outside the masters' network counts as behind a NAT of its own, because it must call the others.
+    pub(crate) external_masters: watch::Receiver<Option<ExternalMasters>>,
     /// The cluster's setting. Until a master has sent it, the Node's stays.
     pub(crate) encrypts_all: watch::Receiver<Option<bool>>,
     pub(crate) key: watch::Sender<WireGuardKey>,
@@ -77,6 +81,7 @@ impl IdentityPublisher {
             tokio::select! {
                 _ = changes.recv() => {}
                 Ok(()) = self.encrypts_all.changed() => {}
+                Ok(()) = self.external_masters.changed() => {}
                 () = sleep_until(expires_at) => (key, expires_at) = (new_key(), Instant::now() + KEY_LIFETIME),
             }
         }
@@ -87,7 +92,12 @@ impl IdentityPublisher {
         let stored = WireGuardIdentity::from_node(&own);
         let encrypts_all =
             self.encrypts_all.borrow().unwrap_or(stored.as_ref().is_some_and(|it| it.encrypts_all));
-        let identity = WireGuardIdentity { encrypts_all, nat: self.nat.clone(), public_key: String::new() };
+        let own_nat = match &*self.external_masters.borrow() {
+            Some(masters) => masters.is_node_outside().then(|| self.node_name.clone()),
+            None => stored.as_ref().and_then(|it| it.nat.clone()),
+        };
+        let identity =
+            WireGuardIdentity { encrypts_all, nat: self.nat.clone().or(own_nat), public_key: String::new() };
         let is_needed = identity.needs_wireguard()
             || self
                 .nodes

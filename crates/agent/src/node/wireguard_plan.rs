@@ -5,6 +5,8 @@
 //! | without NAT between them | WireGuard if one of them encrypts everything |
 //! | one is behind NAT | WireGuard; that one calls |
 //! | behind two NATs | WireGuard to a relay: the oldest reachable node without NAT |
+//!
+//! Where nodes have external addresses, the others of their network are hidden, as if behind a NAT that they share.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -15,9 +17,13 @@ use xebec_model::node;
 use xebec_model::taint::taints;
 use xebec_netlink::wireguard::{WireGuardPeer, WireGuardPeers};
 use xebec_runtime::{WIREGUARD_PORT, WireGuardKey, WireGuardNetwork};
+use xebec_service_routes::load_balancer::external_address;
 
 use super::addresses::internal_ips;
 use super::wireguard_identity::WireGuardIdentity;
+
+/// The NAT of hidden nodes. No node has this name.
+const HIDDEN: &str = "(hidden)";
 
 struct WireGuardNode<'a> {
     object: &'a Object,
@@ -39,7 +45,7 @@ pub(super) fn plan_wireguard(
     }
     let mut taken_keys = BTreeSet::new();
     let mut taken_ranges = BTreeSet::new();
-    let nodes: Vec<WireGuardNode<'_>> = nodes
+    let mut nodes: Vec<WireGuardNode<'_>> = nodes
         .iter()
         .map(|object| {
             let identity = WireGuardIdentity::from_node(object).unwrap_or_default();
@@ -55,6 +61,7 @@ pub(super) fn plan_wireguard(
             }
         })
         .collect();
+    hide_private_nodes(&mut nodes);
     let own = nodes.iter().find(|node| node.object.name() == own_name)?;
     let must_encrypt = must_encrypt || own.identity.encrypts_all;
     let is_unreachable = |node: &&WireGuardNode<'_>| {
@@ -78,7 +85,10 @@ pub(super) fn plan_wireguard(
         }
         ranges.extend(&other.ranges);
         let via = if needs_relay { relay.unwrap_or(other) } else { other };
-        let address = if here.is_some() || there.is_none() { internal_ips(via.object).next() } else { None };
+        let is_far = via.identity.nat.is_none() && here.as_deref().is_some_and(|nat| nat != HIDDEN);
+        let external = if is_far { external_address(via.object) } else { None };
+        let calls = here.is_some() || there.is_none();
+        let address = if calls { external.or(internal_ips(via.object).next()) } else { None };
         let peer = WireGuardPeer {
             endpoint: address.map(|address| SocketAddr::new(address, WIREGUARD_PORT)),
             ranges: Vec::new(),
@@ -88,6 +98,15 @@ pub(super) fn plan_wireguard(
         }
     }
     (must_encrypt || !ranges.is_empty()).then(|| WireGuardNetwork { key: key.clone(), ranges, peers })
+}
+
+fn hide_private_nodes(nodes: &mut [WireGuardNode<'_>]) {
+    let (inside, far): (Vec<_>, Vec<_>) = nodes.iter_mut().partition(|node| node.identity.nat.is_none());
+    let (public, private): (Vec<_>, Vec<_>) =
+        inside.into_iter().partition(|node| external_address(node.object).is_some());
+    if !far.is_empty() && !public.is_empty() {
+        private.into_iter().for_each(|node| node.identity.nat = Some(HIDDEN.to_owned()));
+    }
 }
 
 #[cfg(test)]

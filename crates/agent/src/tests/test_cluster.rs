@@ -63,6 +63,8 @@ impl TestCluster {
         let dir = TempDir::new().expect("a folder");
         let config = AgentConfig {
             name: "n1".into(),
+            taints: Vec::new(),
+            external_address: None,
             data_dir: dir.path().to_owned(),
             address: [192, 0, 2, 1].into(),
             masters: Vec::new(),

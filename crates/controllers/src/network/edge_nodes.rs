@@ -4,10 +4,11 @@
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::{node, node_address, service};
 use xebec_service_routes::HostPortRoute;
-use xebec_service_routes::load_balancer::{TransportPort, claim_order, declared_ports};
+use xebec_service_routes::load_balancer::{TransportPort, claim_order, declared_ports, external_address};
 
 use crate::nodes::node_health;
 use crate::object_update::ObjectUpdate;
@@ -18,6 +19,8 @@ use crate::view::ClusterView;
 pub(crate) struct EdgeNode<'a> {
     pub(crate) name: String,
     pub(crate) address: IpAddr,
+    /// What a status says instead: the node's external address of that family, if it has one.
+    pub(crate) published: IpAddr,
     pub(crate) ready: bool,
     host_ports: Vec<TransportPort>,
     /// The Services that have the address in `externalIPs`.
@@ -53,6 +56,7 @@ impl<'a> EdgeNode<'a> {
         Some(Self {
             name: node.name().to_owned(),
             address,
+            published: external_address(node).filter(|it| IpFamily::of(address).has(*it)).unwrap_or(address),
             ready: node_health::is_ready(node),
             host_ports: routes
                 .map(|route| TransportPort { number: route.host.port(), protocol: route.protocol })
@@ -79,7 +83,7 @@ pub(crate) fn is_edge_change(view: &dyn ClusterView, node: &Object) -> bool {
         Vec::from_iter(
             EdgeNode::from_node(node, &[])
                 .into_iter()
-                .map(|edge| (edge.address, edge.ready, edge.host_ports)),
+                .map(|edge| (edge.address, edge.published, edge.ready, edge.host_ports)),
         )
     })
 }

@@ -107,7 +107,9 @@ impl Controller for LoadBalancer {
             }
             let mut grant = owners.grant(service, &nodes);
             let requested = requested_address(service);
-            if let Some(node) = grant.nodes.iter().find(|node| Some(node.address) == requested) {
+            if let Some(node) =
+                grant.nodes.iter().find(|node| [node.address, node.published].map(Some).contains(&requested))
+            {
                 grant.nodes = vec![node];
             } else if let Some(text) = service::spec::LOAD_BALANCER_IP.non_empty(service) {
                 let message = format!(

@@ -39,6 +39,12 @@ impl SettingsRecord {
         Self { settings: NETWORK_KEYS.map(str::to_owned).into_iter().zip(values).collect(), pending_masters }
     }
 
+    /// Makes the masters listen on all addresses, until one of them is configured otherwise.
+    pub(super) fn listen_on_all_addresses(&mut self) {
+        self.settings
+            .insert("listen_on_all_addresses".to_owned(), StoredSetting { value: true.into(), owner: None });
+    }
+
     /// The record after a master has started with this configuration.
     ///
     /// # Errors
@@ -123,5 +129,16 @@ mod tests {
         let record: SettingsRecord = serde_json::from_str(stored).expect("a record");
         assert_eq!(record.to_config(), Ok(ClusterConfig::default()));
         assert_eq!(record.clone().merge(1, &ClusterConfig::default()), Ok(record));
+    }
+
+    #[test]
+    fn only_a_new_cluster_listens_on_all_addresses_by_itself() {
+        assert_eq!(after(&[(1, "")]).expect("accepted").listen_on_all_addresses, None);
+        let mut new = SettingsRecord::new(&ClusterConfig::default(), [].into());
+        new.listen_on_all_addresses();
+        for (text, expected) in [("", true), ("listen_on_all_addresses = false", false)] {
+            let settings = new.clone().merge(1, &config(text)).and_then(|record| record.to_config());
+            assert_eq!(settings.expect("accepted").listen_on_all_addresses, Some(expected));
+        }
     }
 }

@@ -62,6 +62,8 @@ pub struct ClusterConfig {
     pub service_node_port_range: Option<String>,
     /// The DNS domain of Services and pods.
     pub domain: Option<String>,
+    /// Whether the API answers at every address of a master's host. A new cluster has this on.
+    pub listen_on_all_addresses: Option<bool>,
     /// The built-in parts that are switched off.
     pub disable: Option<Vec<BuiltInPart>>,
 }

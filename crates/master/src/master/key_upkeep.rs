@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use xebec_state::State;
 
 use crate::error::MasterError;
+use crate::further_addresses::FurtherAddresses;
 use crate::master::MasterContext;
 use crate::pki::{ClusterKeys, KeyRotation, issue_front_proxy};
 
@@ -63,9 +64,19 @@ pub(super) fn unless_disk_is_full<T>(outcome: Result<T, MasterError>) -> Result<
     }
 }
 
-/// Never returns.
-pub(super) async fn run(shared: Arc<MasterContext>, mut saved: Option<SavedKeys>) {
+/// Never returns. `certified` are the addresses in the present certificate.
+pub(super) async fn run(
+    shared: Arc<MasterContext>,
+    mut saved: Option<SavedKeys>,
+    mut certified: FurtherAddresses,
+) {
     loop {
+        let addresses = FurtherAddresses::find(&shared.config);
+        if addresses != certified {
+            tracing::debug!(?addresses, "renewing the certificates for the host's new addresses");
+            certified = addresses;
+            saved = None;
+        }
         let state = shared.node.state();
         let pause = match keep_up(&shared, &state, &mut saved).await {
             Ok(()) if KeyRotation::read(&state).is_some() => ROTATION_CHECK_INTERVAL,

@@ -61,7 +61,8 @@ pub(super) async fn start_replica(
         address: config.peer_address.clone(),
         source,
     })?;
-    let (peer_incoming, accepting) = listen::accept(peers, listen::server_config(&peer_port)?, stop.clone());
+    let (peer_incoming, accepting) =
+        listen::accept(vec![peers], listen::server_config(&peer_port)?, stop.clone());
     tasks.spawn_on(accepting, threads);
     let gate = ReadyGate::default();
     tasks.spawn_on(
@@ -110,8 +111,7 @@ async fn wait_for_state(
         let cipher = SealingKey::new(&membership.sealing_key)?;
         node.bootstrap(bootstrap::member_from_config(config)).await?;
         let mut transaction = keys.bootstrap_transaction(&identity.cluster_id, &cipher)?;
-        let settings = config.founding_settings().map_err(MasterError::Refused)?;
-        transaction.operations.push(cluster_settings::initial_record(identity.raft_id, &settings)?);
+        transaction.operations.push(cluster_settings::initial_record(identity.raft_id, config)?);
         node.propose(&transaction).await?;
     }
     let was_rebuilding = node.is_rebuilding();

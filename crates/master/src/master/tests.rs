@@ -64,6 +64,7 @@ impl TestMaster {
 fn config(dir: &TempDir) -> MasterConfig {
     MasterConfig {
         name: "m1".to_owned(),
+        external_address: None,
         data_dir: dir.path().join("data"),
         client_address: "127.0.0.1:0".to_owned(),
         peer_address: "127.0.0.1:0".to_owned(),

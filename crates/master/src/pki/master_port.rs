@@ -8,6 +8,7 @@ use xebec_model::well_known::DEFAULT_SERVICE_CIDR;
 use super::{CertificatePurpose, PkiFiles};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
+use crate::further_addresses::FurtherAddresses;
 
 /// The names under which pods and the master's own host reach the API.
 const API_NAMES: [&str; 5] = [
@@ -41,6 +42,7 @@ impl MasterPort {
                     address_at(services.primary(), 1).to_string(),
                 ];
                 let names = addresses.into_iter().chain(API_NAMES.map(str::to_owned)).chain([name.clone()]);
+                let names = names.chain(FurtherAddresses::find(config).into_all().map(|it| it.to_string()));
                 CertificatePurpose::Serving { names: names.chain(config.cluster.api_names()).collect(), name }
             }
             Self::Peer => {

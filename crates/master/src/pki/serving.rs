@@ -140,7 +140,7 @@ mod tests {
         let address = listener.local_addr().expect("bound").to_string();
         let config = listen::tests::config_for(MasterPort::Client, port.clone(), &ca);
         let stop = CancellationToken::new();
-        let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
+        let (mut incoming, accepting) = listen::accept(vec![listener], config, stop.clone());
         let accepting = tokio::spawn(accepting);
 
         let mut existing = connect(&address, &ca).await;
@@ -183,7 +183,7 @@ mod tests {
         let address = listener.local_addr().expect("bound").to_string();
         let config = listen::tests::config_for(MasterPort::Client, port, &ca);
         let stop = CancellationToken::new();
-        let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
+        let (mut incoming, accepting) = listen::accept(vec![listener], config, stop.clone());
         let accepting = tokio::spawn(accepting);
 
         let mut stalled = Vec::new();

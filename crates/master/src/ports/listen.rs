@@ -1,27 +1,32 @@
 //! TLS listeners. Handshakes run concurrently, limited in number and time.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
+use std::task::Poll;
 use std::time::Duration;
 
+use nix::sys::socket::{setsockopt, sockopt};
 use rustls::client::Resumption;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
+use xebec_api::ip::IpFamily;
 use xebec_rpc::tls;
 
 use crate::error::MasterError;
 use crate::pki::{MasterPort, PortTls};
 use crate::ports::master_verifier::MasterVerifier;
 
+const BACKLOG: u32 = 1024;
 /// The number of concurrent handshakes on a port.
 pub(crate) const MAX_HANDSHAKES: usize = 256;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -47,12 +52,40 @@ pub(crate) type Incoming = ReceiverStream<std::io::Result<TlsStream<TcpStream>>>
 pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListener, MasterError> {
     let listen = |source| MasterError::Listen { field, address: address.to_owned(), source };
     let parsed: SocketAddr = address.parse().map_err(|error| listen(std::io::Error::other(error)))?;
-    let socket =
-        if parsed.is_ipv4() { tokio::net::TcpSocket::new_v4() } else { tokio::net::TcpSocket::new_v6() };
-    let socket = socket.map_err(listen)?;
-    socket.set_reuseaddr(true).map_err(listen)?;
+    let socket = open_socket(IpFamily::of(parsed.ip())).map_err(listen)?;
     socket.bind(parsed).map_err(listen)?;
-    socket.listen(1024).map_err(listen)
+    socket.listen(BACKLOG).map_err(listen)
+}
+
+/// Adds listeners on the same port for all other addresses. The first one stays, because clients may wait there.
+pub(crate) fn extend_to_all_addresses(first: TcpListener) -> Vec<TcpListener> {
+    let mut listeners = Vec::new();
+    for family in IpFamily::BOTH {
+        match bind_beside(&first, family) {
+            Ok(listener) => listeners.push(listener),
+            Err(error) => tracing::warn!(%error, "cannot listen on all addresses of {}", family.name()),
+        }
+    }
+    listeners.push(first);
+    listeners
+}
+
+fn bind_beside(first: &TcpListener, family: IpFamily) -> std::io::Result<TcpListener> {
+    // The first was bound without this option, so a second master on its address has failed.
+    setsockopt(first, sockopt::ReusePort, &true)?;
+    let socket = open_socket(family)?;
+    socket.set_reuseport(true)?;
+    if family == IpFamily::V6 {
+        setsockopt(&socket, sockopt::Ipv6V6Only, &true)?;
+    }
+    socket.bind(SocketAddr::new(family.unspecified(), first.local_addr()?.port()))?;
+    socket.listen(BACKLOG)
+}
+
+fn open_socket(family: IpFamily) -> std::io::Result<TcpSocket> {
+    let socket = if family == IpFamily::V4 { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    socket.set_reuseaddr(true)?;
+    Ok(socket)
 }
 
 /// The TLS configuration of a port. The peer port speaks TLS 1.3 and HTTP/2, and demands a master's
@@ -95,7 +128,7 @@ pub(crate) fn peer_connector(port: &PortTls) -> Result<tls::Connector, MasterErr
 
 /// Accepts connections until `stop`, or until the receiver is dropped.
 pub(crate) fn accept(
-    listener: TcpListener,
+    mut listeners: Vec<TcpListener>,
     config: ServerConfig,
     stop: CancellationToken,
 ) -> (Incoming, impl Future<Output = ()>) {
@@ -107,7 +140,7 @@ pub(crate) fn accept(
         loop {
             let accepted = async {
                 let slot = acquire_handshake_slot(&slots, &mut pending).await;
-                (slot, listener.accept().await)
+                (slot, accept_any(&mut listeners).await)
             };
             let (slot, accepted) = tokio::select! {
                 accepted = accepted => accepted,
@@ -147,6 +180,15 @@ pub(crate) fn accept(
         }
     };
     (ReceiverStream::new(incoming), task)
+}
+
+/// The listeners take turns, so that a flood at one holds up no other.
+async fn accept_any(listeners: &mut [TcpListener]) -> std::io::Result<(TcpStream, SocketAddr)> {
+    listeners.rotate_left(1);
+    poll_fn(|task| {
+        listeners.iter().map(|it| it.poll_accept(task)).find(Poll::is_ready).unwrap_or(Poll::Pending)
+    })
+    .await
 }
 
 /// Acquires a slot for a handshake. If none becomes free in time, it cancels the oldest handshake,

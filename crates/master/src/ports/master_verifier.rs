@@ -72,7 +72,7 @@ mod tests {
         let address = listener.local_addr().expect("bound");
         let config = listen::tests::config_for(MasterPort::Peer, master.clone(), &ca);
         let stop = CancellationToken::new();
-        let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
+        let (mut incoming, accepting) = listen::accept(vec![listener], config, stop.clone());
         let accepting = tokio::spawn(accepting);
 
         // In TLS 1.3 a client learns of a refusal only after its side of the handshake is complete.

@@ -21,6 +21,7 @@ use xebec_rpc::v1::session_up::Message;
 
 use crate::agents::node_name_claim::{self, NodeNameClaim};
 use crate::cluster_settings;
+use crate::further_addresses::FurtherAddresses;
 use crate::master::MasterContext;
 use crate::pki::{CertificatePurpose, requested_key};
 use crate::ports::connections::MIN_STAY;
@@ -269,12 +270,17 @@ impl MasterContext {
         let encrypt_pod_traffic = settings.encrypt_pod_traffic.or(Some(false));
         let client_addresses = self.master_addresses();
         let ca_certificate = self.keys().client_bundle();
+        let external_masters = self.node.members().into_iter().filter_map(|known| {
+            let external_address = FurtherAddresses::stored(&self.node, known.raft_id).external?.to_string();
+            Some(v1::ExternalMaster { client_address: known.member.client_address, external_address })
+        });
         let masters = v1::Masters {
             client_addresses,
             pod_cidr,
             ca_certificate,
             encrypt_pod_traffic,
             cluster_domain: settings.domain().to_owned(),
+            external_masters: external_masters.collect(),
         };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }

@@ -14,7 +14,7 @@ mod node_table;
 use futures::future::BoxFuture;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
-use xebec_netlink::nftables::{NftTable, VIRTUAL_IP_TABLE, policy_table};
+use xebec_netlink::nftables::{EXTERNAL_MASTERS_TABLE, NftTable, VIRTUAL_IP_TABLE, policy_table};
 
 use self::node_table::InstalledTable;
 pub(super) use self::node_table::TableSettings;
@@ -61,9 +61,12 @@ impl HostFirewall {
 pub fn remove_firewall_rules() -> BoxFuture<'static, Result<(), RuntimeError>> {
     Box::pin(async move {
         let all = [node_table::table, policy_table].into_iter().flat_map(|table| IpFamily::BOTH.map(table));
-        let tables =
-            run_netlink(|| all.chain([VIRTUAL_IP_TABLE]).map(NftTable::delete).fold(Ok(()), Result::and))
-                .await;
+        let tables = run_netlink(|| {
+            all.chain([VIRTUAL_IP_TABLE, EXTERNAL_MASTERS_TABLE])
+                .map(NftTable::delete)
+                .fold(Ok(()), Result::and)
+        })
+        .await;
         tables.and(sync_foreign_rules(&[], &mut Vec::new()).await)
     })
 }

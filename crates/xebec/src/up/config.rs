@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use xebec_agent::{AgentConfig, CertificateFiles, EvictionConfig};
+use xebec_api::ip::check_external_address;
 use xebec_files::config_text;
 use xebec_master::MasterConfig;
 use xebec_master::config::{AuditConfig, ClusterConfig, OidcConfig, TokenWebhookConfig};
@@ -21,6 +22,7 @@ pub(crate) struct UpConfig {
     pub(crate) data_dir: PathBuf,
     /// `None` follows the host's address.
     pub(crate) address: Option<IpAddr>,
+    pub(crate) external_address: Option<IpAddr>,
     pub(crate) admin_kubeconfig: Option<PathBuf>,
     /// For a master that has lost its data and joins the others again.
     pub(crate) join: Vec<String>,
@@ -47,6 +49,7 @@ impl Default for UpConfig {
         Self {
             data_dir: "/var/lib/xebec".into(),
             address: None,
+            external_address: None,
             admin_kubeconfig: None,
             join: Vec::new(),
             token_file: None,
@@ -74,7 +77,9 @@ impl UpConfig {
     /// Finds errors before the host has an address.
     pub(super) fn check(&self) -> Result<(), String> {
         self.cluster.check()?;
-        self.node_at(Ipv4Addr::LOCALHOST.into()).map(drop)
+        let address = self.address.unwrap_or(Ipv4Addr::LOCALHOST.into());
+        check_external_address(self.external_address, address)?;
+        self.node_at(address).map(drop)
     }
 
     pub(super) fn kubeconfig_path(&self) -> PathBuf {
@@ -87,6 +92,7 @@ impl UpConfig {
             data_dir: self.data_dir.join("master"),
             client_address: SocketAddr::new(address, CLIENT_PORT).to_string(),
             peer_address: SocketAddr::new(address, PEER_PORT).to_string(),
+            external_address: self.external_address,
             bootstrap: true,
             join: self.join.clone(),
             token_file: self.token_file.clone(),
@@ -112,6 +118,7 @@ impl UpConfig {
         let node = AgentConfig {
             data_dir: self.data_dir.join(NODE_FOLDER),
             address,
+            external_address: self.external_address,
             masters: vec![SocketAddr::new(address, CLIENT_PORT).to_string()],
             token_file: Some(self.data_dir.join("token")),
             images_dir: self.images_dir.clone().or(node.images_dir),
@@ -129,6 +136,7 @@ impl UpConfig {
         let mut table = toml::toml! {
             data_dir = ""
             address = "0.0.0.0"
+            external_address = "0.0.0.0"
             masters = []
             token_file = ""
             allow_upgrades = false

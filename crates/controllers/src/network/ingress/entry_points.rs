@@ -34,12 +34,12 @@ impl EntryPoints {
         for node in EdgeNode::list(view, services).iter().filter(|node| node.ready) {
             let entry = match ingress {
                 Some(ingress) => {
-                    json!({"ip": node.address, "ports": points.find_ports(node, ingress, &granted)})
+                    json!({"ip": node.published, "ports": points.find_ports(node, ingress, &granted)})
                 }
-                None => json!({"ip": node.address}),
+                None => json!({"ip": node.published}),
             };
             points.entries.push(entry);
-            points.addresses.push(node.address);
+            points.addresses.push(node.published);
         }
         points
     }

@@ -102,7 +102,7 @@ fn published_addresses(view: &dyn ClusterView, service: &Object, grant: &PortGra
         prefer(&mut nodes, |node| names.contains(node.name.as_str()));
     }
     nodes.truncate(MAX_STATUS_PORTS.div_ceil(grant.ports.len()));
-    nodes.iter().map(|node| node.address.to_string()).collect()
+    nodes.iter().map(|node| node.published.to_string()).collect()
 }
 
 /// Keeps the nodes that answer, or all if none does: the entries also record the granted ports,
