@@ -7,6 +7,7 @@ mod conflict_check;
 mod election;
 mod frames;
 mod link;
+mod link_choice;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -73,11 +74,7 @@ async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>, leases: Sha
         let warned = std::mem::take(&mut unplaced);
         let own = list_host_addresses().unwrap_or_default();
         for &address in &wanted {
-            match own
-                .iter()
-                .filter(|it| it.network.contains(&address))
-                .max_by_key(|it| it.network.prefix_len())
-            {
+            match link_choice::choose(&own, address) {
                 Some(it) => {
                     by_link.entry((it.interface.clone(), IpFamily::of(address))).or_default().insert(address)
                 }

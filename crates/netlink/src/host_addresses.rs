@@ -14,12 +14,14 @@ const UNSTABLE_FLAGS: u32 = 0x01 | 0x20 | 0x40;
 
 /// One address of an interface.
 pub struct InterfaceAddress {
-    /// The interface's name.
+    /// The interface's name, also for an alias such as `eth0:1`.
     pub interface: String,
     /// The address, with the prefix length of its network.
     pub network: IpNet,
     /// Whether the interface is up, and the address neither changes for privacy nor is on its way in or out.
     pub is_stable: bool,
+    /// Whether the interface has a carrier, and broadcasts as Ethernet does.
+    pub has_neighbors: bool,
 }
 
 /// Lists all addresses except IPv6's link-local ones, which mean nothing without their interface.
@@ -36,7 +38,8 @@ pub fn list_host_addresses() -> io::Result<Vec<InterfaceAddress>> {
         Some(InterfaceAddress {
             network: IpNet::with_netmask(address, to_address(&entry.netmask?)?).ok()?,
             is_stable: entry.flags.contains(InterfaceFlags::IFF_UP) && !unstable.contains(&address),
-            interface: entry.interface_name,
+            has_neighbors: entry.flags.contains(InterfaceFlags::IFF_RUNNING | InterfaceFlags::IFF_BROADCAST),
+            interface: entry.interface_name.split(':').next()?.to_owned(),
         })
     });
     Ok(addresses.collect())

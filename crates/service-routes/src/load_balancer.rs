@@ -26,6 +26,8 @@ pub const SERVED_BY_NODES: &str = "xebec.io/ServedByNodes";
 pub const ADDRESS_FROM_POOL: &str = "xebec.io/AddressFromPool";
 /// The annotation of the ingress's Service with the time since which it has had Ingresses to serve.
 pub const IN_USE_SINCE: &str = "ingress.xebec.io/in-use-since";
+/// The annotation of a Node with the networks in which it can announce an address, separated by blanks.
+pub const LINK_NETWORKS: &str = "xebec.io/link-networks";
 
 /// A port number with its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

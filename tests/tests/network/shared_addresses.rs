@@ -69,6 +69,10 @@ pub(crate) fn the_virtual_ip_leaves_a_frozen_and_a_killed_master(demo: &Demo) {
 
 #[allow(clippy::print_stderr, reason = "a lost attempt must show")]
 pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
+    // Neither an alias nor a worse interface in the same network may get the address.
+    shell("n1", "ip address add 10.99.0.121/24 dev eth0 label eth0:1");
+    shell("n2", "ip link add wlan0 up type veth peer name air; ip link set air up");
+    shell("n2", "ip address add 10.99.0.122/24 dev wlan0 metric 600");
     for (app, healthy) in [("new1", [true, false]), ("new2", [false, true])] {
         // A proxy that gets no CPU for a second rightly loses its address. Each attempt begins on the same node,
         // so a proxy that always loses it still fails.

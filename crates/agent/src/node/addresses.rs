@@ -1,5 +1,6 @@
 //! The addresses of this node: the configured one, and in a cluster with two IP families one of the other.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -8,6 +9,8 @@ use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::{node, node_address};
 use xebec_netlink::list_host_addresses;
+
+const MAX_LINK_NETWORKS: usize = 64;
 
 /// The addresses that pods see as those of their host.
 #[derive(Clone)]
@@ -45,4 +48,13 @@ pub(super) fn find_secondary(primary: IpAddr, stored: &Object) -> Option<IpAddr>
     beside
         .filter(|it| family.has(*it) && !is_special(*it))
         .min_by_key(|it| (internal_ips(stored).all(|known| known != *it), *it))
+}
+
+/// The networks in which the host has neighbors. `None` if there are too many to tell every other node.
+pub(super) fn describe_link_networks() -> Option<String> {
+    let networks =
+        list_host_addresses().ok()?.into_iter().filter(|it| it.has_neighbors).map(|it| it.network.trunc());
+    let shared = networks.filter(|network| network.prefix_len() < network.max_prefix_len());
+    let texts = BTreeSet::from_iter(shared.map(|network| network.to_string()));
+    (texts.len() <= MAX_LINK_NETWORKS).then(|| Vec::from_iter(texts).join(" "))
 }

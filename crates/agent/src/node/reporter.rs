@@ -19,9 +19,10 @@ use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, TaintSpec, condition, node, object};
 use xebec_package::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
 use xebec_service_routes::host_resolver::HOST_RESOLVER;
+use xebec_service_routes::load_balancer::LINK_NETWORKS;
 
 use super::RUNTIME_HANDLER;
-use super::addresses::{find_secondary, internal_ips};
+use super::addresses::{describe_link_networks, find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
@@ -211,6 +212,7 @@ impl NodeReporter {
             ABILITIES_ANNOTATION: abilities::declaration(),
             ROUTING_ANNOTATION: self.routing.as_str(),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
+            LINK_NETWORKS: describe_link_networks(),
             HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),
         })
     }

@@ -3,12 +3,15 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
 use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::{node, node_address, service};
 use xebec_service_routes::HostPortRoute;
-use xebec_service_routes::load_balancer::{TransportPort, claim_order, declared_ports, external_address};
+use xebec_service_routes::load_balancer::{
+    LINK_NETWORKS, TransportPort, claim_order, declared_ports, external_address,
+};
 
 use crate::nodes::node_health;
 use crate::object_update::ObjectUpdate;
@@ -22,6 +25,8 @@ pub(crate) struct EdgeNode<'a> {
     /// What a status says instead: the node's external address of that family, if it has one.
     pub(crate) published: IpAddr,
     pub(crate) ready: bool,
+    /// `None` if the node does not say.
+    link_networks: Option<Vec<IpNet>>,
     host_ports: Vec<TransportPort>,
     /// The Services that have the address in `externalIPs`.
     external_services: Vec<&'a Object>,
@@ -58,11 +63,18 @@ impl<'a> EdgeNode<'a> {
             address,
             published: external_address(node).filter(|it| IpFamily::of(address).has(*it)).unwrap_or(address),
             ready: node_health::is_ready(node),
+            link_networks: node
+                .annotation(LINK_NETWORKS)
+                .map(|text| text.split(' ').flat_map(str::parse).collect()),
             host_ports: routes
                 .map(|route| TransportPort { number: route.host.port(), protocol: route.protocol })
                 .collect(),
             external_services: external.copied().collect(),
         })
+    }
+
+    pub(crate) fn may_announce(&self, address: IpAddr) -> bool {
+        self.link_networks.as_ref().is_none_or(|networks| networks.iter().any(|it| it.contains(&address)))
     }
 
     /// Names what takes precedence over `service` at this port of this node alone.

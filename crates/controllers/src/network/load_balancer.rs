@@ -8,7 +8,7 @@ mod pool_grants;
 mod port_grants;
 mod service_status;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -29,7 +29,7 @@ use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
 use crate::view::ClusterView;
-use pool_grants::{PoolGrants, PoolRefusal, requested_address};
+use pool_grants::{PoolGrants, PoolRefusal, describe_unmet_annotation, requested_address};
 use port_grants::PortOwners;
 
 const COMPONENT: &str = "service-controller";
@@ -81,7 +81,15 @@ impl Controller for LoadBalancer {
         let mut pool =
             PoolGrants::new(view.settings().load_balancer_pool.clone().without(hosts), &services, &balanced);
         for service in balanced {
-            match pool.grant(service) {
+            let granted = pool.grant(service);
+            if let Some(message) =
+                granted.as_ref().ok().and_then(|it| describe_shortfall(service, it, &nodes))
+            {
+                plan.warn_once(view, COMPONENT, service, ADDRESS_UNAVAILABLE, message);
+            }
+            match granted {
+                // It answers at the nodes' addresses without a grant.
+                Ok(addresses) if addresses.is_empty() && is_ingress_service(service) => continue,
                 Ok(addresses) if addresses.is_empty() => {}
                 Ok(_) if !can_proxies_announce(view) => {
                     plan.warn_once(
@@ -128,6 +136,23 @@ impl Controller for LoadBalancer {
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
         vec![ObjectKey::new(SERVICES, "", "*")]
     }
+}
+
+/// Says why these addresses of the pool are not what the Service needs.
+fn describe_shortfall(service: &Object, granted: &[IpAddr], nodes: &[EdgeNode<'_>]) -> Option<String> {
+    if granted.is_empty() && is_ingress_service(service) {
+        return Some(
+            "the ingress gets no address of its own: add one to cluster.load_balancer_pool".to_owned(),
+        );
+    }
+    let is_unannounced =
+        |address: IpAddr| !nodes.is_empty() && !nodes.iter().any(|node| node.may_announce(address));
+    if let Some(address) = granted.iter().find(|address| is_unannounced(**address)) {
+        return Some(format!(
+            "no node announces {address}, because none is in its network: route it to a node, or give the nodes addresses there"
+        ));
+    }
+    describe_unmet_annotation(service, granted)
 }
 
 /// Whether a Service has or wants a port or an address of the nodes.

@@ -1,5 +1,5 @@
 //! Where the ingress answers: on every ready node at the ports of its Service, or at their node
-//! ports where something else has those.
+//! ports where something else has those. If it has addresses of the pool, only these are named.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_model::built_in_ingress::{is_disabled, is_ingress_service};
-use xebec_service_routes::load_balancer::{TransportPort, declared_ports, granted_ports};
+use xebec_service_routes::load_balancer::{TransportPort, declared_ports, granted_ports, pool_addresses};
 
 use crate::network::edge_nodes::{EdgeNode, describe_service, port_status};
 use crate::view::ClusterView;
@@ -27,6 +27,12 @@ impl EntryPoints {
         let ingress = services.iter().find(|service| is_ingress_service(service));
         if ingress.is_some_and(is_disabled) {
             return Self { is_disabled: true, ..Self::default() };
+        }
+        if let Some(ingress) = ingress.filter(|service| !pool_addresses(service).is_empty()) {
+            let addresses = pool_addresses(ingress);
+            let ports = Vec::from_iter(declared_ports(ingress).map(|(port, _)| port_status(&port)));
+            let entries = addresses.iter().map(|address| json!({"ip": address, "ports": ports})).collect();
+            return Self { entries, addresses, ..Self::default() };
         }
         let grants = |service| granted_ports(service).into_iter().map(move |port| (port, service));
         let granted = services.iter().flat_map(grants).collect();

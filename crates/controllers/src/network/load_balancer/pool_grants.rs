@@ -14,6 +14,16 @@ use super::has_local_policy;
 use crate::network::edge_nodes::describe_service;
 use crate::network::endpoint_slice::ip_families;
 
+/// The annotations by which manifests ask other load balancers for addresses, separated by commas.
+const ADDRESS_ANNOTATIONS: [&str; 4] = [
+    "metallb.io/loadBalancerIPs",
+    "metallb.universe.tf/loadBalancerIPs",
+    "kube-vip.io/loadbalancerIPs",
+    "lbipam.cilium.io/ips",
+];
+/// Those that choose among several pools.
+const POOL_ANNOTATIONS: [&str; 2] = ["metallb.io/address-pool", "metallb.universe.tf/address-pool"];
+
 /// Why a Service gets no address.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PoolRefusal {
@@ -41,8 +51,10 @@ impl<'a> PoolGrants<'a> {
                 holders.entry(address).or_default().push(service);
             }
         }
-        let requested = balanced.iter().filter_map(|service| {
+        let requested = balanced.iter().flat_map(|service| {
             requested_address(service)
+                .into_iter()
+                .chain(annotated_addresses(service))
                 .filter(|address| ip_families(service).contains(&IpFamily::of(*address)))
         });
         Self { pool, holders, requested: requested.collect() }
@@ -54,13 +66,20 @@ impl<'a> PoolGrants<'a> {
         let requested = requested_address(service);
         let is_of_pool =
             |address: IpAddr| held.contains(&address) || self.pool.addresses().any(|it| it == address);
-        if !requested.map_or(granted_ports(service).is_empty(), is_of_pool) {
+        let annotated = Vec::from_iter(annotated_addresses(service).filter(|address| is_of_pool(*address)));
+        if !requested.map_or(!annotated.is_empty() || granted_ports(service).is_empty(), is_of_pool) {
             return Ok(Vec::new());
         }
         let mut granted = Vec::new();
         for family in ip_families(service) {
             granted.extend(
-                match requested.iter().chain(&held).copied().find(|address| family.has(*address)) {
+                match requested
+                    .iter()
+                    .chain(&annotated)
+                    .chain(&held)
+                    .copied()
+                    .find(|address| family.has(*address))
+                {
                     Some(address) => Some(self.check_sharing(address, service)?),
                     // A second family that is exhausted must not cost the first.
                     None => self
@@ -86,12 +105,11 @@ impl<'a> PoolGrants<'a> {
             .ok_or(PoolRefusal::Exhausted)
     }
 
-    /// Services of one namespace share an address if their ports differ, and any node can serve them.
+    /// Services of one namespace share an address if their ports differ, and the same nodes can serve them.
     fn check_sharing(&self, address: IpAddr, service: &Object) -> Result<IpAddr, PoolRefusal> {
         let conflicts = |other: &&&Object| {
             other.namespace() != service.namespace()
-                || has_local_policy(other)
-                || has_local_policy(service)
+                || !have_same_nodes(other, service)
                 || declared_ports(other)
                     .any(|(taken, _)| declared_ports(service).any(|(port, _)| port == taken))
         };
@@ -105,4 +123,35 @@ impl<'a> PoolGrants<'a> {
 
 pub(super) fn requested_address(service: &Object) -> Option<IpAddr> {
     spec::LOAD_BALANCER_IP.get(service).parse().ok()
+}
+
+fn have_same_nodes(one: &Object, other: &Object) -> bool {
+    let selector = spec::SELECTOR.untyped();
+    match [one, other].map(has_local_policy) {
+        [false, false] => true,
+        [true, true] => spec::SELECTOR.is_set(one) && selector.get(one) == selector.get(other),
+        _ => false,
+    }
+}
+
+fn annotated_addresses(service: &Object) -> impl Iterator<Item = IpAddr> {
+    let list = ADDRESS_ANNOTATIONS.iter().find_map(|key| service.annotation(key)).unwrap_or_default();
+    list.split(',').take(IpFamily::BOTH.len()).flat_map(|text| text.trim().parse())
+}
+
+/// Says which annotation asks for something else than the `granted` addresses.
+pub(super) fn describe_unmet_annotation(service: &Object, granted: &[IpAddr]) -> Option<String> {
+    let is_met =
+        |list: &str| list.split(',').all(|text| text.trim().parse().is_ok_and(|it| granted.contains(&it)));
+    if let Some(key) =
+        ADDRESS_ANNOTATIONS.iter().find(|key| service.annotation(key).is_some_and(|it| !is_met(it)))
+    {
+        return Some(format!(
+            "the annotation {key} has no effect: name addresses of cluster.load_balancer_pool in it"
+        ));
+    }
+    let key = POOL_ANNOTATIONS.iter().find(|key| service.annotation(key).is_some())?;
+    Some(format!(
+        "the annotation {key} has no effect, because there is one pool: set spec.loadBalancerIP instead"
+    ))
 }

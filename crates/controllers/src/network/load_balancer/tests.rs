@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use xebec_model::condition;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_service_routes::HOST_PORTS;
+use xebec_service_routes::load_balancer::LINK_NETWORKS;
 
 use super::*;
 use crate::network::ingress::Ingress;
@@ -255,4 +256,55 @@ fn a_disabled_ingress_frees_its_node_ports_and_takes_back_the_free_ones() {
     change(&mut cluster, SERVICES, "other", &["spec", "ports"], json!([{"port": 443, "nodePort": 30443}]));
     let again = node_ports(&mut cluster, &[]);
     assert!(again.contains(&30880) && !again.contains(&30443), "{again:?}");
+}
+
+fn cluster_with_pool() -> TestCluster {
+    let mut cluster = cluster();
+    cluster.settings.load_balancer_pool =
+        crate::AddressPool::parse(&["10.0.0.5-10.0.0.9".to_owned()]).expect("a pool");
+    cluster
+}
+
+#[test]
+fn local_services_with_one_selector_share_the_address_of_an_annotation() {
+    let mut cluster = cluster_with_pool();
+    for (name, port, app, key, address, expected) in [
+        ("dns", 53, "pihole", "metallb.universe.tf/loadBalancerIPs", "10.0.0.8", "10.0.0.8[]"),
+        ("web", 80, "pihole", "kube-vip.io/loadbalancerIPs", " 10.0.0.8", "10.0.0.8[]"),
+        ("other", 81, "other", "metallb.io/loadBalancerIPs", "10.0.0.8", ""),
+        ("outside", 82, "other", "metallb.io/loadBalancerIPs", "192.0.2.1", "10.0.0.5[]"),
+    ] {
+        cluster.put(json!({"apiVersion": "v1", "kind": "Service",
+            "metadata": {"namespace": "default", "name": name, "annotations": {key: address}},
+            "spec": {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "selector": {"app": app},
+                "ports": [{"port": port}]}}));
+        settle(&mut cluster);
+        assert_eq!(summary(&cluster, SERVICES, name), expected, "{name}");
+    }
+    assert_eq!(settle(&mut cluster).matches(ADDRESS_UNAVAILABLE).count(), 2);
+}
+
+#[test]
+fn an_address_outside_all_networks_of_the_nodes_is_reported() {
+    let mut cluster = cluster_with_pool();
+    put_service(&mut cluster, "web", &[81]);
+    for (node, networks, warnings) in
+        [("n1", "10.0.0.0/30", 0), ("n2", "", 1), ("n2", "::/64 10.0.0.0/24", 0)]
+    {
+        change(&mut cluster, NODES, node, &["metadata", "annotations", LINK_NETWORKS], json!(networks));
+        assert_eq!(settle(&mut cluster).matches(ADDRESS_UNAVAILABLE).count(), warnings, "{networks}");
+    }
+}
+
+#[test]
+fn the_ingress_gets_an_address_of_the_pool_by_its_type() {
+    let mut cluster = cluster_with_pool();
+    cluster
+        .edit_unchecked(SERVICES, "kube-system", "ingress", |it| it.set(&["spec", "type"], "LoadBalancer"));
+    cluster.run_controllers(&[&SystemComponents]);
+    cluster.put(json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+        "metadata": {"namespace": "default", "name": "site"},
+        "spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}}}));
+    settle(&mut cluster);
+    assert_eq!(summary(&cluster, INGRESSES, "site"), "10.0.0.5[80, 443]");
 }

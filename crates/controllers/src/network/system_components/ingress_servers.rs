@@ -152,7 +152,10 @@ fn open_service(view: &dyn ClusterView, stored: &Object) -> Object {
             && view.related(&ObjectLink::EdgeServices).iter().all(|other| !has_port(other, number))
     };
     let mut open = closed_service(view.settings());
-    service::spec::TYPE.set(&mut open, ServiceType::NodePort);
+    // By this type, an administrator asks for an address of the pool.
+    let is_balanced = service::spec::TYPE.is(stored, ServiceType::LoadBalancer);
+    service::spec::TYPE
+        .set(&mut open, if is_balanced { ServiceType::LoadBalancer } else { ServiceType::NodePort });
     for (port, number) in service::spec::PORTS.items_mut(&mut open).zip([HTTP_NODE_PORT, HTTPS_NODE_PORT]) {
         if has_port(stored, number) || is_free(number) {
             service_port::NODE_PORT.set(port, number);
