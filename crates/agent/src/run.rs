@@ -454,7 +454,7 @@ pub(crate) fn node_reporter(
         address: config.address,
         external_address: config.external_address,
         kubelet_port,
-        routing: config.network.routing,
+        network: config.network,
         local_path_root: DataDir::new(&config.data_dir).local_path_root(),
         configured_labels: config.labels.clone(),
         first_taints: taints::parse_all(&config.taints).unwrap_or_default(),

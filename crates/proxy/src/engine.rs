@@ -71,6 +71,8 @@ pub(crate) struct Engine {
     /// The agent's table at the last check.
     policy_table: Option<ListedTable>,
     settings: nft::TableSettings,
+    /// It differs from that of the clients in an [edge for IPv6](xebec_service_routes::ipv6_edge).
+    endpoint_family: IpFamily,
     workers: Workers,
     udp_worker: UdpWorker,
     announcer: AddressAnnouncer,
@@ -111,7 +113,8 @@ impl Engine {
         // First, because the leases of the pool's addresses run out within a second.
         let announcer = AddressAnnouncer::resume(take(&mut state.leases));
         let family = IpFamily::of(services.addr());
-        let raw_sender = open_raw_sender(family);
+        let endpoint_family = IpFamily::of(pods.addr());
+        let raw_sender = open_raw_sender(family, endpoint_family);
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone(), shares));
         forwarder.set_routes(Arc::new(routes));
         for entry in take(&mut state.affinities) {
@@ -132,7 +135,8 @@ impl Engine {
         let settings = nft::TableSettings {
             listener: state.address,
             services,
-            pods,
+            // The table of an edge sees no packet of a pod.
+            pods: if family == endpoint_family { pods } else { services },
             holds_handshakes: state.syn_log.is_some(),
         };
         let udp_worker = UdpWorker::start(
@@ -147,8 +151,9 @@ impl Engine {
             forwarder,
             elements: None,
             table: None,
-            policy_table: find_table(policy_table(family)).unwrap_or_default(),
+            policy_table: find_table(policy_table(endpoint_family)).unwrap_or_default(),
             settings,
+            endpoint_family,
             workers,
             udp_worker,
             time_wait_reuse,
@@ -172,6 +177,10 @@ impl Engine {
 
     pub(crate) fn family(&self) -> IpFamily {
         self.settings.family()
+    }
+
+    pub(crate) fn is_edge(&self) -> bool {
+        self.family() != self.endpoint_family
     }
 
     /// Switches to new routes and node addresses. Writes only the changed elements to the kernel's
@@ -252,7 +261,7 @@ impl Engine {
 
     /// Ends the forbidden connections and flows that were opened while the agent's policy table was missing.
     async fn judge_again_after_lapse(&mut self) -> Result<(), EngineError> {
-        let table = policy_table(self.family());
+        let table = policy_table(self.endpoint_family);
         let listed = run_blocking(move || find_table(table)).await?;
         if listed != self.policy_table && listed.is_some_and(|table| table.is_restored) {
             tracing::info!("the policy table was restored; judging all connections again");
@@ -306,8 +315,8 @@ async fn run_blocking<T: Send + 'static>(
 }
 
 /// Masters of release 0.2.0 do not grant the capability, and Services must work during their upgrade.
-fn open_raw_sender(family: IpFamily) -> Option<Arc<RawSender>> {
-    let opened = RawSender::open(family).inspect_err(|error| {
+fn open_raw_sender(clients: IpFamily, endpoints: IpFamily) -> Option<Arc<RawSender>> {
+    let opened = RawSender::open(clients, endpoints).inspect_err(|error| {
         tracing::error!(%error, "without CAP_NET_RAW, NetworkPolicies miss some connections to Services");
     });
     opened.ok().map(Arc::new)

@@ -18,6 +18,7 @@ use rand::Rng as _;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
 use xebec_service_routes::Protocol;
+use xebec_service_routes::ipv6_edge::client_as_seen_by;
 
 use self::congestion_control::CongestionControl;
 use crate::affinity::{AffinityKey, AffinityTable};
@@ -250,6 +251,7 @@ impl Forwarder {
     /// Whether the policies that this node enforces allow a connection. A pod may always reach itself,
     /// and no policy can name the host's resolver on loopback.
     pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
+        let client = client_as_seen_by(endpoint.ip(), client);
         client == endpoint.ip()
             || client.is_loopback()
             || (endpoint.port() == 53 && endpoint.ip().is_loopback())
@@ -283,6 +285,7 @@ impl Forwarder {
     /// drops such packets.
     pub(crate) fn source_address(&self, backend: &Backend, client: IpAddr) -> SourceAddress {
         let endpoint = backend.endpoint.address.ip();
+        let client = client_as_seen_by(endpoint, client);
         if !self.pods.contains(&endpoint) {
             return SourceAddress::TrackedNode;
         }

@@ -40,23 +40,29 @@ pub(crate) struct RawSender {
     /// The proxy's table knows it by its mark, and keeps its packets on this host.
     to_host: Socket,
     to_clients: Socket,
-    family: IpFamily,
+    /// The same as `to_host`, for the family of the endpoints.
+    to_policies: Socket,
 }
 
 impl RawSender {
     /// Needs `CAP_NET_RAW`.
-    pub(crate) fn open(family: IpFamily) -> io::Result<Self> {
-        let open = |mark: u32| -> io::Result<Socket> {
+    pub(crate) fn open(clients: IpFamily, endpoints: IpFamily) -> io::Result<Self> {
+        let open = |family: IpFamily, mark: u32| -> io::Result<Socket> {
             let socket = open_socket(family, Type::RAW, true)?;
             socket.set_mark(mark)?;
             Ok(socket)
         };
-        Ok(Self { to_host: open(PACKET_MARK)?, to_clients: open(0)?, family })
+        Ok(Self {
+            to_host: open(clients, PACKET_MARK)?,
+            to_clients: open(clients, 0)?,
+            to_policies: open(endpoints, PACKET_MARK)?,
+        })
     }
 
     /// Hands a SYN to the proxy's listener.
     pub(crate) fn pass_on(&self, syn: &SynPacket) -> io::Result<()> {
-        self.send_to_host(&tcp_packet(syn.client, syn.destination, syn.header.clone()))
+        let packet = tcp_packet(syn.client, syn.destination, syn.header.clone());
+        send(&self.to_host, &packet, IpFamily::of(syn.client.ip()).loopback())
     }
 
     /// Answers a SYN as a closed port does.
@@ -95,17 +101,13 @@ impl RawSender {
             Protocol::Tcp => tcp_packet(source, endpoint, TcpHeader::new(0, endpoint.port(), 0, 0)),
             Protocol::Udp => udp_packet(source, endpoint),
         };
-        let sent = self.send_to_host(&query);
+        let sent = send(&self.to_policies, &query, IpFamily::of(client).loopback());
         if let Err(error) = &sent
             && error.kind() != io::ErrorKind::PermissionDenied
         {
             tracing::debug!(%error, %endpoint, "cannot ask the policy table");
         }
         sent.is_ok()
-    }
-
-    fn send_to_host(&self, packet: &[u8]) -> io::Result<()> {
-        send(&self.to_host, packet, self.family.loopback())
     }
 }
 

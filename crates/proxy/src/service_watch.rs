@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, join_all};
+use ipnet::IpNet;
 use nix::sys::resource::{Resource, getrlimit};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -15,7 +16,8 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheGroup, Client, InClusterError};
 use xebec_netlink::NetworkWatch;
-use xebec_service_routes::{NodeNetwork, ProxyNode};
+use xebec_netlink::local_routes::stand_in_networks;
+use xebec_service_routes::{NodeNetwork, ProxyNode, ServicePort, ipv6_edge};
 
 use crate::config::ProxyConfig;
 use crate::engine::{Engine, EngineError, EngineState};
@@ -120,8 +122,10 @@ async fn start_engines(
     mut inherited: Vec<EngineState>,
 ) -> Result<Vec<Engine>, EngineError> {
     let mut engines = Vec::new();
-    let limit = connection_limit() / config.networks().count().max(1);
-    for (services, pods) in config.networks() {
+    let had_ipv6 = inherited.iter().any(|state| state.address.is_ipv6());
+    let edge = if had_ipv6 || publishes_ipv6(source, config) { edge_networks(config) } else { None };
+    let limit = connection_limit() / config.networks().chain(edge).count().max(1);
+    for (services, pods) in config.networks().chain(edge) {
         let family = IpFamily::of(services.addr());
         let state = inherited.extract_if(.., |state| family.has(state.address.ip())).next();
         let shares = ConnectionShares::new(limit, source.tenants.clone());
@@ -136,12 +140,55 @@ async fn start_engines(
             },
             Some(state) => {
                 let node = proxy_node(config, family, &own_addresses(), &source.nodes);
-                let routes = Routes::build(&Routes::default(), &source.compile(&node)).on_node(&node);
+                let routes =
+                    Routes::build(&Routes::default(), &compile(source, config, &node)).on_node(&node);
                 Engine::resume(services, pods, shares, state, routes).await?
             }
         });
     }
     Ok(engines)
+}
+
+/// The networks of Services and pods for an edge of IPv6, unless the cluster has that family. The edge has no
+/// ClusterIPs, so it gets a network that is local anyway.
+fn edge_networks(config: &ProxyConfig) -> Option<(IpNet, IpNet)> {
+    let no_services = stand_in_networks(IpFamily::V6)[0];
+    config.pod_cidr.range(IpFamily::V6).is_none().then(|| (no_services, config.pod_cidr.primary()))
+}
+
+fn publishes_ipv6(source: &RouteSource, config: &ProxyConfig) -> bool {
+    source.nodes.get("", &config.node_name).is_some_and(|node| node.publishes_ipv6)
+}
+
+/// Starts or stops the edge when the node's setting changes. One that starts late gets only spare file descriptors.
+async fn sync_edge(
+    engines: &mut Vec<Engine>,
+    source: &RouteSource,
+    config: &ProxyConfig,
+) -> Result<(), EngineError> {
+    let Some((services, pods)) = edge_networks(config) else { return Ok(()) };
+    match (engines.iter().position(Engine::is_edge), publishes_ipv6(source, config)) {
+        (Some(position), false) => engines.remove(position).stop().await?,
+        (None, true) => {
+            let shares = ConnectionShares::new(connection_limit() / 8, source.tenants.clone());
+            match Engine::start(services, pods, shares).await {
+                Ok(edge) => engines.push(edge),
+                Err(error) => tracing::error!(%error, "cannot publish ports on IPv6"),
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+fn compile(source: &RouteSource, config: &ProxyConfig, node: &ProxyNode) -> Vec<ServicePort> {
+    if config.pod_cidr.range(node.family).is_some() {
+        return source.compile(node);
+    }
+    ipv6_edge::compile(
+        source.compile(&proxy_node(config, IpFamily::V4, &own_addresses(), &source.nodes)),
+        node,
+    )
 }
 
 /// Returns the state of the engines if the successor has not taken it.
@@ -155,7 +202,7 @@ fn hand_over(successor: UnixStream, engines: Vec<Engine>) -> Option<Vec<EngineSt
 }
 
 async fn follow_cluster(
-    engines: &mut [Engine],
+    engines: &mut Vec<Engine>,
     source: &mut RouteSource,
     config: &ProxyConfig,
     metrics: &SyncMetrics,
@@ -174,7 +221,7 @@ async fn follow_cluster(
 /// Applies the current routes, then keeps the kernel's state intact until the cluster or the node's
 /// addresses change, or `cancel` fires.
 async fn apply_until_changed(
-    engines: &mut [Engine],
+    engines: &mut Vec<Engine>,
     host: &mut NetworkWatch,
     source: &mut RouteSource,
     config: &ProxyConfig,
@@ -182,10 +229,11 @@ async fn apply_until_changed(
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     let started = Instant::now();
+    sync_edge(engines, source, config).await?;
     let addresses = own_addresses();
     for engine in &mut *engines {
         let node = proxy_node(config, engine.family(), &addresses, &source.nodes);
-        engine.apply(&source.compile(&node), &node).await?;
+        engine.apply(&compile(source, config, &node), &node).await?;
     }
     metrics.record(started.elapsed());
     let mut changed = std::pin::pin!(source.group.changed(cancel));

@@ -174,6 +174,7 @@ impl PodNetwork {
                 pods: cluster
                     .and_then(|cluster| cluster.range(family))
                     .or_else(|| ranges.reduce(pod_range::common_supernet)),
+                publishes_ports: family == IpFamily::V6 && network.publishes_ipv6,
                 has_wireguard: encrypted.is_some(),
                 nodes: nodes.iter().copied().filter(|node| family.has(*node)).collect(),
                 has_direct_routes: plan.direct.iter().any(|(range, _)| family.has(range.addr())),

@@ -195,6 +195,8 @@ pub struct NodeNetwork {
     pub tunnel_nodes: BTreeSet<IpAddr>,
     /// Whether to make the host's firewalls accept the cluster's traffic.
     pub manage_firewall: bool,
+    /// Whether the proxy serves IPv6 even if pods have none.
+    pub publishes_ipv6: bool,
     /// The host's TCP ports that pods of other nodes scrape.
     pub metrics_ports: Vec<u16>,
     /// Set if WireGuard carries some of the CIDRs in `peers`.

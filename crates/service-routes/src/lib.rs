@@ -9,6 +9,7 @@ pub mod dns;
 pub mod endpoints;
 mod host_port_routes;
 pub mod host_resolver;
+pub mod ipv6_edge;
 pub mod load_balancer;
 mod peer_ports;
 mod pod_addresses;

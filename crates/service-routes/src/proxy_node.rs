@@ -12,6 +12,7 @@ use xebec_model::{node, node_address, object};
 
 use crate::host_port_routes::HostPortRoute;
 use crate::host_resolver::HOST_RESOLVER;
+use crate::ipv6_edge::PUBLISHES_IPV6;
 use crate::peer_ports::PeerPorts;
 use crate::service_pods::ZONE_LABEL;
 
@@ -72,6 +73,9 @@ pub struct NodeNetwork {
     /// What the proxies of other nodes need to serve its addresses.
     #[serde(default)]
     pub as_peer: BTreeMap<IpAddr, PeerPorts>,
+    /// Whether it has an [edge for IPv6](crate::ipv6_edge).
+    #[serde(default)]
+    pub publishes_ipv6: bool,
     /// The address of its resolver, if that is on loopback.
     pub host_resolver: Option<IpAddr>,
 }
@@ -99,6 +103,7 @@ impl NodeNetwork {
             pod_ranges: ranges.filter_map(|text| text.parse().ok()).collect(),
             host_ports: HostPortRoute::for_node(node),
             as_peer: PeerPorts::for_node(node),
+            publishes_ipv6: node.annotation(PUBLISHES_IPV6) == Some("true"),
             host_resolver: node
                 .annotation(HOST_RESOLVER)
                 .and_then(|text| text.parse().ok())
@@ -127,6 +132,7 @@ mod tests {
             zone: String::new(),
             pod_ranges: vec!["10.42.1.0/24".parse().expect("a network")],
             host_ports: vec![route],
+            publishes_ipv6: false,
             host_resolver: None,
             as_peer: [(IpAddr::from([192, 0, 2, 1]), PeerPorts::default())].into(),
         };

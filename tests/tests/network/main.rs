@@ -67,6 +67,7 @@ fn main() -> ExitCode {
             proxies::traffic_stays_on_its_node_or_in_its_zone,
             traces::a_trace_names_the_first_thing_that_stops_a_call,
             traces::cluster_policies_come_before_and_after_those_of_a_namespace,
+            a_node_publishes_ports_on_ipv6,
             a_running_cluster_gains_ipv6,
             traces::policies_hold_for_ipv6,
             a_pod_that_takes_its_link_down_and_up_keeps_its_gateway,
@@ -85,6 +86,25 @@ fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     start_servers(&demo, &["old1", "old2"]);
     Some(demo)
+}
+
+fn a_node_publishes_ports_on_ipv6(demo: &Demo) {
+    let exposing =
+        ["expose", "pod", "old1", "--name=six", "--type=LoadBalancer", "--port=8066", "--target-port=80"];
+    demo.xctl(&exposing).expect("exposed");
+    let get_client = |node: &str| curl(&[&format!("http://{node}:8066/cgi-bin/client")]);
+    eventually("the port on IPv4", TIMEOUT, || get_client("10.99.0.21"));
+    get_client("[fd99::21]").expect_err("nothing opens by itself");
+    let config = demo.dir().join("n1/six.toml");
+    let text = include_str!("../../../cluster-configs/three-masters/n1.toml");
+    std::fs::write(&config, format!("network.publish_ipv6 = true\n{text}")).expect("written");
+    demo.kill_component("n1");
+    demo.start_node("n1", &config);
+    let client = eventually("the port on IPv6", TIMEOUT, || get_client("[fd99::21]"));
+    assert!(client.contains(":24"), "{client}");
+    proxies::replace_proxies(demo, &["rollout", "restart", "daemonset/kube-proxy"]);
+    assert_eq!(get_client("[fd99::21]").expect("the successor serves it"), client);
+    demo.xctl(&["delete", "service", "six"]).expect("deleted");
 }
 
 fn a_running_cluster_gains_ipv6(demo: &Demo) {

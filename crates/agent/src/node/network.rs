@@ -13,6 +13,7 @@ use xebec_client::{Backoff, Cache};
 use xebec_model::{node, object};
 use xebec_netlink::NetworkWatch;
 use xebec_runtime::{NodeNetwork, Runtime, WireGuardKey};
+use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 
 use super::addresses::internal_ips;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
@@ -108,6 +109,7 @@ fn pod_network(
         if node.name() == node_name {
             network.address = internal_ips(node).next();
             network.pod_cidrs = cidrs.collect();
+            network.publishes_ipv6 = node.annotation(PUBLISHES_IPV6).is_some();
         } else if let Some(address) = internal_ips(node).next() {
             network.peers.extend(cidrs.map(|cidr| (cidr, address)));
         }

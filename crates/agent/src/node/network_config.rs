@@ -16,11 +16,13 @@ pub struct NetworkConfig {
     pub manage_firewall: bool,
     /// Whether other nodes cannot reach this one. By default, the node finds out when it joins.
     pub behind_nat: Option<bool>,
+    /// Whether published ports answer at the host's IPv6 addresses, although the cluster has only IPv4.
+    pub publish_ipv6: bool,
 }
 
 impl Default for NetworkConfig {
     fn default() -> Self {
-        Self { routing: PodRouting::Tunnel, manage_firewall: true, behind_nat: None }
+        Self { routing: PodRouting::Tunnel, manage_firewall: true, behind_nat: None, publish_ipv6: false }
     }
 }
 

@@ -19,13 +19,14 @@ use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, TaintSpec, condition, node, object};
 use xebec_package::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
 use xebec_service_routes::host_resolver::HOST_RESOLVER;
+use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 use xebec_service_routes::load_balancer::LINK_NETWORKS;
 
 use super::RUNTIME_HANDLER;
 use super::addresses::{describe_link_networks, find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
-use super::network_config::{PodRouting, ROUTING_ANNOTATION};
+use super::network_config::{NetworkConfig, ROUTING_ANNOTATION};
 use super::network_test::NetworkFinding;
 use super::pressure::{NodeCondition, NodePressure};
 use super::required_lists::RequiredLists;
@@ -45,7 +46,7 @@ pub(crate) struct NodeReporter {
     pub(crate) external_address: Option<IpAddr>,
     /// The kubelet port, if it is open.
     pub(crate) kubelet_port: Option<u16>,
-    pub(crate) routing: PodRouting,
+    pub(crate) network: NetworkConfig,
     pub(crate) local_path_root: PathBuf,
     pub(crate) configured_labels: BTreeMap<String, String>,
     pub(crate) first_taints: Vec<TaintSpec>,
@@ -210,7 +211,8 @@ impl NodeReporter {
     fn annotations(&self) -> Value {
         json!({
             ABILITIES_ANNOTATION: abilities::declaration(),
-            ROUTING_ANNOTATION: self.routing.as_str(),
+            ROUTING_ANNOTATION: self.network.routing.as_str(),
+            PUBLISHES_IPV6: self.network.publish_ipv6.then_some("true"),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
             LINK_NETWORKS: describe_link_networks(),
             HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),

@@ -249,7 +249,7 @@ impl EventLoop {
         let endpoint = backend.endpoint.address;
         let source = self.forwarder.source_address(&backend, key.client.ip());
         let backend = backend.track_connection();
-        if matches!(source, SourceAddress::Client(_))
+        if source == SourceAddress::Client(key.client.ip())
             && let Some(claim) = self.client_ports.claim(key, endpoint)
         {
             match sockets::upstream_from(key.client, endpoint) {

@@ -69,6 +69,8 @@ pub(crate) struct TableSettings {
     pub(crate) nodes: BTreeSet<IpAddr>,
     /// Packets of pods arrive on the host's own interfaces too.
     pub(crate) has_direct_routes: bool,
+    /// The proxy serves this family even without pods.
+    pub(crate) publishes_ports: bool,
     pub(crate) has_wireguard: bool,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
@@ -76,7 +78,7 @@ pub(crate) struct TableSettings {
 
 impl TableSettings {
     pub(super) fn is_needed(&self) -> bool {
-        self.pods.is_some() || !self.nodes.is_empty()
+        self.pods.is_some() || self.publishes_ports || !self.nodes.is_empty()
     }
 }
 
@@ -123,6 +125,10 @@ fn rules(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     }
     if settings.manage_firewall {
         let mut accepted = node_traffic(settings);
+        if settings.pods.is_some() || settings.publishes_ports {
+            let any = || Expressions::for_family(family);
+            accepted.extend([(INPUT, any().has_mark(PACKET_MARK)), (OUTPUT, has_proxy_socket(any()))]);
+        }
         if let Some(pods) = settings.pods {
             accepted.extend(pod_traffic(settings, pods));
         }
@@ -154,16 +160,11 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     matches
 }
 
-/// Matches the traffic of pods and of the proxy that the host's firewall must let through.
+/// Matches the traffic of pods that the host's firewall must let through.
 fn pod_traffic(settings: &TableSettings, pods: IpNet) -> Vec<(Chain, Expressions)> {
     let any = || Expressions::for_family(settings.family);
     let to_pods = || destination(any(), pods);
-    let mut matches = vec![
-        (INPUT, any().has_mark(PACKET_MARK)),
-        (FORWARD, to_pods().established_or_related()),
-        (OUTPUT, to_pods()),
-        (OUTPUT, has_proxy_socket(any())),
-    ];
+    let mut matches = vec![(FORWARD, to_pods().established_or_related()), (OUTPUT, to_pods())];
     // A name without its final NUL matches as a prefix.
     let tunnels = std::iter::once(TUNNEL_NAME).chain(settings.has_wireguard.then_some(WIREGUARD_NAME));
     for name in tunnels.map(|name| format!("{name:\0<16}")).chain([POD_LINK_PREFIX.to_owned()]) {
