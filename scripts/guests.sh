@@ -9,12 +9,15 @@ GUEST_PACKAGES=(
     ifupdown isc-dhcp-client iproute2 iputils-ping iptables nftables openssh-server nfs-kernel-server
     busybox-static curl jq procps
 )
+# Programs that change a host's network. Their services are off until a case starts them.
+NETWORK_PROGRAMS=(docker.io '?exact-name(docker-cli)' wireguard-tools dnsmasq '?exact-name(systemd-resolved)' network-manager)
 
 # make_guest_image SYSTEM: makes its disk and its kernel, once for each user.
 make_guest_image() {
     local suite=${1%-*} arch=${1#*-} image=$GUEST_IMAGE/$1 root=$GUEST_IMAGE/$1/root emulate=:
     local kernel=linux-image-cloud-$arch
-    [ ! -e "$image/complete" ] || return 0
+    local packages=("${GUEST_PACKAGES[@]}" "${NETWORK_PROGRAMS[@]}")
+    ! grep -qsxF "${packages[*]}" "$image/complete" || return 0
     echo "making the disk of $1: this takes some minutes"
     # Debian 11's default kernel is too old for a node, so it gets that of Debian 12.
     if [ "$suite" = bullseye ]; then
@@ -31,7 +34,7 @@ make_guest_image() {
     mkdir -p "$image"
     # With mounts of its own, an interrupted run leaves none behind.
     unshare --mount sh -ec "($emulate); exec \"\$@\"" sh mmdebstrap --variant=minbase --arch="$arch" --skip=check/qemu \
-        --include="${GUEST_PACKAGES[*]} $kernel" "$suite" "$root" &>"$image/log" ||
+        "${packages[@]/#/--include=}" ${kernel:+"--include=$kernel"} "$suite" "$root" &>"$image/log" ||
         die "mmdebstrap has failed: see $image/log"
     configure_guest "$root"
     if [ -n "$kernel" ]; then
@@ -43,7 +46,7 @@ make_guest_image() {
     fi
     mkfs.ext4 -q -d "$root" "$image/disk.img" 20G
     rm -rf --one-file-system "$root"
-    touch "$image/complete"
+    echo "${packages[*]}" >"$image/complete"
 }
 
 # configure_guest ROOT
@@ -54,8 +57,10 @@ configure_guest() {
     echo '127.0.0.1 localhost' >"$1/etc/hosts"
     echo '/dev/vda / ext4 defaults 0 1' >"$1/etc/fstab"
     printf '%s\n' 'auto lo eth0' 'iface lo inet loopback' 'iface eth0 inet dhcp' >"$1/etc/network/interfaces"
-    # The NFS server runs only when a case starts it.
-    rm -f "$1"/etc/systemd/system/*.wants/{nfs-,rpcbind}*
+    # These run only when a case starts them.
+    rm -f "$1"/etc/systemd/system/*.wants/{nfs-,rpcbind,docker,containerd,dnsmasq,systemd-resolved,NetworkManager}* \
+        "$1"/etc/systemd/system/dbus-org.freedesktop.resolve1.service "$1/etc/resolv.conf"
+    touch "$1/etc/resolv.conf"
 }
 
 # on GUEST COMMAND…: runs a command line there. Standard input is passed on.

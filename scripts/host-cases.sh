@@ -10,6 +10,7 @@ HOST_CASES=(
     pods_have_their_cgroup_settings
     exec_enters_a_pod_with_its_own_cgroups
     restart_keeps_the_pods
+    "${NETWORK_CASES[@]}"
     firewall_policy_drop_cuts_nothing_off
     network_policy_closes_and_opens_the_pods
     kernel_wireguard_carries_the_pods
@@ -67,7 +68,7 @@ assert_nothing_runs() {
     local leftovers
     leftovers=$(on "$1" bash <<'EOF'
 pgrep -af 'xebec|httpd' | grep -vF '[kworker/'
-{ cat /proc/mounts; ip link; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|/var/log/(pods|containers)|10\.4[23]\.'
+{ cat /proc/mounts; ip link; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|/var/log/(pods|containers)|10\.4[23]\.|255\.120'
 ip rule | grep fwmark
 find /sys/fs/cgroup /run -name '*xebec*' ! -path '/run/systemd/*'
 EOF

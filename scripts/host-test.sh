@@ -13,6 +13,8 @@ source "$(dirname "$0")/lib.sh"
 source "$ROOT/scripts/guests.sh"
 # shellcheck source=scripts/host-pod-cases.sh
 source "$ROOT/scripts/host-pod-cases.sh"
+# shellcheck source=scripts/host-network-cases.sh
+source "$ROOT/scripts/host-network-cases.sh"
 # shellcheck source=scripts/host-upgrade-cases.sh
 source "$ROOT/scripts/host-upgrade-cases.sh"
 # shellcheck source=scripts/host-cases.sh
@@ -23,6 +25,7 @@ DEBS=([1]=${3:-$1} [2]=$1) ARCHIVE=$2
 read -r first second <<<"${XEBEC_GUEST_SUITES:-bookworm trixie}"
 GUEST_SYSTEMS=([1]=$first-$(dpkg-deb --field "${DEBS[1]}" Architecture) [2]=${second:-$first}-amd64)
 need_root
+TAILSCALE=$("$ROOT/scripts/kubernetes-programs.sh" tailscale)/tailscale
 
 # The test runs in namespaces of its own: its ports are free, the guests reach nothing else, and
 # every process ends with it.

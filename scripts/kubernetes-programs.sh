@@ -7,7 +7,8 @@
 # NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver, etcd,
 # informer, sample-device-plugin, regression-issue-74839, network-policy-api.test, gateway-api.test,
 # echo-basic, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2. gateway-api is the
-# folder with that API's CRDs, and controller-runtime the one with that library's tests.
+# folder with that API's CRDs, controller-runtime the one with that library's tests, and tailscale
+# the one with that VPN's daemon, client and test control server.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -16,6 +17,7 @@ VERSION=v1.37.3
 POLICY_API=sigs.k8s.io/network-policy-api@v0.3.1
 GATEWAY_API=sigs.k8s.io/gateway-api@v1.6.3
 CONTROLLER_RUNTIME=sigs.k8s.io/controller-runtime@v0.25.3
+TAILSCALE=tailscale.com@v1.102.5
 PROGRAMS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/kubernetes-$VERSION
 INFORMER_SOURCE=$ROOT/tests/tests/clients/informer.go
 # Compiles faster. Packages compiled this way are not shared with optimized programs.
@@ -91,6 +93,13 @@ build_controller_runtime_tests() {
     mv $part controller-runtime
 }
 
+# Without the code that uploads logs, or asks a router for ports.
+build_tailscale() {
+    GOBIN=$PWD/tailscale.part GOFLAGS=-trimpath go install -tags ts_omit_logtail,ts_omit_portmapper,ts_omit_aws \
+        -ldflags '-s -w' "${TAILSCALE%@*}"/cmd/{tailscaled,tailscale,testcontrol}@"${TAILSCALE#*@}"
+    mv tailscale.part tailscale
+}
+
 version_stamp() {
     local prefix='-X k8s.io/component-base/version.git' minor=${1#v1.}
     echo "${prefix}Version=$1 ${prefix}Major=1 ${prefix}Minor=${minor%.*}"
@@ -100,6 +109,7 @@ build() {
     local name=$1 version=${1#*-} package stamp command=(build)
     [ "$name" != gateway-api ] || { link_gateway_api; return; }
     [ "$name" != controller-runtime ] || { build_controller_runtime_tests; return; }
+    [ "$name" != tailscale ] || { build_tailscale; return; }
     package=$(package_of "$name")
     stamp=$(version_stamp $VERSION)
     echo "building $name"
