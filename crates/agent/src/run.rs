@@ -46,7 +46,7 @@ use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
-use crate::node::network_test::NetworkTest;
+use crate::node::network_check::NetworkTest;
 use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
 use crate::node::restart_notice::RestartNotice;
