@@ -8,6 +8,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use nix::sys::socket::{setsockopt, sockopt};
+use procfs::net::TcpState;
 use rustls::client::Resumption;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::{ClientConfig, ServerConfig};
@@ -53,8 +54,23 @@ pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListen
     let listen = |source| MasterError::Listen { field, address: address.to_owned(), source };
     let parsed: SocketAddr = address.parse().map_err(|error| listen(std::io::Error::other(error)))?;
     let socket = open_socket(IpFamily::of(parsed.ip())).map_err(listen)?;
-    socket.bind(parsed).map_err(listen)?;
+    match socket.bind(parsed) {
+        // Another master of this host may listen on all addresses. It yields those that are not its own.
+        Err(error)
+            if error.kind() == std::io::ErrorKind::AddrInUse && has_exact_listener(parsed) == Some(false) =>
+        {
+            socket.set_reuseport(true).map_err(listen)?;
+            socket.bind(parsed).map_err(listen)?;
+        }
+        outcome => outcome.map_err(listen)?,
+    }
     socket.listen(BACKLOG).map_err(listen)
+}
+
+/// Whether a socket listens on exactly this address. `None` if the kernel does not say.
+fn has_exact_listener(address: SocketAddr) -> Option<bool> {
+    let sockets = if address.is_ipv4() { procfs::net::tcp() } else { procfs::net::tcp6() };
+    Some(sockets.ok()?.iter().any(|it| it.state == TcpState::Listen && it.local_address == address))
 }
 
 /// Adds listeners on the same port for all other addresses. The first one stays, because clients may wait there.
@@ -71,14 +87,18 @@ pub(crate) fn extend_to_all_addresses(first: TcpListener) -> Vec<TcpListener> {
 }
 
 fn bind_beside(first: &TcpListener, family: IpFamily) -> std::io::Result<TcpListener> {
-    // The first was bound without this option, so a second master on its address has failed.
+    let all = SocketAddr::new(family.unspecified(), first.local_addr()?.port());
+    // Two masters that share a port would each get half of its clients.
+    if has_exact_listener(all) == Some(true) {
+        return Err(std::io::ErrorKind::AddrInUse.into());
+    }
     setsockopt(first, sockopt::ReusePort, &true)?;
     let socket = open_socket(family)?;
     socket.set_reuseport(true)?;
     if family == IpFamily::V6 {
         setsockopt(&socket, sockopt::Ipv6V6Only, &true)?;
     }
-    socket.bind(SocketAddr::new(family.unspecified(), first.local_addr()?.port()))?;
+    socket.bind(all)?;
     socket.listen(BACKLOG)
 }
 
@@ -258,5 +278,19 @@ pub(crate) mod tests {
     ) -> ServerConfig {
         let trust = TrustedAuthorities::from_pem(ca.certificate()).expect("a CA");
         server_config(&PortTls { port, certificate, trust }).expect("a configuration")
+    }
+
+    #[tokio::test]
+    async fn masters_of_one_host_share_a_port_but_no_address() {
+        let first = bind("a", "127.0.0.1:0").await.expect("bound");
+        let port = first.local_addr().expect("bound").port();
+        let of_first = extend_to_all_addresses(first);
+        assert!(of_first.len() > 1);
+        let second = bind("a", &format!("127.0.0.2:{port}")).await.expect("the address is free");
+        let of_second = extend_to_all_addresses(second);
+        assert_eq!(of_second.len(), 1);
+        for taken in ["127.0.0.1", "127.0.0.2"] {
+            bind("a", &format!("{taken}:{port}")).await.expect_err(taken);
+        }
     }
 }
