@@ -1,6 +1,7 @@
 # shellcheck shell=bash
-# Two stock Debian hosts under QEMU, for scripts/host-test.sh. Guest N is 10.0.2.1N, on a bridge
+# Two stock Debian hosts under QEMU. Guest N is 10.0.2.1N, on a bridge
 # where this side is 10.0.2.1. It runs GUEST_SYSTEMS[N], such as bookworm-amd64.
+# If GUEST_DATA_DISK names a disk image, each guest has a copy of it as /dev/vdb.
 
 GUEST_IMAGE=${XEBEC_GUEST_IMAGE:-${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest}
 # The guests reach no mirror, so the image has everything that the cases use.
@@ -11,6 +12,12 @@ GUEST_PACKAGES=(
 )
 # Programs that change a host's network. Their services are off until a case starts them.
 NETWORK_PROGRAMS=(docker.io '?exact-name(docker-cli)' wireguard-tools dnsmasq '?exact-name(systemd-resolved)' network-manager)
+
+make_guest_images() {
+    local system
+    install_packages qemu-system-x86:qemu-system-x86_64 mmdebstrap:mmdebstrap openssh-client:ssh e2fsprogs:mkfs.ext4
+    for system in "${GUEST_SYSTEMS[@]}"; do make_guest_image "$system"; done
+}
 
 # make_guest_image SYSTEM: makes its disk and its kernel, once for each user.
 make_guest_image() {
@@ -108,6 +115,7 @@ boot_guests() {
             -kernel "$image/vmlinuz" -initrd "$image/initrd" \
             -append "root=/dev/vda rw console=$console net.ifnames=0 mitigations=off" \
             -drive "file=$image/disk.img,if=virtio,format=raw,snapshot=on" -device virtio-rng-pci \
+            ${GUEST_DATA_DISK:+-drive "file=$GUEST_DATA_DISK,if=virtio,format=raw,snapshot=on"} \
             -netdev "tap,id=lan,ifname=guest$guest,script=no,downscript=no" \
             -device "virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:00:00:0$guest" </dev/null &
     done

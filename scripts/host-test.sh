@@ -30,9 +30,8 @@ TAILSCALE=$("$ROOT/scripts/kubernetes-programs.sh" tailscale)/tailscale
 # The test runs in namespaces of its own: its ports are free, the guests reach nothing else, and
 # every process ends with it.
 if [ $$ != 1 ]; then
-    install_packages qemu-system-x86:qemu-system-x86_64 mmdebstrap:mmdebstrap openssh-client:ssh \
-        e2fsprogs:mkfs.ext4 zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
-    for system in "${GUEST_SYSTEMS[@]}"; do make_guest_image "$system"; done
+    install_packages zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
+    make_guest_images
     # A build needs the network.
     for commit in $RELEASE_0_1 $RELEASE_0_2 $RELEASE_0_3; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
     exec unshare --net --pid --kill-child "$0" "$@"

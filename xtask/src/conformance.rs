@@ -18,9 +18,9 @@ use clap::Args;
 use self::api_suites::API_SUITES;
 pub(crate) use self::batch::run_requested_batch;
 use self::batch::{BatchSettings, TestBatch};
-use self::selection::is_expected_failure;
+use self::selection::TestSet;
 use self::suite::{ConformanceSuite, TestResults};
-use crate::commands::{WorkspaceDirs, named_or_release_binary, read_output};
+use crate::commands::{WorkspaceDirs, named_or_release_binary, read_output, run_checked};
 use crate::result_journal::ResultJournal;
 use crate::side_by_side::{default_cluster_count, run_side_by_side};
 
@@ -38,6 +38,9 @@ pub(crate) struct ConformanceArgs {
     /// Choose among the tests beyond conformance instead.
     #[arg(long, conflicts_with = "quick")]
     extended: bool,
+    /// Choose among the tests that need cgroup v2 or enter a host, and run them on emulated hosts.
+    #[arg(long, conflicts_with_all = ["quick", "extended", "clusters"])]
+    guests: bool,
     /// A binary to use instead of a release build, with `guestbook` beside it.
     #[arg(long)]
     binary: Option<PathBuf>,
@@ -53,6 +56,20 @@ pub(crate) struct ConformanceArgs {
 }
 
 impl ConformanceArgs {
+    fn test_set(&self) -> TestSet {
+        if self.guests {
+            TestSet::Guests
+        } else if self.extended {
+            TestSet::Extended
+        } else {
+            TestSet::Conformance
+        }
+    }
+
+    pub(crate) fn guest_suite(binary: &Path) -> Self {
+        Self { guests: true, ..Self::whole_suite(binary) }
+    }
+
     /// Most of these tests wait, so more run at once.
     pub(crate) fn extended_suite(binary: &Path) -> Self {
         Self { extended: true, jobs: 2 * DEFAULT_JOBS, ..Self::whole_suite(binary) }
@@ -64,6 +81,7 @@ impl ConformanceArgs {
             names: Vec::new(),
             quick: false,
             extended: false,
+            guests: false,
             binary,
             clusters: default_cluster_count(),
             jobs: DEFAULT_JOBS,
@@ -79,14 +97,26 @@ impl ConformanceArgs {
 pub(crate) fn run(args: &ConformanceArgs, journal: &ResultJournal) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let scripts = dirs.root.join("scripts");
-    let reports = dirs.target.join(if args.extended { "conformance-extended" } else { "conformance" });
+    let set = args.test_set();
+    let reports = dirs.target.join(set.folder_name());
     let suite = ConformanceSuite::build(&scripts)?;
-    let mut all = if args.extended { suite.extended_names()? } else { suite.test_names()? };
-    if !args.extended {
-        for api in &API_SUITES {
-            all.extend(api.test_names(&suite.programs)?);
+    let mut clusters = args.clusters;
+    let all = match set {
+        TestSet::Conformance => {
+            let mut names = suite.test_names()?;
+            for api in &API_SUITES {
+                names.extend(api.test_names(&suite.programs)?);
+            }
+            names
         }
-    }
+        TestSet::Extended => suite.extended_names()?,
+        TestSet::Guests => {
+            run_checked(Command::new(scripts.join("guest-cluster.sh")).arg("--prepare"))?;
+            // Emulation takes four times the cores.
+            clusters = NonZeroUsize::new(clusters.get() / 4).unwrap_or(NonZeroUsize::MIN);
+            suite.guest_names()?
+        }
+    };
     let selected = selection::select(&all, args)?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
     let images = read_output(Command::new(scripts.join("conformance-images.sh")).arg(&binary))?.into();
@@ -100,15 +130,15 @@ pub(crate) fn run(args: &ConformanceArgs, journal: &ResultJournal) -> Result<()>
     };
 
     let (passed_before, open): (Vec<&str>, Vec<&str>) =
-        selected.iter().partition(|name| journal.has_passed(name));
+        selected.iter().partition(|name| journal.has_passed(&set.journal_key(name)));
     println!("running {} of {} tests; logs are in {}", open.len(), all.len(), reports.display());
     if reports.exists() {
         fs::remove_dir_all(&reports)?;
     }
-    let batches: Vec<(u32, TestBatch)> = (1..).zip(batch::divide(&open)).collect();
-    let outcomes = run_side_by_side(&batches, args.clusters, |(number, batch)| {
+    let batches: Vec<(u32, TestBatch)> = (1..).zip(batch::divide(&open, set)).collect();
+    let outcomes = run_side_by_side(&batches, clusters, |(number, batch)| {
         let results = batch.run(&dirs, &settings, &reports.join(number.to_string()))?;
-        let passed = record_results(batch, &results, journal)?;
+        let passed = record_results(batch, set, &results, journal)?;
         println!("batch {number} of {}: {passed} of {} tests passed", batches.len(), batch.names.len());
         anyhow::Ok(results)
     });
@@ -120,7 +150,8 @@ pub(crate) fn run(args: &ConformanceArgs, journal: &ResultJournal) -> Result<()>
             Err(error) => println!("a batch has no results: {error:#}"),
         }
     }
-    let surprises: Vec<String> = selected.iter().filter_map(|name| find_surprise(name, &results)).collect();
+    let surprises: Vec<String> =
+        selected.iter().filter_map(|name| find_surprise(name, set, &results)).collect();
     surprises.iter().for_each(|surprise| println!("{surprise}"));
     let passed = selected.iter().filter(|name| matches!(results.get(**name), Some(Ok(())))).count();
     println!("{passed} of {} selected tests passed", selected.len());
@@ -129,19 +160,24 @@ pub(crate) fn run(args: &ConformanceArgs, journal: &ResultJournal) -> Result<()>
 }
 
 /// Returns how many tests of the batch have passed.
-fn record_results(batch: &TestBatch, results: &TestResults, journal: &ResultJournal) -> Result<usize> {
+fn record_results(
+    batch: &TestBatch,
+    set: TestSet,
+    results: &TestResults,
+    journal: &ResultJournal,
+) -> Result<usize> {
     let mut passed = 0;
     for name in &batch.names {
         let has_passed = matches!(results.get(name), Some(Ok(())));
-        journal.record(name, has_passed)?;
+        journal.record(&set.journal_key(name), has_passed)?;
         passed += usize::from(has_passed);
     }
     Ok(passed)
 }
 
 /// Describes the result of a test if it is not the expected one.
-fn find_surprise(name: &str, results: &TestResults) -> Option<String> {
-    match (results.get(name), is_expected_failure(name)) {
+fn find_surprise(name: &str, set: TestSet, results: &TestResults) -> Option<String> {
+    match (results.get(name), set.is_expected_failure(name)) {
         (None, _) => Some(format!("NOT RUN {name}")),
         (Some(Err(message)), false) => Some(format!("FAILED {name}\n    {message}")),
         (Some(Ok(())), true) => {

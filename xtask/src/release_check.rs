@@ -46,6 +46,8 @@ enum CheckPart {
     Conformance,
     /// Run Kubernetes' ordinary tests beyond conformance.
     Extended,
+    /// Run Kubernetes' tests of resources and of the host on virtual hosts with cgroup v2.
+    Guests,
     /// Install, upgrade, reboot and remove the packages on two virtual hosts.
     HostTest,
 }
@@ -84,6 +86,7 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         }
         CheckPart::Conformance => conformance::run(&ConformanceArgs::whole_suite(binary), journal),
         CheckPart::Extended => conformance::run(&ConformanceArgs::extended_suite(binary), journal),
+        CheckPart::Guests => conformance::run(&ConformanceArgs::guest_suite(binary), journal),
         CheckPart::HostTest => package::test_on_hosts(package::HostTestArgs::with_binary(binary)),
     }
 }

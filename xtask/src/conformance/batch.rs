@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::api_suites::API_SUITES;
 use super::demo_cluster::{ClusterLayout, DemoCluster};
+use super::selection::TestSet;
 use super::suite::{ConformanceSuite, TestResults};
 use crate::commands::{WorkspaceDirs, run_checked};
 
@@ -85,10 +86,11 @@ impl TestRunner {
 }
 
 /// Puts each test into one batch.
-pub(super) fn divide(names: &[&str]) -> Vec<TestBatch> {
+pub(super) fn divide(names: &[&str], set: TestSet) -> Vec<TestBatch> {
     let mut groups = BTreeMap::<TestNeeds, Vec<&str>>::new();
     for name in names {
-        let needs = TestNeeds { runner: TestRunner::for_test(name), layout: ClusterLayout::for_test(name) };
+        let needs =
+            TestNeeds { runner: TestRunner::for_test(name), layout: ClusterLayout::for_test(name, set) };
         groups.entry(needs).or_default().push(name);
     }
     let mut batches = Vec::new();
@@ -154,7 +156,7 @@ mod tests {
         let ordinary: Vec<String> = (0..=MAX_PARALLEL_TESTS).map(|number| format!("test {number}")).collect();
         let mut names = vec!["Topology Hints", "[GatewayAPI] a", "a [Serial]", "b [Disruptive]"];
         names.extend(ordinary.iter().map(String::as_str));
-        let batches = divide(&names);
+        let batches = divide(&names, TestSet::Conformance);
 
         let outline: Vec<_> =
             batches.iter().map(|batch| (batch.names[0].as_str(), batch.names.len())).collect();

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::api_suites::API_SUITES;
 use super::batch::BatchSettings;
+use super::selection::TestSet;
 use crate::commands::run_checked;
 
 const DUAL_STACK: &str = "pod_cidr = '10.42.0.0/16,fd42::/48'\nservice_cidr = '10.43.0.0/16,fd43::/112'\n";
@@ -28,11 +29,15 @@ pub(super) enum ClusterLayout {
     Plain,
     WithPool,
     ThreeZones,
+    /// One master, and two nodes that are virtual machines. Only here may a test enter its host.
+    Guests,
 }
 
 impl ClusterLayout {
-    pub(super) fn for_test(name: &str) -> Self {
-        if API_SUITES.iter().any(|api| api.needs_pool && name.starts_with(api.prefix)) {
+    pub(super) fn for_test(name: &str, set: TestSet) -> Self {
+        if set == TestSet::Guests {
+            Self::Guests
+        } else if API_SUITES.iter().any(|api| api.needs_pool && name.starts_with(api.prefix)) {
             Self::WithPool
         } else if NEEDS_ZONES.iter().any(|part| name.contains(part)) {
             Self::ThreeZones
@@ -42,7 +47,7 @@ impl ClusterLayout {
     }
 }
 
-/// Three masters and their nodes. Dropping it saves their logs. They end with the sandbox.
+/// The masters and their nodes. Dropping it saves their logs. They end with the sandbox.
 pub(super) struct DemoCluster<'a> {
     dir: PathBuf,
     reports: &'a Path,
@@ -55,6 +60,11 @@ impl<'a> DemoCluster<'a> {
         let zones = if layout == ClusterLayout::ThreeZones { &ZONES[..] } else { &[] };
         let node_count = if zones.is_empty() { 2 } else { 6 };
         let cluster = Self { dir, reports, node_count };
+        if layout == ClusterLayout::Guests {
+            let mut boot = Command::new(settings.scripts.join("guest-cluster.sh"));
+            run_checked(boot.args([&settings.binary, &settings.images]).stdout(Stdio::null()))?;
+            return Ok(cluster);
+        }
         let images = cluster.dir.join("images");
         fs::create_dir_all(&images)?;
         for archive in fs::read_dir(&settings.images)? {

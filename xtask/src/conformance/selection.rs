@@ -6,25 +6,52 @@ use super::ConformanceArgs;
 
 const EXPECTED_FAILURES: &str = include_str!("../../../tests/conformance/expected-failures.txt");
 const EXTENDED_FAILURES: &str = include_str!("../../../tests/conformance/extended-failures.txt");
+const GUEST_FAILURES: &str = include_str!("../../../tests/conformance/guest-failures.txt");
 const QUICK_TESTS: &str = include_str!("../../../tests/conformance/quick.txt");
 
 fn entries(list: &str) -> impl Iterator<Item = &str> {
     list.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
-pub(super) fn is_expected_failure(name: &str) -> bool {
-    entries(EXPECTED_FAILURES).chain(entries(EXTENDED_FAILURES)).any(|entry| entry == name)
+/// The tests that a run chooses from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TestSet {
+    Conformance,
+    Extended,
+    Guests,
+}
+
+impl TestSet {
+    pub(super) fn folder_name(self) -> &'static str {
+        match self {
+            Self::Conformance => "conformance",
+            Self::Extended => "conformance-extended",
+            Self::Guests => "conformance-guests",
+        }
+    }
+
+    /// A test may be in two sets.
+    pub(super) fn journal_key(self, name: &str) -> String {
+        format!("{}: {name}", self.folder_name())
+    }
+
+    pub(super) fn is_expected_failure(self, name: &str) -> bool {
+        entries(self.failures()).any(|entry| entry == name)
+    }
+
+    fn failures(self) -> &'static str {
+        match self {
+            Self::Conformance => EXPECTED_FAILURES,
+            Self::Extended => EXTENDED_FAILURES,
+            Self::Guests => GUEST_FAILURES,
+        }
+    }
 }
 
 /// The tests to run. Expected failures run only if `names` asks for them, because most of them wait for
 /// many minutes.
 pub(super) fn select<'a>(all: &'a [String], args: &ConformanceArgs) -> Result<Vec<&'a str>> {
-    select_except(
-        all,
-        &args.names,
-        args.quick,
-        if args.extended { EXTENDED_FAILURES } else { EXPECTED_FAILURES },
-    )
+    select_except(all, &args.names, args.quick, args.test_set().failures())
 }
 
 fn select_except<'a>(

@@ -46,6 +46,12 @@ const NOT_EXTENDED: &[&str] = &[
     "basic SCTP service",
 ];
 
+/// Parts of the names of the tests that run in guests.
+const IN_GUESTS: [&str; 3] =
+    ["PersistentVolumes-local", "Mount propagation", "[sig-node] Pod Level Resources"];
+/// Parts of the names of those tests of `NodeConformance` that run there too.
+const ABOUT_RESOURCES: [&str; 6] = ["Resize", "cpu", "memory", "PrivilegedPod", "HostPath", "Sysctls"];
+
 /// The result of each test that ran, by name.
 pub(super) type TestResults = BTreeMap<String, Result<(), String>>;
 
@@ -83,6 +89,17 @@ impl ConformanceSuite {
             .into_iter()
             .filter(|name| !NOT_EXTENDED.iter().any(|part| name.contains(part)))
             .collect())
+    }
+
+    /// The tests that depend on the version of cgroups, or enter the process 1 of their node.
+    pub(super) fn guest_names(&self) -> Result<Vec<String>> {
+        let mut names = self.all_names()?;
+        names.retain(|name| {
+            let has_any = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
+            let is_about_resources = name.contains("[NodeConformance]") && has_any(&ABOUT_RESOURCES);
+            (has_any(&IN_GUESTS) || is_about_resources) && !has_any(&["gce-localssd", "[Alpha]"])
+        });
+        Ok(names)
     }
 
     fn all_names(&self) -> Result<Vec<String>> {
