@@ -20,7 +20,7 @@ use crate::access_log::{AccessRecord, RequestLine};
 use crate::downstream::client_info::ClientInfo;
 use crate::downstream::response_progress::StreamExecutor;
 use crate::downstream::transport::Transport;
-use crate::guard::head::{MAX_HEAD_BYTES, RequestRejection};
+use crate::guard::head::{MAX_FIELDS, MAX_HEAD_BYTES, RequestRejection};
 use crate::guard::{ConnectionState, RequestGuard};
 use crate::memory_bounds::{CLIENT_BUFFER, HTTP2_WINDOW};
 use crate::message::response_body::ResponseBody;
@@ -30,10 +30,11 @@ use crate::request_handler::{EndpointUpgrade, RequestHandler, UpgradeSlot, error
 const MAX_STREAMS: u32 = 128;
 /// How often to ping an HTTP/2 client.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
-/// How long and how much to read after an early response. Closing a socket with unread data sends a
+/// How long to read after an early response. Closing a socket with unread data sends a
 /// reset, which can discard the response before the client reads it.
-const LINGER: Duration = Duration::from_secs(1);
-const LINGER_BYTES: usize = 256 * 1024;
+const LINGER: Duration = Duration::from_secs(30);
+/// A client that pauses for so long has stopped sending.
+const LINGER_PAUSE: Duration = Duration::from_secs(5);
 
 /// What all connections share.
 #[derive(Clone)]
@@ -101,6 +102,7 @@ async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: Cl
     };
     let mut builder = http1::Builder::new();
     builder.max_buf_size(CLIENT_BUFFER).header_read_timeout(None);
+    builder.max_headers(MAX_FIELDS).title_case_headers(true);
     let mut connection = builder.serve_connection(TokioIo::new(guard), service);
     let is_finished = tokio::select! {
         biased;
@@ -203,14 +205,8 @@ async fn send_rejection(
 async fn linger(guard: &mut RequestGuard) -> io::Result<()> {
     guard.shutdown().await?;
     guard.pass_everything(&[]);
-    let mut remaining = LINGER_BYTES;
-    let mut scratch = [0; 4096];
-    while remaining > 0 {
-        match guard.read(&mut scratch).await? {
-            0 => break,
-            read => remaining = remaining.saturating_sub(read),
-        }
-    }
+    let mut scratch = vec![0; CLIENT_BUFFER];
+    while timeout(LINGER_PAUSE, guard.read(&mut scratch)).await?? > 0 {}
     Ok(())
 }
 

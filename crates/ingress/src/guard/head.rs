@@ -13,7 +13,7 @@ pub(crate) const MAX_HEAD_BYTES: usize = 32 * 1024;
 /// The longest request line.
 const MAX_LINE_BYTES: usize = 8 * 1024;
 /// The maximum number of header fields.
-const MAX_FIELDS: usize = 100;
+pub(crate) const MAX_FIELDS: usize = 256;
 /// The start of the HTTP/2 preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0";
 
@@ -71,6 +71,8 @@ pub(crate) struct HeadScanner {
     /// The end of the bytes that were searched for a line end.
     searched: usize,
     fields: usize,
+    /// Whether the request line ends without a carriage return, as those of small devices do.
+    has_bare_line_feeds: bool,
     http_1_0: bool,
     later_version: Option<usize>,
     host: bool,
@@ -88,10 +90,8 @@ impl HeadScanner {
     fn scan_lines(&mut self, bytes: &[u8]) -> Result<ScanResult, RequestRejection> {
         while let Some(end) = bytes[self.searched..].iter().position(|byte| *byte == b'\n') {
             let end = self.searched + end;
-            let Some(line) = bytes[self.line..end].strip_suffix(b"\r") else {
-                return refuse(400, "a line ends without a carriage return");
-            };
             let first = self.line == 0;
+            let line = self.strip_line_end(&bytes[self.line..end])?;
             self.line = end + 1;
             self.searched = end + 1;
             if self.line > MAX_HEAD_BYTES {
@@ -111,6 +111,18 @@ impl HeadScanner {
             len if len > MAX_HEAD_BYTES => refuse(431, "the head is too long"),
             _ => Ok(ScanResult::Partial),
         }
+    }
+
+    /// All lines must end alike. Otherwise a proxy in front may have taken two of them for one.
+    fn strip_line_end<'a>(&mut self, line: &'a [u8]) -> Result<&'a [u8], RequestRejection> {
+        let stripped = line.strip_suffix(b"\r");
+        if self.line == 0 && !line.is_empty() {
+            self.has_bare_line_feeds = stripped.is_none();
+        }
+        if stripped.is_none() != self.has_bare_line_feeds {
+            return refuse(400, "some lines end without a carriage return");
+        }
+        Ok(stripped.unwrap_or(line))
     }
 
     fn request_line(&mut self, line: &[u8]) -> Result<(), RequestRejection> {

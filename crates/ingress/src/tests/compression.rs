@@ -35,7 +35,7 @@ async fn text_is_compressed_for_clients_that_accept_it() {
             let (head, body) =
                 str::from_utf8(&output.stdout).expect("text").split_once("\r\n\r\n").expect("a head");
             assert!(output.status.success() && body == text, "{head}");
-            assert_eq!(head.contains("content-encoding: gzip"), expected, "{head}");
+            assert_eq!(head.to_ascii_lowercase().contains("content-encoding: gzip"), expected, "{head}");
         }
     }
 }

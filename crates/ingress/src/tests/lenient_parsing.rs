@@ -1,4 +1,4 @@
-//! Requests that deviate from the standard but are unambiguous.
+//! Messages that deviate from the standard but are unambiguous.
 
 use std::time::Duration;
 
@@ -80,4 +80,23 @@ async fn raw_bytes_in_a_target_are_encoded() {
             "{body}"
         );
     }
+}
+
+#[tokio::test]
+async fn bare_line_feeds_and_many_fields_are_accepted() {
+    let a = TestEndpoint::Echo("a").run().await;
+    let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
+    let mut client = ingress.connect().await;
+    client.send(&format!("GET / HTTP/1.1\nHost: a.com\n{}\n", "X-Many: 1\n".repeat(200))).await;
+    assert_eq!(client.response().await.body.matches("x-many: 1").count(), 200);
+}
+
+#[tokio::test]
+async fn a_sloppy_response_arrives_clean_and_in_the_usual_case() {
+    let sloppy = "HTTP/1.1 200\r\nx-folded: 1\r\n 2\r\nX-Spaced : 3\r\nno colon\r\nDate: now\r\nContent-Length: 2\r\n\r\nok";
+    let a = TestEndpoint::Responds(sloppy).run().await;
+    let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
+    let answer = ingress.raw("GET / HTTP/1.0\r\nHost: a.com\r\n\r\n").await;
+    let lines = Vec::from_iter(answer.lines().skip(1));
+    assert_eq!(lines, ["X-Folded: 1 2", "X-Spaced: 3", "Date: now", "Content-Length: 2", "", "ok"]);
 }

@@ -127,7 +127,7 @@ async fn too_long_heads_are_refused() {
         send_refused_request(&ingress, &format!("GET / HTTP/1.1\r\nHost: a.com\r\nX: {field}\r\n\r\n")).await,
         expected
     );
-    let fields = "X: y\r\n".repeat(200);
+    let fields = "X: y\r\n".repeat(300);
     assert_eq!(
         send_refused_request(&ingress, &format!("GET / HTTP/1.1\r\nHost: a.com\r\n{fields}\r\n")).await,
         expected

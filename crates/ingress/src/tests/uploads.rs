@@ -40,3 +40,16 @@ async fn an_early_response_is_not_lost_by_a_reset() {
     client.0.read_to_end(&mut rest).await.expect("an orderly close");
     assert!(rest.is_empty(), "{rest:?}");
 }
+
+#[tokio::test]
+async fn a_client_that_sends_everything_first_gets_its_refusal() {
+    let body = "x".repeat(20 << 20);
+    for (annotation, status) in [("proxy-body-size=1m", 413), ("force-ssl-redirect=true", 308)] {
+        let ingress = TestIngress::with_nginx_annotations(&[], annotation);
+        let mut client = ingress.connect().await;
+        client
+            .send(&format!("PUT / HTTP/1.1\r\nHost: a.com\r\nContent-Length: {}\r\n\r\n{body}", body.len()))
+            .await;
+        assert_eq!(client.response().await.status, status);
+    }
+}

@@ -13,6 +13,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::endpoint_connections::MAX_RESPONSE_HEAD_BYTES;
 use super::endpoint_stream::{EndpointTransport, StreamOwner};
+use crate::guard::head::MAX_FIELDS;
 use crate::message::request_body::RequestBody;
 
 /// The sending side of a connection to an endpoint. Dropping it closes the socket, which hyper would keep for as
@@ -39,8 +40,7 @@ impl RequestSender {
             tokio::spawn(drive(connection, endpoint));
             return Ok(Self::Http2 { sender, _owner: owner });
         }
-        let (sender, connection) =
-            http1::Builder::new().max_buf_size(MAX_RESPONSE_HEAD_BYTES).handshake(stream).await?;
+        let (sender, connection) = lenient_http1().handshake(stream).await?;
         let task = tokio::spawn(drive(connection.with_upgrades(), endpoint));
         Ok(Self::Http1 { sender, _task: AbortOnDropHandle::new(task) })
     }
@@ -75,6 +75,19 @@ impl RequestSender {
             Self::Http2 { sender, .. } => Either::Right(sender.try_send_request(request)),
         }
     }
+}
+
+/// Accepts the sloppy responses that nginx or Traefik accept. hyper writes each anew, so no client sees the flaws.
+fn lenient_http1() -> http1::Builder {
+    let mut builder = http1::Builder::new();
+    builder
+        .max_buf_size(MAX_RESPONSE_HEAD_BYTES)
+        .max_headers(MAX_FIELDS)
+        .title_case_headers(true)
+        .allow_spaces_after_header_name_in_responses(true)
+        .allow_obsolete_multiline_headers_in_responses(true)
+        .ignore_invalid_headers_in_responses(true);
+    builder
 }
 
 /// Ends with its connection. The request on it gets the error too.

@@ -91,7 +91,7 @@ fn ambiguous_heads_are_refused() {
         assert_eq!(with(fields).0, 400, "{fields:?}");
     }
     for line in [
-        "GET / HTTP/1.1\n",
+        "GET / HTTP/1.1\nHost: a\r\n",
         "GET  / HTTP/1.1\r\n",
         "GET / HTTP/1.1 \r\n",
         "GET /\x7f HTTP/1.1\r\n",
@@ -131,6 +131,8 @@ fn pieces() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop::sample::select(vec![
         "GET / HTTP/1.1\r\n",
         "POST /a HTTP/1.0\r\n",
+        "GET / HTTP/1.0\n",
+        "X: y\n",
         "PRI * HTTP/2.0\r\n",
         "Host: a\r\n",
         "Content-Length: 3\r\n",
