@@ -13,6 +13,7 @@ use ipnet::IpNet;
 pub use self::client_certificates::{CertificateCheck, CertificateDemand};
 pub use self::credentials::{
     CREDENTIALS_PREFIX, CredentialCopies, CredentialError, CredentialKind, CredentialSource, HashScheme,
+    find_locked_user,
 };
 pub(crate) use self::external_check::CheckServer;
 pub use self::external_check::ExternalCheck;

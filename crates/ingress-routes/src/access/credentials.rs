@@ -19,6 +19,9 @@ use crate::problem::quoted_part;
 pub const CREDENTIALS_PREFIX: &str = "ingress-credentials-";
 /// Each step doubles the time that any client can make the ingress spend.
 const MAX_BCRYPT_COST: u8 = 14;
+const MAX_SHA_ROUNDS: u32 = 1_000_000;
+/// Stands in a copy for a hash that is not supported, and may be a plain password.
+const LOCKED: &str = "!";
 
 /// What is read of a Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +57,7 @@ pub enum CredentialError {
     NoUsers,
     /// A user's hash is unknown.
     #[error(
-        "the hash of user {0:?} is not bcrypt up to cost {MAX_BCRYPT_COST}, MD5 or SHA-1: make it with `htpasswd -B`"
+        "the hash of user {0:?} is not bcrypt up to cost {MAX_BCRYPT_COST}, SHA-2, MD5 or SHA-1: make it with `htpasswd -B`"
     )]
     UnknownHash(String),
     /// A key has something else.
@@ -77,6 +80,8 @@ pub enum HashScheme {
     Md5(&'static str),
     /// `htpasswd -s`.
     Sha1,
+    /// `htpasswd -2` or `-5`, or `openssl passwd -5` or `-6`.
+    Sha2,
 }
 
 impl HashScheme {
@@ -85,6 +90,12 @@ impl HashScheme {
     pub fn of(hash: &str) -> Option<Self> {
         if let Some(rest) = ["$2a$", "$2b$", "$2y$"].iter().find_map(|prefix| hash.strip_prefix(prefix)) {
             return (rest.split('$').next()?.parse::<u8>().ok()? <= MAX_BCRYPT_COST).then_some(Self::Bcrypt);
+        }
+        if let Some(rest) = ["$5$", "$6$"].iter().find_map(|prefix| hash.strip_prefix(prefix)) {
+            let Some(rounds) = rest.split('$').next()?.strip_prefix("rounds=") else {
+                return Some(Self::Sha2);
+            };
+            return (rounds.parse::<u32>().ok()? <= MAX_SHA_ROUNDS).then_some(Self::Sha2);
         }
         ["$apr1$", "$1$"]
             .into_iter()
@@ -110,7 +121,7 @@ impl CredentialSource {
     /// The text of the copy: lines of `USER:HASH`, or PEM.
     ///
     /// # Errors
-    /// If any part is unusable.
+    /// If nobody could pass with it.
     pub fn extract(&self, secret: Option<&Object>) -> Result<String, CredentialError> {
         let data = secret::DATA.get(secret.ok_or(CredentialError::NotFound)?);
         let text = |key: &str| decode(data.text(key));
@@ -175,6 +186,7 @@ fn decode(base64: &str) -> String {
 
 fn read_users(file: &str) -> Result<String, CredentialError> {
     let mut users = String::new();
+    let mut has_usable_user = false;
     for (user, rest) in file
         .lines()
         .map(str::trim)
@@ -182,8 +194,34 @@ fn read_users(file: &str) -> Result<String, CredentialError> {
         .filter_map(|line| line.split_once(':'))
     {
         let hash = rest.split_once(':').map_or(rest, |(hash, _comment)| hash);
-        HashScheme::of(hash).ok_or_else(|| CredentialError::UnknownHash(quoted_part(user).to_owned()))?;
-        users.extend([user, ":", hash, "\n"]);
+        let is_supported = HashScheme::of(hash).is_some();
+        has_usable_user |= is_supported;
+        users.extend([user, ":", if is_supported { hash } else { LOCKED }, "\n"]);
     }
-    if users.is_empty() { Err(CredentialError::NoUsers) } else { Ok(users) }
+    if has_usable_user {
+        Ok(users)
+    } else {
+        Err(find_locked_user(&users).unwrap_or(CredentialError::NoUsers))
+    }
+}
+
+/// Describes the first user of a copy who cannot log in, while the others can.
+#[must_use]
+pub fn find_locked_user(copy: &str) -> Option<CredentialError> {
+    let (user, _) = copy.lines().filter_map(|line| line.split_once(':')).find(|(_, hash)| *hash == LOCKED)?;
+    Some(CredentialError::UnknownHash(quoted_part(user).to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unsupported_hash_locks_only_its_user_and_is_not_copied() {
+        let copy =
+            read_users("ann:plain\nbob:$6$salt$hash\neve:$5$rounds=999999999$salt$hash").expect("usable");
+        assert_eq!(copy, "ann:!\nbob:$6$salt$hash\neve:!\n");
+        assert!(matches!(find_locked_user(&copy), Some(CredentialError::UnknownHash(user)) if user == "ann"));
+        assert!(matches!(read_users("ann:plain"), Err(CredentialError::UnknownHash(_))));
+    }
 }

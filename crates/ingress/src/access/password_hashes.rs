@@ -3,17 +3,25 @@
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use md5::{Digest as _, Md5};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use sha_crypt::{PasswordHashRef, PasswordVerifier as _, ShaCrypt};
 use subtle::ConstantTimeEq as _;
 use xebec_ingress_routes::access::HashScheme;
 
 const CRYPT_DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 /// The order in which MD5-crypt writes the bytes of its result.
 const BYTE_ORDER: [usize; 16] = [12, 6, 0, 13, 7, 1, 14, 8, 2, 15, 9, 3, 5, 10, 4, 11];
+/// The time of SHA-crypt grows with the password, which any client chooses.
+const MAX_SHA2_PASSWORD_BYTES: usize = 256;
 
 pub(super) fn matches(hash: &str, password: &[u8]) -> bool {
     let computed = match HashScheme::of(hash) {
         None => return false,
         Some(HashScheme::Bcrypt) => return bcrypt::verify(password, hash).unwrap_or(false),
+        Some(HashScheme::Sha2) => {
+            return password.len() <= MAX_SHA2_PASSWORD_BYTES
+                && PasswordHashRef::new(hash)
+                    .is_ok_and(|hash| ShaCrypt::default().verify_password(password, hash).is_ok());
+        }
         Some(HashScheme::Sha1) => {
             format!("{{SHA}}{}", BASE64_STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, password)))
         }
@@ -58,6 +66,8 @@ mod tests {
         for hash in [
             "$apr1$Jj9JpNGF$LNqx64SzD1s.06TTxR/hq1",
             "$1$cLBoCnBm$.sI7zoPKzxQIY3uSGFR5/.",
+            "$5$6cKfKC2J4BXw/3xQ$3BrGNvAVJJ1lWfuLEHJM8BZxfOs/W7ci0FocUV1Zg.B",
+            "$6$rounds=1000$pepper$papecC.IQiI/Lid8A/UCLUSbCXHUWBwd0.6JBFSYDUbODDlSL9azGpec..WkK7sSQ.JzM6wTEHZ9W3fq51az3.",
             "{SHA}xW1RPjcxNvtlKvISgBzLdElH4Zs=",
             "$2y$04$abcdefghijklmnopqrstuuMxs5OiTVedAeRP0cdXM.X1W/73uNpAi",
         ] {

@@ -2,6 +2,7 @@
 //! backends and certificates work.
 
 use xebec_api::object::Object;
+use xebec_ingress_routes::access::find_locked_user;
 use xebec_ingress_routes::acme::asks_for_certificates;
 use xebec_ingress_routes::{
     DISABLED_MESSAGE, IngressSources, ProblemReason, access_policy, build_ingress_table, is_passthrough,
@@ -108,8 +109,11 @@ fn credential_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanat
         if secret.is_none() && !facts.is_missing("Secret", namespace, name) {
             return None;
         }
-        let error = source.extract(secret).err()?;
-        Some(Explanation::unhealthy(ingress, format!("answers 503 because of the Secret {name:?}: {error}.")))
+        let (effect, error) = match source.extract(secret) {
+            Ok(copy) => ("locks a user out", find_locked_user(&copy)?),
+            Err(error) => ("answers 503", error),
+        };
+        Some(Explanation::unhealthy(ingress, format!("{effect} because of the Secret {name:?}: {error}.")))
     })
 }
 

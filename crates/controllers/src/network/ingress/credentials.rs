@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_ingress_routes::access::{CREDENTIALS_PREFIX, CredentialError, CredentialKind};
+use xebec_ingress_routes::access::{CREDENTIALS_PREFIX, CredentialError, CredentialKind, find_locked_user};
 use xebec_ingress_routes::access_policy;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::ingress_class::is_served;
@@ -59,14 +59,13 @@ impl Controller for IngressCredentials {
                         room.checked_sub(source.key.len() + text.len()).ok_or(CredentialError::TooLarge)?;
                     Ok::<_, CredentialError>(text)
                 });
-                if let Err(error) = text {
-                    plan.warn_once(
-                        view,
-                        COMPONENT,
-                        &ingress,
-                        "InvalidCredentials",
-                        format!("this Ingress answers 503 because of secret {:?}: {error}", source.secret),
-                    );
+                let (effect, error) = match text {
+                    Ok(text) => ("a user cannot log in", find_locked_user(text)),
+                    Err(error) => ("this Ingress answers 503", Some(error.clone())),
+                };
+                if let Some(error) = error {
+                    let message = format!("{effect} because of secret {:?}: {error}", source.secret);
+                    plan.warn_once(view, COMPONENT, &ingress, "InvalidCredentials", message);
                 }
             }
         }
