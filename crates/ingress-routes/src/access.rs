@@ -15,8 +15,8 @@ pub use self::credentials::{
     CREDENTIALS_PREFIX, CredentialCopies, CredentialError, CredentialKind, CredentialSource, HashScheme,
     find_locked_user,
 };
-pub(crate) use self::external_check::CheckServer;
 pub use self::external_check::ExternalCheck;
+pub(crate) use self::external_check::{CheckRule, CheckServer, CheckService, RequestPart};
 
 /// The access rules of one Ingress.
 #[derive(Debug, Default)]
@@ -100,10 +100,7 @@ impl AccessPolicy {
     /// The namespace of the Service that `auth-url` names.
     #[must_use]
     pub fn check_namespace(&self) -> Option<&str> {
-        match &self.external.as_ref()?.server {
-            CheckServer::Service { namespace, .. } => Some(namespace),
-            _ => None,
-        }
+        Some(&self.external.as_ref()?.server.service.as_ref()?.namespace)
     }
 
     pub(crate) fn has_login(&self) -> bool {

@@ -188,14 +188,8 @@ impl<'a> ServiceIndex<'a> {
         self.ports_of(namespace, name, port.protocol)?.resolve(port.number)
     }
 
-    /// The endpoints for an `auth-url` of the namespace `user`.
-    pub(crate) fn find_for_checks(
-        &mut self,
-        namespace: &str,
-        name: &str,
-        port: TransportPort,
-        user: &str,
-    ) -> Option<Arc<[SocketAddr]>> {
+    /// The Service, if an `auth-url` of the namespace `user` may lead to it.
+    pub(crate) fn find_for_checks(&self, namespace: &str, name: &str, user: &str) -> Option<&'a Object> {
         let service: &'a Object = self.services.get(&(namespace, name)).copied()?;
         let mut admitted = service
             .annotation(AUTH_NAMESPACES)
@@ -203,8 +197,7 @@ impl<'a> ServiceIndex<'a> {
             .split(',')
             .map(str::trim)
             .chain([namespace]);
-        admitted.find(|it| [user, "*"].contains(it))?;
-        Some(self.find_port(service.namespace(), service.name(), port).ok()?.endpoints)
+        admitted.any(|it| [user, "*"].contains(&it)).then_some(service)
     }
 
     pub(crate) fn has_port_name(&mut self, namespace: &'a str, name: &'a str, port: &str) -> bool {

@@ -32,7 +32,7 @@ const NAMES: &str = "ssl-redirect force-ssl-redirect app-root use-regex rewrite-
     canary-weight canary-weight-total ssl-passthrough satisfy
     whitelist-source-range allowlist-source-range denylist-source-range
     auth-type auth-secret auth-secret-type auth-realm
-    auth-url auth-method auth-signin auth-signin-redirect-param auth-response-headers
+    auth-url auth-method auth-signin auth-signin-redirect-param auth-response-headers auth-snippet
     auth-tls-secret auth-tls-verify-client auth-tls-verify-depth auth-tls-error-page auth-tls-match-cn
     auth-tls-pass-certificate-to-upstream
     limit-rps limit-rpm limit-burst-multiplier limit-connections limit-allowlist limit-whitelist";

@@ -33,6 +33,8 @@ pub(crate) struct HostRules {
     pub(crate) has_access_rules: bool,
     /// The namespace of the oldest Ingress. Empty for the rules without a host.
     pub(crate) owner: String,
+    /// Whether another namespace uses the host too.
+    pub(crate) is_shared: bool,
     /// The oldest Ingress of each namespace that asks for client certificates.
     pub(crate) certificate_demanders: Vec<Arc<IngressBackend>>,
     /// Who gets the connections with TLS, unopened.

@@ -79,7 +79,7 @@ mod tests {
         let ingresses = Target::collection(resource_table::resolve("ingresses").expect("a kind"), "default");
         let admin = User { name: "admin".into(), groups: vec![MASTERS_GROUP.into()], ..User::default() };
         let warnings = async |class: &str| {
-            let annotations = json!({"nginx.ingress.kubernetes.io/load-balance": "ewma", "nginx.ingress.kubernetes.io/auth-snippet": "basic"});
+            let annotations = json!({"nginx.ingress.kubernetes.io/load-balance": "ewma", "nginx.ingress.kubernetes.io/stream-snippet": "basic"});
             let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
             let ingress =
                 Object::from_typed(&json!({"metadata": {"name": class, "annotations": annotations},
@@ -90,7 +90,7 @@ mod tests {
         };
         assert_eq!(warnings("nginx").await, [""; 0]);
         let [refusal, other]: [String; 2] = warnings("xebec").await.try_into().expect("two warnings");
-        assert!(refusal.contains("/auth-snippet restricts access") && refusal.contains("403"), "{refusal}");
+        assert!(refusal.contains("/stream-snippet restricts access") && refusal.contains("403"), "{refusal}");
         assert!(other.contains("/load-balance has no effect"), "{other}");
     }
 }

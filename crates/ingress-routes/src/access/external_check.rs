@@ -6,6 +6,7 @@
 use http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, UPGRADE};
 use http::{HeaderName, HeaderValue, Method, request};
 
+use crate::ingress_table::normalize_host;
 use crate::route_policy::{UrlTemplate, to_location, to_target};
 use crate::{ErrorReason, RoutedRequest};
 
@@ -19,22 +20,41 @@ pub struct ExternalCheck {
     pub(crate) host: Option<HeaderValue>,
     pub(crate) target: UrlTemplate,
     pub(crate) method: Method,
+    pub(crate) added_fields: Vec<(HeaderName, RequestPart)>,
     pub(crate) sign_in: Option<UrlTemplate>,
 }
 
+/// What the host of `auth-url` may stand for. One such as `login.auth` may be both.
 #[derive(Debug)]
-pub(crate) enum CheckServer {
-    Service {
-        namespace: String,
-        name: String,
-        port: u16,
-        has_tls: bool,
-    },
-    /// The rule of an Ingress. Without a host, one beside the protected rule.
-    Rule {
-        host: Option<String>,
-        path: String,
-    },
+pub(crate) struct CheckServer {
+    pub(crate) rule: Option<CheckRule>,
+    pub(crate) service: Option<CheckService>,
+}
+
+/// The rule of an Ingress.
+#[derive(Debug)]
+pub(crate) struct CheckRule {
+    /// `None` for that of the protected rule.
+    pub(crate) host: Option<String>,
+    pub(crate) path: String,
+}
+
+#[derive(Debug)]
+pub(crate) struct CheckService {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) port: u16,
+    pub(crate) has_tls: bool,
+}
+
+/// A part of the client's request that the question repeats in a field.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RequestPart {
+    Method,
+    Scheme,
+    Host,
+    HostWithPort,
+    Target,
 }
 
 impl ExternalCheck {
@@ -61,6 +81,16 @@ impl ExternalCheck {
             ("x-auth-request-redirect", target),
             ("x-sent-from", "nginx-ingress-controller"),
         ] {
+            head.headers.insert(name, value.parse().unwrap_or(HeaderValue::from_static("")));
+        }
+        for (name, part) in &self.added_fields {
+            let value = match part {
+                RequestPart::Method => request.head.method.as_str(),
+                RequestPart::Scheme => scheme,
+                RequestPart::Host => &normalize_host(request.host()),
+                RequestPart::HostWithPort => request.host(),
+                RequestPart::Target => target,
+            };
             head.headers.insert(name, value.parse().unwrap_or(HeaderValue::from_static("")));
         }
         Ok(head)

@@ -5,15 +5,15 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use http::uri::Authority;
-use http::{HeaderValue, Method};
+use http::{HeaderName, HeaderValue, Method};
 use ipnet::IpNet;
 use xebec_api::object::Object;
 
 use super::reader::AnnotationReader;
 use super::{PREFIX, parse_token, split_list};
 use crate::access::{
-    AccessPolicy, CertificateCheck, CertificateDemand, CheckServer, ClientLimits, CredentialKind,
-    CredentialSource, ExternalCheck, RequestRate,
+    AccessPolicy, CertificateCheck, CertificateDemand, CheckRule, CheckServer, CheckService, ClientLimits,
+    CredentialKind, CredentialSource, ExternalCheck, RequestPart, RequestRate,
 };
 use crate::pattern::BoundedRegex;
 use crate::route_policy::{UrlTemplate, editable_field};
@@ -22,10 +22,11 @@ const RANGES: &str = "a list of addresses and networks";
 const OWN_SECRET: &str = "a Secret of this namespace";
 const BURST_MULTIPLIER: u32 = 5;
 /// An annotation, and the one without which it protects nothing.
-const DEPENDENCIES: [(&str, &str); 5] = [
+const DEPENDENCIES: [(&str, &str); 6] = [
     ("auth-type", "auth-secret"),
     ("auth-secret", "auth-type"),
     ("auth-signin", "auth-url"),
+    ("auth-snippet", "auth-url"),
     ("auth-response-headers", "auth-url"),
     ("auth-tls-match-cn", "auth-tls-secret"),
 ];
@@ -109,7 +110,10 @@ fn read_external_check(reader: &mut AnnotationReader<'_>, namespace: &str) -> Op
     let method = reader.read_restriction("auth-method", "a method", |name| {
         name.parse().ok().filter(|it| it != Method::CONNECT)
     });
+    let form = "a list of lines such as `proxy_set_header X-Forwarded-Host $http_host;`";
+    let added_fields = reader.read_restriction("auth-snippet", form, parse_snippet);
     Some(ExternalCheck {
+        added_fields: added_fields.unwrap_or_default(),
         copied_fields: copied_fields.unwrap_or_default(),
         server,
         host,
@@ -117,6 +121,27 @@ fn read_external_check(reader: &mut AnnotationReader<'_>, namespace: &str) -> Op
         method: method.unwrap_or_default(),
         sign_in,
     })
+}
+
+/// Reads the only directive that login servers ask for.
+fn parse_snippet(snippet: &str) -> Option<Vec<(HeaderName, RequestPart)>> {
+    let without_comments = snippet.lines().filter_map(|line| line.split('#').next());
+    let directives = without_comments.flat_map(|line| line.split(';')).filter(|it| !it.trim().is_empty());
+    let parse = |directive: &str| {
+        let ["proxy_set_header", name, value] = Vec::from_iter(directive.split_whitespace())[..] else {
+            return None;
+        };
+        let part = match value.trim_matches(['"', '\'']) {
+            "$request_method" => RequestPart::Method,
+            "$scheme" => RequestPart::Scheme,
+            "$host" => RequestPart::Host,
+            "$http_host" => RequestPart::HostWithPort,
+            "$request_uri" => RequestPart::Target,
+            _ => return None,
+        };
+        Some((editable_field(name)?, part))
+    };
+    directives.map(parse).collect()
 }
 
 fn parse_check_url(
@@ -129,7 +154,11 @@ fn parse_check_url(
     let template = UrlTemplate::parse(target)?;
     let path = target.split(['?', '$']).next()?.to_owned();
     if ["$host", "$http_host"].contains(&authority) {
-        return Some((CheckServer::Rule { host: None, path }, None, template));
+        return Some((
+            CheckServer { rule: Some(CheckRule { host: None, path }), service: None },
+            None,
+            template,
+        ));
     }
     if authority.contains(['@', '$']) {
         return None;
@@ -137,19 +166,20 @@ fn parse_check_url(
     let authority: Authority = authority.to_ascii_lowercase().parse().ok()?;
     let has_tls = scheme == "https";
     let port = authority.port_u16().unwrap_or(if has_tls { 443 } else { 80 });
-    let service = |namespace: &str, name: &str| CheckServer::Service {
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        port,
-        has_tls,
+    let service = |namespace: &str, name: &str| {
+        Some(CheckService { namespace: namespace.to_owned(), name: name.to_owned(), port, has_tls })
     };
+    let rule =
+        authority.port().is_none().then(|| CheckRule { host: Some(authority.host().to_owned()), path });
     let server = match Vec::from_iter(authority.host().split_terminator('.'))[..] {
-        [name] => service(own_namespace, name),
-        [name, namespace, "svc"] | [name, namespace, "svc", "cluster", "local"] => service(namespace, name),
-        _ => authority
-            .port()
-            .is_none()
-            .then(|| CheckServer::Rule { host: Some(authority.host().to_owned()), path })?,
+        [name] => CheckServer { rule: None, service: service(own_namespace, name) },
+        [name, namespace, "svc"] | [name, namespace, "svc", "cluster", "local"] => {
+            CheckServer { rule: None, service: service(namespace, name) }
+        }
+        [name, namespace] | [name, namespace, "svc", ..] => {
+            CheckServer { rule, service: service(namespace, name) }
+        }
+        _ => CheckServer { rule: Some(rule?), service: None },
     };
     Some((server, authority.as_str().parse().ok(), template))
 }

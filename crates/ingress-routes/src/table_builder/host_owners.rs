@@ -65,10 +65,11 @@ impl<'a> IngressBuilder<'_, 'a> {
             self.report_problem(ProblemReason::Conflict, message);
             return false;
         }
-        let owner = &mut table.rules_mut(host).owner;
-        if owner.is_empty() && !host.is_empty() {
-            namespace.clone_into(owner);
+        let rules = table.rules_mut(host);
+        if rules.owner.is_empty() && !host.is_empty() {
+            namespace.clone_into(&mut rules.owner);
         }
+        rules.is_shared |= rules.owner != namespace;
         true
     }
 

@@ -10,7 +10,7 @@ use xebec_service_routes::Protocol;
 use xebec_service_routes::load_balancer::TransportPort;
 
 use super::{IngressBuilder, TableBuilder, describe_rule};
-use crate::access::CheckServer;
+use crate::access::{CheckRule, CheckServer, CheckService};
 use crate::backend::Strictness;
 use crate::path_guard::is_pattern;
 use crate::pattern::MatchBudget;
@@ -98,34 +98,56 @@ impl TableBuilder<'_> {
         rule: &IngressBackend,
         budget: &mut MatchBudget,
     ) -> Option<String> {
-        let found = match &rule.policy.access.as_ref()?.external.as_ref()?.server {
-            CheckServer::Service { namespace, name, port, has_tls } => {
-                let endpoints = self.services.find_for_checks(
-                    namespace,
-                    name,
-                    TransportPort { number: *port, protocol: Protocol::Tcp },
-                    &rule.namespace,
-                );
-                let policy = Arc::new(RoutePolicy {
-                    protocol: EndpointProtocol { is_http2: false, has_tls: *has_tls },
-                    ..RoutePolicy::default()
-                });
-                endpoints.map(|endpoints| Arc::new(IngressBackend { endpoints, ..IngressBackend::new(String::new(), String::new(), policy) })).ok_or_else(|| {
-                    format!("Service {namespace}/{name} must have port {port}, and list any other namespace that uses it in its annotation {AUTH_NAMESPACES}")
-                })
-            }
-            CheckServer::Rule { host, path } => {
-                let rules = self.table.rules_of(host.as_deref().unwrap_or(own_host));
-                let found = rules.and_then(|rules| rules.find(path, path, budget).ok()?);
-                found.filter(|it| it.namespace == rule.namespace && it.strictness() == Strictness::Open).cloned().ok_or_else(|| {
-                    "name an unprotected rule of this namespace, or a Service as in http://SERVICE.NAMESPACE.svc/check".to_owned()
-                })
-            }
+        let server = &rule.policy.access.as_ref()?.external.as_ref()?.server;
+        let found = self
+            .find_check_rule(server, own_host, &rule.namespace, budget)
+            .or_else(|| self.find_check_service(server.service.as_ref()?, &rule.namespace));
+        if let Some(found) = found {
+            rule.check_server.get_or_init(|| found);
+            return None;
+        }
+        let fix = match &server.service {
+            Some(CheckService { namespace, name, port, .. }) => format!(
+                "Service {namespace}/{name} must have port {port}, and list any other namespace that uses it in its \
+                 annotation {AUTH_NAMESPACES}"
+            ),
+            None => format!(
+                "name a Service as in http://SERVICE.NAMESPACE.svc/check, or an unprotected rule; one of another \
+                 namespace needs a host to itself, and the annotation {AUTH_NAMESPACES} on its Service"
+            ),
         };
-        found
-            .map(|server| rule.check_server.set(server))
-            .err()
-            .map(|fix| format!("auth-url leads nowhere, so this Ingress answers 503: {fix}"))
+        Some(format!("auth-url leads nowhere, so this Ingress answers 503: {fix}"))
+    }
+
+    /// Anybody can add a rule to a host, and approve every request there. So a rule of another namespace counts only on a
+    /// host that no second namespace uses, and never in place of a Service.
+    fn find_check_rule(
+        &self,
+        server: &CheckServer,
+        own_host: &str,
+        user: &str,
+        budget: &mut MatchBudget,
+    ) -> Option<Arc<IngressBackend>> {
+        let CheckRule { host, path } = server.rule.as_ref()?;
+        let rules = self.table.rules_of(host.as_deref().unwrap_or(own_host))?;
+        let found = rules.find(path, path, budget).ok()??;
+        let is_lent = !rules.is_shared
+            && server.service.is_none()
+            && self.services.find_for_checks(&found.namespace, &found.service, user).is_some();
+        ((found.namespace == user || is_lent) && found.strictness() == Strictness::Open)
+            .then(|| Arc::clone(found))
+    }
+
+    fn find_check_service(&mut self, named: &CheckService, user: &str) -> Option<Arc<IngressBackend>> {
+        let service = self.services.find_for_checks(&named.namespace, &named.name, user)?;
+        let port = TransportPort { number: named.port, protocol: Protocol::Tcp };
+        let endpoints = self.services.find_port(service.namespace(), service.name(), port).ok()?.endpoints;
+        let protocol = EndpointProtocol { is_http2: false, has_tls: named.has_tls };
+        let policy = Arc::new(RoutePolicy { protocol, ..RoutePolicy::default() });
+        Some(Arc::new(IngressBackend {
+            endpoints,
+            ..IngressBackend::new(String::new(), String::new(), policy)
+        }))
     }
 
     /// Returns the problem. Nobody sees the requests inside, so the host must have no restriction but the rule's

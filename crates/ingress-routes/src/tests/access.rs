@@ -144,6 +144,9 @@ fn an_invalid_access_rule_closes_its_ingress() {
 fn auth_url_reaches_only_its_namespace_and_services_that_agree() {
     for (url, expected) in [
         ("http://b.default.svc.cluster.local/check", true),
+        ("http://b.default/check", true),
+        ("http://b.default.svc.own.domain:80/check", true),
+        ("http://c.default/check", false),
         ("https://$host/oauth2/auth", true),
         ("http://c.default.svc/check", false),
         ("https://foreign.com/", false),
@@ -172,6 +175,38 @@ fn auth_url_reaches_only_its_namespace_and_services_that_agree() {
             "{url}"
         );
     }
+}
+
+#[test]
+fn a_login_of_another_namespace_needs_consent_and_a_host_to_itself() {
+    let is_linked = |host: &str, consent: &str, third_rule: &str| {
+        let app =
+            with(site("app", 2, "x.com/", "Prefix"), "auth-url", &format!("https://{host}/oauth2/auth"));
+        let mut third = site("third", 3, third_rule, "Prefix");
+        third.set(&["metadata", "namespace"], "third");
+        let login = site("login", 1, &format!("{host}/oauth2"), "Prefix");
+        let mut cluster = TestCluster::new(vec![in_other_namespace(app), login, third]);
+        cluster.services[0].set(&["metadata", "annotations", AUTH_NAMESPACES], consent);
+        cluster.table().find("x.com", "/").ok().flatten().expect("a rule").check_server.get().is_some()
+    };
+    assert!(is_linked("login.x.com", "*", "y.com/"));
+    assert!(!is_linked("login.x.com", "team", "y.com/"));
+    assert!(!is_linked("login.x.com", "*", "login.x.com/"));
+    assert!(!is_linked("service.namespace", "*", "y.com/"));
+}
+
+#[test]
+fn an_auth_snippet_may_only_repeat_parts_of_the_request() {
+    let check_with = |snippet| {
+        let app = with(site("app", 1, "x.com/", "Prefix"), "auth-url", "http://b/check");
+        crate::access_policy(&with(app, "auth-snippet", snippet))?.external
+    };
+    assert!(check_with("proxy_set_header X-A $host; deny all;").is_none());
+    let snippet = "# for the outpost\nproxy_set_header X-Forwarded-Host $http_host;\r\nproxy_set_header X-Verb $request_method;\n";
+    let (head, ()) = http::Request::put("/").header("host", "x.com:8").body(()).expect("valid").into_parts();
+    let request = crate::RoutedRequest { head: &head, is_https: false, body_bytes: 0, random: 0 };
+    let fields = check_with(snippet).expect("valid").question(&request).expect("valid").headers;
+    assert_eq!([&fields["x-forwarded-host"], &fields["x-verb"]], ["x.com:8", "PUT"]);
 }
 
 #[test]

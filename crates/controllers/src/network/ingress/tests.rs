@@ -107,11 +107,11 @@ fn a_restriction_is_reported_only_for_our_class() {
     for class in ["xebec", "nginx"] {
         put(&mut cluster, class, class, "web");
         cluster.edit_unchecked(INGRESSES, "default", class, |ingress| {
-            ingress.set(&["metadata", "annotations", "nginx.ingress.kubernetes.io/auth-snippet"], "basic");
+            ingress.set(&["metadata", "annotations", "nginx.ingress.kubernetes.io/stream-snippet"], "basic");
         });
     }
     expect![[r#"
-        RestrictionNotEnforced: annotation nginx.ingress.kubernetes.io/auth-snippet restricts access and is not enforced, so this Ingress answers 403: protect the application in another way and remove the annotation, or use a controller that enforces it
+        RestrictionNotEnforced: annotation nginx.ingress.kubernetes.io/stream-snippet restricts access and is not enforced, so this Ingress answers 403: protect the application in another way and remove the annotation, or use a controller that enforces it
     "#]].assert_eq(&events(&reconcile(&mut cluster)));
 }
 
