@@ -5,8 +5,11 @@
 //! Those of ingress-nginx that are implemented count only while one of them is invalid.
 
 use xebec_api::object::Object;
+use xebec_model::ingress_class::IngressDialect;
+use xebec_service_routes::trimming::is_traefik_setting;
 
 use crate::nginx_annotations::{NginxAnnotations, access_policy, is_implemented};
+use crate::traefik_annotations::{EntryPoint, TraefikService, is_router_setting};
 use RestrictionScope::{Hosts, Paths};
 
 /// What the keys of other controllers start with.
@@ -174,15 +177,30 @@ pub fn unenforced_restrictions(ingress: &Object) -> Vec<&str> {
 
 /// The warnings for the writer of a served Ingress, those about restrictions first.
 #[must_use]
-pub fn annotation_warnings(ingress: &Object) -> Vec<String> {
+pub fn annotation_warnings(ingress: &Object, dialect: IngressDialect) -> Vec<String> {
     let (restricting, others): (Vec<_>, Vec<_>) = ignored_annotations(ingress)
         .filter(|it| !is_implemented(it.key))
         .partition(|annotation| annotation.restriction().is_some());
     let refusals = restricting.iter().map(|it| describe_restriction(it.key));
-    let others = others
-        .iter()
-        .map(|it| format!("annotation {} has no effect: it is for another ingress controller", it.key));
+    let others = others.iter().filter_map(|it| describe_ignored(it.key, is_router_setting(it.key), dialect));
     refusals.chain(NginxAnnotations::from_ingress(ingress).problems).chain(others).collect()
+}
+
+/// The warnings about a Service that Ingresses of this dialect lead to.
+#[must_use]
+pub fn service_warnings(service: &Object, dialect: IngressDialect) -> Vec<String> {
+    let ignored = ignored_annotations(service)
+        .filter_map(|it| describe_ignored(it.key, is_traefik_setting(it.key, it.value), dialect));
+    ignored.chain(TraefikService::from_service(service).problems).collect()
+}
+
+fn describe_ignored(key: &str, counts_for_traefik: bool, dialect: IngressDialect) -> Option<String> {
+    let cause = match (counts_for_traefik, dialect) {
+        (true, IngressDialect::Traefik) => return None,
+        (true, _) => "it counts only for an Ingress of the class traefik",
+        (false, _) => "it is for another ingress controller",
+    };
+    Some(format!("annotation {key} has no effect: {cause}"))
 }
 
 pub(crate) fn describe_restriction(key: &str) -> String {
@@ -201,7 +219,6 @@ fn allows_every_address(ranges: &str) -> bool {
     ranges.split(',').any(|range| range.trim() == "0.0.0.0/0")
 }
 
-/// Whether these are the usual names of Traefik's ports 80 and 443.
 fn has_only_public_entry_points(names: &str) -> bool {
-    names.split(',').all(|name| ["", "web", "websecure", "http", "https"].contains(&name.trim()))
+    names.split(',').all(|name| name.trim().is_empty() || EntryPoint::from_name(name).is_some())
 }

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::built_in_ingress::AUTH_NAMESPACES;
+use xebec_model::ingress_class::IngressDialect;
 use xebec_model::service::spec;
 use xebec_model::{
     ServiceBackendPort, ServicePort, ServiceType, ingress_backend, ingress_service_backend,
@@ -19,9 +20,11 @@ use xebec_service_routes::load_balancer::TransportPort;
 use xebec_service_routes::route_budget::services_over_budget;
 
 use crate::access::AccessPolicy;
+use crate::annotations::service_warnings;
 use crate::pattern::BoundedRegex;
 use crate::problem::ProblemReason;
-use crate::route_policy::{CanaryBackend, RoutePolicy};
+use crate::route_policy::{CanaryBackend, EndpointProtocol, RoutePolicy, SessionCookie};
+use crate::traefik_annotations::TraefikService;
 
 /// How many ports of a Service a message lists.
 const MAX_LISTED_PORTS: usize = 8;
@@ -44,6 +47,11 @@ pub struct IngressBackend {
     pub is_refused: bool,
     /// The place of the Ingress in the order of precedence, 0 being the first.
     pub(crate) rank: usize,
+    /// Whether its prefix may end inside a path element, so that `/api` matches `/apis`.
+    pub(crate) is_character_prefix: bool,
+    /// What the Service asks for, where the policy says nothing.
+    pub(crate) service_protocol: Option<EndpointProtocol>,
+    pub(crate) service_cookie: Option<Arc<SessionCookie>>,
     /// The rule's path, if it is a regular expression.
     pub(crate) pattern: Option<Arc<BoundedRegex>>,
     /// Whether the policy's rewrite applies to this rule.
@@ -77,6 +85,9 @@ impl IngressBackend {
             policy,
             is_refused: false,
             rank: 0,
+            is_character_prefix: false,
+            service_protocol: None,
+            service_cookie: None,
             pattern: None,
             is_rewritten: false,
             cookie_path: None,
@@ -84,6 +95,12 @@ impl IngressBackend {
             host_access: OnceLock::new(),
             check_server: OnceLock::new(),
         }
+    }
+
+    /// What its endpoints speak.
+    #[must_use]
+    pub fn protocol(&self) -> EndpointProtocol {
+        self.service_protocol.unwrap_or(self.policy.protocol)
     }
 
     pub(crate) fn strictness(&self) -> Strictness {
@@ -138,12 +155,22 @@ impl BackendError<'_> {
 
 type ServiceName<'a> = (&'a str, &'a str);
 
+/// How an Ingress uses its Services.
+#[derive(Clone, Copy)]
+pub(crate) struct ServiceUser<'a> {
+    pub(crate) namespace: &'a str,
+    pub(crate) dialect: IngressDialect,
+    /// Whether a Service's ClusterIP stands for its endpoints.
+    pub(crate) uses_cluster_ip: bool,
+}
+
 /// The cluster's Services and slices. Each is read once, however many rules name it.
 pub(crate) struct ServiceIndex<'a> {
     services: BTreeMap<ServiceName<'a>, &'a Object>,
     slices: [SlicesByService<'a>; 2],
     over_budget: BTreeSet<ServiceName<'a>>,
     ports: BTreeMap<(ServiceName<'a>, Protocol), ServicePorts<'a>>,
+    warned: BTreeSet<(ServiceName<'a>, IngressDialect)>,
 }
 
 impl<'a> ServiceIndex<'a> {
@@ -154,29 +181,52 @@ impl<'a> ServiceIndex<'a> {
             slices: IpFamily::BOTH.map(|family| SlicesByService::new(slices, family)),
             over_budget: services_over_budget(services, slices),
             ports: BTreeMap::new(),
+            warned: BTreeSet::new(),
         }
     }
 
-    /// Finds the Service port that an Ingress names as `backend` in its namespace. Returns the Service's
-    /// name and the port's endpoints. With `uses_cluster_ip`, that address stands for them, if the Service has one.
-    pub(crate) fn find(
+    /// Gives `backend` the Service port that its Ingress names in `reference`.
+    pub(crate) fn connect(
         &mut self,
-        namespace: &'a str,
-        backend: &'a xebec_model::IngressBackend,
-        uses_cluster_ip: bool,
-    ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError<'a>> {
-        let reference = ingress_backend::SERVICE.find(backend).ok_or(BackendError::NotAService)?;
+        backend: &mut IngressBackend,
+        user: ServiceUser<'a>,
+        reference: &'a xebec_model::IngressBackend,
+    ) -> Result<(), BackendError<'a>> {
+        let reference = ingress_backend::SERVICE.find(reference).ok_or(BackendError::NotAService)?;
         let name = ingress_service_backend::NAME.get(reference);
-        let ports = self.ports_of(namespace, name, Protocol::Tcp)?;
+        let ports = self.ports_of(user.namespace, name, Protocol::Tcp)?;
         let number = ports.number(ingress_service_backend::PORT.get(reference))?;
-        let endpoints = ports.resolve(number)?.endpoints;
+        let port = ports.resolve(number)?;
+        name.clone_into(&mut backend.service);
+        if backend.is_refused {
+            return Ok(());
+        }
+        let mut uses_cluster_ip = user.uses_cluster_ip;
+        if user.dialect == IngressDialect::Traefik {
+            let settings =
+                ports.for_traefik.get_or_insert_with(|| TraefikService::from_service(ports.service));
+            uses_cluster_ip |= settings.uses_cluster_ip;
+            backend.service_cookie.clone_from(&settings.session_cookie);
+            if backend.policy.protocol == EndpointProtocol::default() {
+                backend.service_protocol = Some(settings.protocol_at(number, port.name));
+            }
+        }
+        backend.endpoints = port.endpoints;
         if uses_cluster_ip
-            && !endpoints.is_empty()
+            && !backend.endpoints.is_empty()
             && let Ok(address) = spec::CLUSTER_IP.get(ports.service).parse()
         {
-            return Ok((name, [SocketAddr::new(address, number)].into()));
+            backend.endpoints = [SocketAddr::new(address, number)].into();
         }
-        Ok((name, endpoints))
+        Ok(())
+    }
+
+    /// The warnings about a Service's annotations. Only the first Ingress of each dialect gets them.
+    pub(crate) fn take_warnings(&mut self, user: ServiceUser<'a>, name: &str) -> Vec<String> {
+        let service: Option<&'a Object> = self.services.get(&(user.namespace, name)).copied();
+        let Some(service) = service.filter(|it| it.annotations().next().is_some()) else { return Vec::new() };
+        let is_first = self.warned.insert(((user.namespace, service.name()), user.dialect));
+        if is_first { service_warnings(service, user.dialect) } else { Vec::new() }
     }
 
     pub(crate) fn find_port(
@@ -242,6 +292,8 @@ struct ServicePorts<'a> {
     /// By the port's name, once a rule needs them.
     endpoints: BTreeMap<&'a str, Arc<[SocketAddr]>>,
     slices: SlicesByPort<'a>,
+    /// Read when a rule needs it.
+    for_traefik: Option<TraefikService>,
 }
 
 impl<'a> ServicePorts<'a> {
@@ -260,6 +312,7 @@ impl<'a> ServicePorts<'a> {
             numbers_by_name,
             endpoints: BTreeMap::new(),
             slices: SlicesByPort::new(slices),
+            for_traefik: None,
         }
     }
 

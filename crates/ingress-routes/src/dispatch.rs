@@ -49,9 +49,18 @@ impl IngressTable {
     ) -> Result<&Arc<IngressBackend>, ErrorReason> {
         let backend = match self.gateway_for(arrival.pod_port, host) {
             Some(port) => port.find(arrival, host, request)?.and_then(|backends| backends.choose(random)),
-            None if is_shared_port(arrival.pod_port) => self.find(host, request.uri().path())?,
+            None if is_shared_port(arrival.pod_port) => {
+                self.rules_at(arrival.pod_port).find(host, request.uri().path())?
+            }
             None => None,
         };
         backend.ok_or(ErrorReason::new(StatusCode::NOT_FOUND, "no rule for this host and path"))
+    }
+
+    fn rules_at(&self, pod_port: u16) -> &Self {
+        match &self.for_plain_http {
+            Some(table) if pod_port == HTTP_POD_PORT => table,
+            _ => self,
+        }
     }
 }

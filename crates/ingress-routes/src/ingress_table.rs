@@ -1,7 +1,7 @@
 //! The table that the ingress looks requests up in.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use http::StatusCode;
@@ -31,6 +31,11 @@ pub struct IngressTable {
     /// Rules without a host, and default backends for all hosts.
     pub(crate) any: HostRules,
     pub(crate) has_exclusive_hosts: bool,
+    /// The rules for the port without TLS, if they differ. Nothing else of that table is used.
+    pub(crate) for_plain_http: Option<Box<IngressTable>>,
+    /// The hosts in the `tls` of Ingresses for ingress-nginx, which have at least the default certificate.
+    pub(crate) tls_hosts: HashSet<String>,
+    pub(crate) omits_hsts: bool,
     /// Whether the nodes keep the addresses of outside clients, so that none appears with that of a node.
     pub has_true_peers: bool,
     /// The challenges of the open ACME order. The caller fills them in.
@@ -106,6 +111,13 @@ impl IngressTable {
             }
         }
         Ok(scopes.filter_map(HostRules::default_backend).find(is_allowed))
+    }
+
+    /// Whether a normalized host is meant to be reached over HTTPS.
+    pub(crate) fn has_tls(&self, host: &str) -> bool {
+        self.tls_hosts.contains(host)
+            || self.find_certificate(host).is_some()
+            || parent_domain(host).is_some_and(|domain| self.tls_hosts.contains(&format!("*.{domain}")))
     }
 
     /// The Secret for a TLS server name.

@@ -33,9 +33,10 @@ mod problem;
 mod route_policy;
 mod rules;
 mod table_builder;
+mod traefik_annotations;
 mod trimming;
 
-pub use annotations::{annotation_warnings, unenforced_restrictions};
+pub use annotations::{annotation_warnings, service_warnings, unenforced_restrictions};
 pub use backend::IngressBackend;
 pub use certificates::CertificateUser;
 pub use ingress_table::IngressTable;

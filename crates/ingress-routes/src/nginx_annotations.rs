@@ -1,5 +1,5 @@
-//! Translates the annotations of ingress-nginx into a [`RoutePolicy`]. Only what is written counts: the defaults of that
-//! controller, such as its limit on bodies, would change Ingresses that work without it.
+//! Translates the annotations of ingress-nginx into a [`RoutePolicy`]. The defaults of that controller apply only
+//! to its own class, because they would change Ingresses that work without them.
 
 mod access_rules;
 mod reader;
@@ -8,14 +8,16 @@ use std::num::NonZeroU32;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use xebec_api::object::Object;
+use xebec_model::ingress_class::IngressDialect;
 
 pub use self::access_rules::access_policy;
 use self::access_rules::read_access;
-use self::reader::{AnnotationReader, parse_bool};
+use self::reader::AnnotationReader;
+pub(crate) use self::reader::parse_bool;
 use crate::pattern::BoundedRegex;
 use crate::route_policy::{
     CanaryRule, CorsDialect, CorsPolicy, EndpointProtocol, EndpointTimeouts, ErrorReason, HeaderCondition,
-    HttpsRedirect, RoutePolicy, SessionCookie, UrlTemplate,
+    HttpsRedirect, RoutePolicy, SecureAttribute, SessionCookie, UrlTemplate,
 };
 
 const PREFIX: &str = "nginx.ingress.kubernetes.io/";
@@ -103,10 +105,15 @@ pub(crate) struct NginxAnnotations<'a> {
 }
 
 impl<'a> NginxAnnotations<'a> {
+    /// Reads only what is written.
     pub(crate) fn from_ingress(ingress: &'a Object) -> Self {
+        Self::with_defaults(ingress, IngressDialect::Own)
+    }
+
+    pub(crate) fn with_defaults(ingress: &'a Object, dialect: IngressDialect) -> Self {
         let mut reader = AnnotationReader::new(ingress);
         Self {
-            policy: read_policy(&mut reader, ingress.namespace()),
+            policy: read_policy(&mut reader, ingress.namespace(), dialect),
             path_syntax: PathSyntax {
                 uses_regex: reader.is_on("use-regex"),
                 rewrite_target: reader.text("rewrite-target"),
@@ -118,7 +125,8 @@ impl<'a> NginxAnnotations<'a> {
     }
 }
 
-fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str) -> RoutePolicy {
+fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str, dialect: IngressDialect) -> RoutePolicy {
+    let has_defaults = dialect == IngressDialect::Nginx;
     let parse_root =
         |path: &str| UrlTemplate::parse(&format!("$scheme://$http_host/{}", path.strip_prefix('/')?));
     let protocols = "HTTP, HTTPS, AUTO_HTTP, GRPC or GRPCS";
@@ -126,6 +134,8 @@ fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str) -> RoutePolic
     // Whoever writes a login for ingress-nginx counts on its redirect.
     let needs_tls = !reader.has("ssl-redirect")
         && access.as_ref().is_some_and(|it| it.has_login() || it.certificate.is_some());
+    let redirects =
+        reader.read("ssl-redirect", "true or false", parse_bool).unwrap_or(needs_tls || has_defaults);
     let mut policy = RoutePolicy {
         access: access.map(Into::into),
         is_passthrough: reader.is_on("ssl-passthrough"),
@@ -139,12 +149,12 @@ fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str) -> RoutePolic
         follows_scheme: reader
             .text("backend-protocol")
             .is_some_and(|it| it.eq_ignore_ascii_case("AUTO_HTTP")),
-        https_redirect: match (reader.is_on("force-ssl-redirect"), reader.is_on("ssl-redirect") || needs_tls)
-        {
+        https_redirect: match (reader.is_on("force-ssl-redirect"), redirects) {
             (true, _) => HttpsRedirect::Always,
             (false, true) => HttpsRedirect::IfHostHasCertificate,
             (false, false) => HttpsRedirect::Never,
         },
+        sends_hsts: has_defaults,
         root_redirect: reader.read("app-root", "a path such as /app", parse_root),
         redirect: read_redirect(reader, "temporal-redirect", StatusCode::FOUND)
             .or_else(|| read_redirect(reader, "permanent-redirect", StatusCode::MOVED_PERMANENTLY)),
@@ -218,8 +228,6 @@ fn read_cors(reader: &mut AnnotationReader<'_>) -> Option<CorsPolicy> {
 fn read_session_cookie(reader: &mut AnnotationReader<'_>) -> Option<SessionCookie> {
     reader.read("affinity", "cookie", |text| (text == "cookie").then_some(()))?;
 
-    let parse_same_site =
-        |text: &str| ["None", "Lax", "Strict"].into_iter().find(|it| it.eq_ignore_ascii_case(text));
     let seconds = reader.number("session-cookie-max-age").or(reader.number("session-cookie-expires"));
     let attributes = [
         seconds.map(|seconds| format!("; Max-Age={seconds}")),
@@ -235,7 +243,12 @@ fn read_session_cookie(reader: &mut AnnotationReader<'_>) -> Option<SessionCooki
             .to_owned(),
         path: reader.read("session-cookie-path", "a path", parse_cookie_path),
         attributes: attributes.into_iter().flatten().collect(),
-        is_always_secure: reader.is_on("session-cookie-secure"),
+        secure: if reader.is_on("session-cookie-secure") {
+            SecureAttribute::Always
+        } else {
+            SecureAttribute::OverHttps
+        },
+        is_http_only: true,
         changes_on_failure: reader.is_on("session-cookie-change-on-failure"),
     })
 }
@@ -277,11 +290,15 @@ fn parse_size(text: &str) -> Option<u64> {
     number.parse::<u64>().ok()?.checked_mul(1 << shift)
 }
 
-fn parse_host(text: &str) -> Option<&str> {
+pub(crate) fn parse_same_site(text: &str) -> Option<&'static str> {
+    ["None", "Lax", "Strict"].into_iter().find(|it| it.eq_ignore_ascii_case(text))
+}
+
+pub(crate) fn parse_host(text: &str) -> Option<&str> {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte)).then_some(text)
 }
 
-fn parse_token(text: &str) -> Option<&str> {
+pub(crate) fn parse_token(text: &str) -> Option<&str> {
     text.parse::<HeaderName>().is_ok().then_some(text)
 }
 

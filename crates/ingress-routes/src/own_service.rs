@@ -3,7 +3,9 @@
 use std::borrow::Borrow;
 
 use xebec_api::object::Object;
-use xebec_model::built_in_ingress::{COMPRESSION, EXCLUSIVE_HOSTS, is_ingress_service, needs_true_peers};
+use xebec_model::built_in_ingress::{
+    COMPRESSION, EXCLUSIVE_HOSTS, HSTS, is_ingress_service, needs_true_peers,
+};
 use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 
 use crate::IngressTable;
@@ -23,6 +25,7 @@ pub(crate) fn configured_table<O: Borrow<Object>>(services: &[O]) -> IngressTabl
         trusted_proxies: setting(TRUSTED_PROXIES).and_then(|list| list.parse().ok()).unwrap_or_default(),
         has_true_peers: service.is_some_and(needs_true_peers),
         has_exclusive_hosts: setting(EXCLUSIVE_HOSTS) == Some("true"),
+        omits_hsts: setting(HSTS) == Some("false"),
         compresses: setting(COMPRESSION) == Some("true"),
         ..IngressTable::default()
     }

@@ -9,6 +9,8 @@ const MAX_QUOTED_BYTES: usize = 128;
 /// What is wrong with an Ingress. The name of a variant is the reason of its event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ProblemReason {
+    /// An annotation of a backend's Service has no effect.
+    AnnotationIgnored,
     /// A canary has a rule that no other Ingress has.
     CanaryWithoutRule,
     /// An older Ingress has the same rule or certificate.

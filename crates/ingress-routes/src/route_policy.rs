@@ -23,7 +23,7 @@ pub use self::delivery::{
     EndpointProtocol, EndpointTimeouts, EndpointVerification, RequestMirror, RetryPolicy,
 };
 pub(crate) use self::header_edits::{HeaderEdits, editable_field};
-pub(crate) use self::session_cookie::SessionCookie;
+pub(crate) use self::session_cookie::{SecureAttribute, SessionCookie};
 pub(crate) use self::url_change::{PathChange, UrlRedirect};
 pub(crate) use self::url_template::UrlTemplate;
 use crate::access::AccessPolicy;
@@ -55,6 +55,8 @@ pub struct RoutePolicy {
     /// Whether the endpoint gets HTTPS if the client used it.
     pub(crate) follows_scheme: bool,
     pub(crate) https_redirect: HttpsRedirect,
+    /// Whether responses over HTTPS tell browsers to use nothing else.
+    pub(crate) sends_hsts: bool,
     /// Where `/` redirects to.
     pub(crate) root_redirect: Option<UrlTemplate>,
     pub(crate) redirect: Option<(StatusCode, UrlTemplate)>,

@@ -1,5 +1,5 @@
-//! The rules of one host. Exact paths match first, then the longest prefix of whole path elements
-//! or a pattern, then the default backend. A guard may come before any of them.
+//! The rules of one host. Exact paths match first, then the longest prefix or a pattern,
+//! then the default backend. A guard may come before any of them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,6 +23,7 @@ pub(crate) struct HostRules {
     exact: HashMap<String, RuleSlot>,
     /// Backends by path without a trailing slash; `""` is `/`.
     prefixes: PrefixMap<RuleSlot>,
+    has_character_prefixes: bool,
     pub(crate) patterns: PatternRules,
     guards: PathGuards,
     /// One for each refused or protected rule. They apply only to patterns, which ignore case and may come before a
@@ -65,6 +66,7 @@ impl HostRules {
         backend: Arc<IngressBackend>,
     ) -> Option<Arc<IngressBackend>> {
         let path = normalize_path(path);
+        self.has_character_prefixes |= backend.is_character_prefix;
         let slot = match kind {
             PathType::Exact => self.exact.entry(path.into_owned()).or_default(),
             PathType::Prefix | PathType::ImplementationSpecific => {
@@ -178,8 +180,11 @@ impl HostRules {
 
     fn find_plain(&self, path: &str) -> Option<RuleCandidate<'_>> {
         let exact = self.exact.get(path).map(|slot| (EXACT_LENGTH, slot));
-
-        let (length, slot) = exact.or_else(|| self.prefixes.matching(path, ends_element).next())?;
+        let is_match = |(length, slot): &(usize, &RuleSlot)| {
+            ends_element(&path[*length..]) || slot.0.as_ref().is_some_and(|rule| rule.is_character_prefix)
+        };
+        let may_follow = if self.has_character_prefixes { |_: &str| true } else { ends_element };
+        let (length, slot) = exact.or_else(|| self.prefixes.matching(path, may_follow).find(is_match))?;
         Some(RuleCandidate::plain(length, slot.0.as_ref()?))
     }
 

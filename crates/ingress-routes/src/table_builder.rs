@@ -1,6 +1,7 @@
 //! Builds the ingress table. Ingresses are added by age, so that the oldest one wins a conflict. Canaries
 //! come last: they get a share of another Ingress's requests, never its place.
 
+mod entry_points;
 mod host_owners;
 mod path_rules;
 mod protection;
@@ -14,15 +15,16 @@ use std::time::Duration;
 
 use xebec_api::object::Object;
 use xebec_model::ingress::spec;
-use xebec_model::ingress_class::is_served;
+use xebec_model::ingress_class::{IngressDialect, served_dialect};
 use xebec_model::tls_secret::SecretName;
 use xebec_model::well_known::INGRESS_CLASS;
 use xebec_model::{HttpIngressPath, http_ingress_path, ingress_rule, object};
 
+use self::entry_points::{EntryPointRules, IngressPresence};
 pub use self::host_owners::{HOST_OWNERS, HostOwners, read_host_owners};
 use self::path_rules::RuleKey;
 use self::refusals::find_refusal_by_other;
-use crate::annotations::ForeignAnnotations;
+use crate::annotations::{ForeignAnnotations, RestrictionScope};
 use crate::backend::{IngressBackend, ServiceIndex, Strictness};
 use crate::ingress_table::IngressTable;
 use crate::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
@@ -30,6 +32,7 @@ use crate::own_service::configured_table;
 use crate::pattern::PatternAllowance;
 use crate::problem::{IngressProblem, ProblemReason, quoted_part};
 use crate::route_policy::CanaryRule;
+use crate::traefik_annotations::EntryPoint;
 
 /// How many problems of one Ingress are reported. Each becomes an event.
 const MAX_PROBLEMS: usize = 16;
@@ -58,14 +61,52 @@ pub struct IngressSources<'a, O> {
 #[must_use]
 pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -> IngressTable {
     let ingresses = sources.ingresses.iter().map(Borrow::borrow);
-    let mut served: Vec<(&Object, ForeignAnnotations<'_>)> = ingresses
-        .filter(|ingress| is_served(ingress, sources.classes))
-        .map(|ingress| (ingress, ForeignAnnotations::from_ingress(ingress)))
-        .collect();
-    served.sort_by_key(|&(ingress, ref annotations)| {
+    let mut served =
+        Vec::from_iter(ingresses.filter_map(|ingress| ServedIngress::new(ingress, sources.classes)));
+    served.sort_by_key(|&ServedIngress { ingress, ref annotations, .. }| {
         let created = object::metadata::CREATION_TIMESTAMP.text(ingress);
         (annotations.canary.is_some(), created, ingress.namespace(), ingress.name())
     });
+    let mut table = build_for_entry_point(sources, &served, EntryPoint::Https);
+    if served.iter().any(|it| it.only_entry_point.is_some()) {
+        let mut plain = build_for_entry_point(sources, &served, EntryPoint::Http);
+        table.backends.append(&mut plain.backends);
+        table.problems.append(&mut plain.problems);
+        table.for_plain_http = Some(Box::new(plain));
+    }
+    table.problems.sort();
+    table.problems.dedup();
+    table
+}
+
+/// An Ingress of one of this controller's classes.
+struct ServedIngress<'a> {
+    ingress: &'a Object,
+    dialect: IngressDialect,
+    annotations: ForeignAnnotations<'a>,
+    only_entry_point: Option<EntryPoint>,
+}
+
+impl<'a> ServedIngress<'a> {
+    fn new<O: Borrow<Object>>(ingress: &'a Object, classes: &[O]) -> Option<Self> {
+        let dialect = served_dialect(ingress, classes)?;
+        let only_entry_point =
+            if dialect == IngressDialect::Traefik { EntryPoint::only_for(ingress) } else { None };
+        Some(Self {
+            ingress,
+            dialect,
+            annotations: ForeignAnnotations::from_ingress(ingress),
+            only_entry_point,
+        })
+    }
+}
+
+fn build_for_entry_point<'a, O: Borrow<Object>>(
+    sources: &IngressSources<'a, O>,
+    served: &[ServedIngress<'a>],
+    entry_point: EntryPoint,
+) -> IngressTable {
+    let port_rules = EntryPointRules::new(entry_point, served);
     let mut builder = TableBuilder {
         table: configured_table(sources.services),
         services: ServiceIndex::new(sources.services, sources.slices),
@@ -73,25 +114,22 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
         restricted_hosts: HashMap::new(),
         unlinked: Vec::new(),
         patterns: HashMap::new(),
-        rules_for_canaries: served
-            .iter()
-            .any(|(_, annotations)| annotations.canary.is_some())
-            .then(HashMap::new),
+        rules_for_canaries: served.iter().any(|it| it.annotations.canary.is_some()).then(HashMap::new),
     };
-    builder.restore_owners(sources.owners, served.iter().map(|(ingress, _)| *ingress));
-    for (rank, (ingress, annotations)) in served.iter().enumerate() {
-        IngressBuilder::new(&mut builder, ingress, rank).add(annotations);
+    builder.restore_owners(sources.owners, served.iter().map(|it| it.ingress));
+    for (rank, ingress) in served.iter().enumerate() {
+        IngressBuilder::new(&mut builder, ingress, rank)
+            .add(&ingress.annotations, port_rules.presence_of(ingress));
     }
     builder.link_rules();
     let mut table = builder.table;
     if table.backends.iter().any(|it| it.is_refused) {
-        for (ingress, _) in served.iter().filter(|(_, annotations)| annotations.restriction.is_none()) {
+        let present = served.iter().filter(|it| port_rules.presence_of(it) == IngressPresence::Served);
+        for ServedIngress { ingress, .. } in present.filter(|it| it.annotations.restriction.is_none()) {
             let problem = find_refusal_by_other(&table, ingress);
             table.problems.extend(problem);
         }
     }
-    table.problems.sort();
-    table.problems.dedup();
     table
 }
 
@@ -99,7 +137,9 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
 pub(crate) fn routing_annotations(ingress: &Object) -> impl Iterator<Item = (&str, &str)> {
     let own = [INGRESS_CLASS, READ_TIMEOUT_ANNOTATION];
     let own = own.into_iter().filter_map(|key| Some((key, quoted_part(ingress.annotation(key)?))));
-    own.chain(ForeignAnnotations::from_ingress(ingress).equivalents()).chain(implemented_annotations(ingress))
+    own.chain(EntryPoint::only_for(ingress).map(|it| it.to_annotation()))
+        .chain(ForeignAnnotations::from_ingress(ingress).equivalents())
+        .chain(implemented_annotations(ingress))
 }
 
 /// The table so far, and what the Ingresses share.
@@ -121,6 +161,7 @@ struct TableBuilder<'a> {
 struct IngressBuilder<'b, 'a> {
     shared: &'b mut TableBuilder<'a>,
     ingress: &'a Object,
+    dialect: IngressDialect,
     /// What the backends of this Ingress have in common.
     template: IngressBackend,
     path_syntax: PathSyntax<'a>,
@@ -134,13 +175,15 @@ struct IngressBuilder<'b, 'a> {
 }
 
 impl<'b, 'a> IngressBuilder<'b, 'a> {
-    fn new(shared: &'b mut TableBuilder<'a>, ingress: &'a Object, rank: usize) -> Self {
+    fn new(shared: &'b mut TableBuilder<'a>, served: &ServedIngress<'a>, rank: usize) -> Self {
+        let ingress = served.ingress;
         let namespace = ingress.namespace().to_owned();
         let name = ingress.name().to_owned();
         let template = IngressBackend { rank, ..IngressBackend::new(namespace, name, Arc::default()) };
         Self {
             shared,
             ingress,
+            dialect: served.dialect,
             template,
             path_syntax: PathSyntax::default(),
             uses_cluster_ip: false,
@@ -151,9 +194,15 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         }
     }
 
-    fn add(mut self, annotations: &ForeignAnnotations<'_>) {
+    fn add(mut self, annotations: &ForeignAnnotations<'_>, presence: IngressPresence) {
         self.claim_hosts();
-        if let Some((_, scope)) = annotations.restriction {
+        let own_scope = annotations.restriction.map(|(_, scope)| scope);
+        let refused_scope = match presence {
+            IngressPresence::Served => own_scope,
+            IngressPresence::Closed => own_scope.or(Some(RestrictionScope::Paths)),
+            IngressPresence::Absent => return self.add_certificates(),
+        };
+        if let Some(scope) = refused_scope {
             self.refuse(scope, annotations.patterns.is_some());
         }
         self.read_annotations();
@@ -194,7 +243,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 
     fn read_annotations(&mut self) {
         let NginxAnnotations { mut policy, path_syntax, canary, uses_cluster_ip, problems } =
-            NginxAnnotations::from_ingress(self.ingress);
+            NginxAnnotations::with_defaults(self.ingress, self.dialect);
         problems
             .into_iter()
             .for_each(|message| self.report_problem(ProblemReason::InvalidAnnotation, message));

@@ -1,6 +1,7 @@
 //! Tests of whole tables of small clusters.
 
 mod access;
+mod dialects;
 mod model;
 mod patterns;
 mod policies;

@@ -165,6 +165,7 @@ impl RequestHandler {
         let origin = request.headers().get(header::ORIGIN).cloned();
         let is_head = request.method() == Method::HEAD;
         let gzip = self.table.load().compresses.then(|| accepts_gzip(request.headers()));
+        let hsts = if client.has_tls() { rule.hsts(host(&request), &self.table.load()) } else { None };
         let mut effects = AccessEffects::default();
         let mut response = match self.apply_rule(rule, request, client, &mut record, &mut effects).await {
             Ok(RuleResponse::FromEndpoint(mut response, lease))
@@ -195,6 +196,9 @@ impl RequestHandler {
         };
         if !effects.fields.is_empty() {
             response.headers_mut().extend(effects.fields);
+        }
+        if let Some(hsts) = hsts {
+            response.headers_mut().insert(header::STRICT_TRANSPORT_SECURITY, hsts);
         }
         response.body_mut().client_slot = effects.slot;
         rule.policy.edit_response(origin.as_ref(), response.headers_mut());
@@ -243,8 +247,8 @@ impl RequestHandler {
         };
 
         // Before the access checks, because a request may wait in them too.
-        let has_tls = forwarding.protocol.has_tls
-            || rule.check_server.get().is_some_and(|it| it.policy.protocol.has_tls);
+        let has_tls =
+            forwarding.protocol.has_tls || rule.check_server.get().is_some_and(|it| it.protocol().has_tls);
         let mut close =
             |_: &ErrorReason| effects.fields.push((header::CONNECTION, HeaderValue::from_static("close")));
         let admitted = self

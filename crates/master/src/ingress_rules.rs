@@ -8,8 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use xebec_api::object::Object;
 use xebec_apiserver::DecodedObjects;
 use xebec_apiserver::ingress_rules::{GATEWAY_RESOURCES, IngressRules};
-use xebec_ingress_routes::annotation_warnings;
 use xebec_ingress_routes::gateway::{GatewayObjects, GatewayResource, ReferenceLookup};
+use xebec_ingress_routes::{annotation_warnings, service_warnings};
+use xebec_model::ingress_class::IngressDialect;
 use xebec_model::tls_secret::SecretName;
 use xebec_state::{Key, State};
 
@@ -22,8 +23,12 @@ pub(crate) struct BuiltInIngressRules {
 }
 
 impl IngressRules for BuiltInIngressRules {
-    fn annotation_warnings(&self, ingress: &Object) -> Vec<String> {
-        annotation_warnings(ingress)
+    fn annotation_warnings(&self, ingress: &Object, dialect: IngressDialect) -> Vec<String> {
+        annotation_warnings(ingress, dialect)
+    }
+
+    fn service_warnings(&self, service: &Object, dialect: IngressDialect) -> Vec<String> {
+        service_warnings(service, dialect)
     }
 
     /// Runs the compiler without routes, and returns the Secrets that it asks for.

@@ -13,11 +13,15 @@ pub const DISABLED_BY_CONFIG: &str = "ingress.xebec.io/disabled-by-config";
 pub const EXCLUSIVE_HOSTS: &str = "ingress.xebec.io/exclusive-hosts";
 /// Compresses responses with gzip.
 pub const COMPRESSION: &str = "ingress.xebec.io/compression";
+/// With `false`, Ingresses for ingress-nginx get no `Strict-Transport-Security`.
+pub const HSTS: &str = "ingress.xebec.io/hsts";
 /// The switches that users set.
-pub const USER_SWITCHES: [&str; 3] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION];
+pub const USER_SWITCHES: [&str; 4] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION, HSTS];
 
 /// The annotation of a Service with the other namespaces whose `auth-url` may name it, or `*`.
 pub const AUTH_NAMESPACES: &str = "ingress.xebec.io/auth-for-namespaces";
+/// What the annotations start with that Traefik reads of a Service.
+pub const TRAEFIK_SERVICE_PREFIX: &str = "traefik.ingress.kubernetes.io/service.";
 
 /// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
 pub const INPUT_LABEL: &str = "ingress.xebec.io/input";

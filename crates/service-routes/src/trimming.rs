@@ -5,18 +5,41 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::built_in_ingress::{AUTH_NAMESPACES, is_ingress_service};
+use xebec_model::built_in_ingress::{AUTH_NAMESPACES, TRAEFIK_SERVICE_PREFIX, is_ingress_service};
 use xebec_model::field::{Field, Map, Parent as _, Text};
 use xebec_model::well_known::{SERVICE_NAME, SOURCE_RANGES};
 use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, object, object_meta, service};
 
 use crate::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES};
 
+const TRAEFIK_SETTINGS: [&str; 10] = [
+    "nativelb",
+    "serversscheme",
+    "sticky.cookie",
+    "sticky.cookie.domain",
+    "sticky.cookie.httponly",
+    "sticky.cookie.maxage",
+    "sticky.cookie.name",
+    "sticky.cookie.path",
+    "sticky.cookie.samesite",
+    "sticky.cookie.secure",
+];
+const MAX_SETTING_BYTES: usize = 256;
+
+/// Whether the ingress reads this annotation of a Service for Traefik's Ingresses.
+#[must_use]
+pub fn is_traefik_setting(key: &str, value: &str) -> bool {
+    let is_known = |name: &str| TRAEFIK_SETTINGS.iter().any(|known| known.eq_ignore_ascii_case(name));
+    key.strip_prefix(TRAEFIK_SERVICE_PREFIX).is_some_and(is_known) && value.len() <= MAX_SETTING_BYTES
+}
+
 /// The part of a Service that the proxy and the ingress read.
 #[must_use]
 pub fn trim_service(mut service: Object) -> Object {
-    let is_read = |(key, _): &(&str, &str)| {
-        [SOURCE_RANGES, AUTH_NAMESPACES].contains(key) || is_ingress_service(&service)
+    let is_read = |(key, value): &(&str, &str)| {
+        [SOURCE_RANGES, AUTH_NAMESPACES].contains(key)
+            || is_traefik_setting(key, value)
+            || is_ingress_service(&service)
     };
     let annotations = to_map(service.annotations().filter(is_read));
     let conditions: Vec<_> = [SERVED_BY_NODES, ADDRESS_FROM_POOL]

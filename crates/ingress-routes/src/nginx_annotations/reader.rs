@@ -116,7 +116,7 @@ impl<'a> AnnotationReader<'a> {
 }
 
 /// The spellings that Go accepts.
-pub(super) fn parse_bool(text: &str) -> Option<bool> {
+pub(crate) fn parse_bool(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "t" | "1" => Some(true),
         "false" | "f" | "0" => Some(false),

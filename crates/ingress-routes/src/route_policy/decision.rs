@@ -147,8 +147,8 @@ impl IngressBackend {
             .map(to_target)
             .transpose()?;
         let (backend, session) = self.choose_backend(request);
-        let has_tls = policy.protocol.has_tls || (policy.follows_scheme && request.is_https);
-        let protocol = EndpointProtocol { has_tls, ..policy.protocol };
+        let mut protocol = backend.service_protocol.unwrap_or(policy.protocol);
+        protocol.has_tls |= policy.follows_scheme && request.is_https;
         Ok(RouteDecision::Forward(ForwardingPlan {
             backend,
             session,
@@ -157,6 +157,13 @@ impl IngressBackend {
             rule: self,
             is_https: request.is_https,
         }))
+    }
+
+    /// The `Strict-Transport-Security` for responses over TLS.
+    #[must_use]
+    pub fn hsts(&self, host: &str, table: &IngressTable) -> Option<HeaderValue> {
+        let is_sent = self.policy.sends_hsts && !table.omits_hsts && table.has_tls(&normalize_host(host));
+        is_sent.then(|| HeaderValue::from_static("max-age=31536000; includeSubDomains"))
     }
 
     fn rewrite(&self) -> Option<(&UrlTemplate, &BoundedRegex)> {
@@ -192,7 +199,7 @@ impl IngressBackend {
         let needs_https = match policy.https_redirect {
             _ if request.is_https => false,
             HttpsRedirect::Never => false,
-            HttpsRedirect::IfHostHasCertificate => table.find_certificate(&host()).is_some(),
+            HttpsRedirect::IfHostHasCertificate => table.has_tls(&host()),
             HttpsRedirect::Always => true,
         };
 
@@ -202,7 +209,8 @@ impl IngressBackend {
 
     /// A canary's own cookie comes before that of this rule.
     fn session_cookie_for<'a>(&'a self, backend: &'a Self) -> Option<&'a SessionCookie> {
-        backend.policy.session_cookie.as_ref().or(self.policy.session_cookie.as_ref())
+        let of_ingresses = backend.policy.session_cookie.as_ref().or(self.policy.session_cookie.as_ref());
+        of_ingresses.or(backend.service_cookie.as_deref())
     }
 
     /// A session comes before a canary's rule. A canary without endpoints gets nothing.

@@ -18,10 +18,18 @@ pub(crate) struct SessionCookie {
     pub(crate) path: Option<String>,
     /// Further attributes, each after `; `.
     pub(crate) attributes: String,
-    /// Whether it is `Secure` also for a client without TLS.
-    pub(crate) is_always_secure: bool,
+    pub(crate) secure: SecureAttribute,
+    pub(crate) is_http_only: bool,
     /// Whether a session stays with the endpoint that stood in for its own.
     pub(crate) changes_on_failure: bool,
+}
+
+/// When a cookie is `Secure`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SecureAttribute {
+    Never,
+    OverHttps,
+    Always,
 }
 
 impl SessionCookie {
@@ -41,8 +49,14 @@ impl SessionCookie {
     ) -> Option<HeaderValue> {
         let Self { name, attributes, .. } = self;
         let path = self.path.as_deref().unwrap_or(rule_path);
-        let secure = if is_https || self.is_always_secure { "; Secure" } else { "" };
-        format!("{name}={:016x}; Path={path}{attributes}{secure}; HttpOnly", hash(endpoint)).try_into().ok()
+        let is_secure = match self.secure {
+            SecureAttribute::Never => false,
+            SecureAttribute::OverHttps => is_https,
+            SecureAttribute::Always => true,
+        };
+        let secure = if is_secure { "; Secure" } else { "" };
+        let http_only = if self.is_http_only { "; HttpOnly" } else { "" };
+        format!("{name}={:016x}; Path={path}{attributes}{secure}{http_only}", hash(endpoint)).try_into().ok()
     }
 }
 

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use http::StatusCode;
+use xebec_model::ingress_class::IngressDialect;
 use xebec_model::{HttpIngressPath, PathType, http_ingress_path};
 
 use super::{IngressBuilder, describe_rule, host_or_star, owner_of, path_of};
 use crate::acme::CHALLENGE_PATH;
-use crate::backend::{IngressBackend, Strictness};
+use crate::backend::{IngressBackend, ServiceUser, Strictness};
 use crate::nginx_annotations::parse_cookie_path;
 use crate::path_guard::{certain_start, is_pattern};
 use crate::problem::ProblemReason;
@@ -35,6 +36,12 @@ impl<'a> IngressBuilder<'_, 'a> {
         let kind = http_ingress_path::PATH_TYPE.find(rule).unwrap_or(PathType::Prefix);
         let description = format!("{} ({kind:?})", describe_rule(host, path));
         let mut backend = self.backend(&description, http_ingress_path::BACKEND.get(rule));
+        backend.is_character_prefix = !path.ends_with('/')
+            && match self.dialect {
+                IngressDialect::Own => false,
+                IngressDialect::Nginx => kind == PathType::ImplementationSpecific,
+                IngressDialect::Traefik => kind != PathType::Exact,
+            };
         // A CA has no password and no certificate.
         let is_solver = path.starts_with(CHALLENGE_PATH) && backend.service.starts_with(SOLVER_PREFIX);
         if is_solver {
@@ -113,10 +120,17 @@ impl<'a> IngressBuilder<'_, 'a> {
     /// endpoints, so that its requests are refused and do not reach another rule.
     fn backend(&mut self, rule: &str, reference: &'a xebec_model::IngressBackend) -> IngressBackend {
         let mut backend = self.template.clone();
-        match self.shared.services.find(self.ingress.namespace(), reference, self.uses_cluster_ip) {
-            Ok((service, _)) if backend.is_refused => service.clone_into(&mut backend.service),
-            Ok((service, endpoints)) => {
-                (backend.service, backend.endpoints) = (service.to_owned(), endpoints)
+        let user = ServiceUser {
+            namespace: self.ingress.namespace(),
+            dialect: self.dialect,
+            uses_cluster_ip: self.uses_cluster_ip,
+        };
+        match self.shared.services.connect(&mut backend, user, reference) {
+            Ok(()) => {
+                for warning in self.shared.services.take_warnings(user, &backend.service) {
+                    let message = format!("service {:?}: {warning}", backend.service);
+                    self.report_problem(ProblemReason::AnnotationIgnored, message);
+                }
             }
             Err(_) if backend.policy.redirect.is_some() => {}
             Err(error) => self.report_problem(error.reason(), format!("{rule}: {error}")),

@@ -3,6 +3,7 @@
 use std::collections::btree_map::Entry;
 
 use xebec_model::ingress::spec;
+use xebec_model::ingress_class::IngressDialect;
 use xebec_model::ingress_tls;
 use xebec_model::tls_secret::SecretName;
 
@@ -14,6 +15,10 @@ impl IngressBuilder<'_, '_> {
     pub(super) fn add_certificates(&mut self) {
         let mut rule_hosts: Vec<String> = self.hosts().into_iter().filter(|it| !it.is_empty()).collect();
         for tls in spec::TLS.get(self.ingress) {
+            if self.dialect == IngressDialect::Nginx {
+                let named = ingress_tls::HOSTS.get(tls).map(str::to_ascii_lowercase);
+                self.shared.table.tls_hosts.extend(named.filter(|host| !self.foreign_hosts.contains(host)));
+            }
             let name = ingress_tls::SECRET_NAME.get(tls);
             // Without a name the default certificate is used.
             if name.is_empty() {

@@ -4,6 +4,7 @@ use expect_test::expect;
 use http::{Request, request};
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::ingress_class::IngressDialect;
 
 use super::restrictions::{in_other_namespace, site, with};
 use super::{TestCluster, backend};
@@ -216,7 +217,8 @@ fn invalid_values_are_reported() {
         &long,
     ] {
         let ingresses = [annotated("/", annotations)];
-        let [warning] = annotation_warnings(&ingresses[0]).try_into().expect("one warning");
+        let [warning] =
+            annotation_warnings(&ingresses[0], IngressDialect::Own).try_into().expect("one warning");
         assert_eq!(table(&ingresses).problems[0].message, warning);
         report += &format!("{}: {warning}\n", get(&ingresses, "/"));
     }

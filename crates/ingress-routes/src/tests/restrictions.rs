@@ -3,6 +3,7 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::ingress_class::IngressDialect;
 
 use super::super::{annotation_warnings, unenforced_restrictions};
 use super::{TestCluster, backend, ingress};
@@ -53,7 +54,7 @@ pub(super) fn answers(ingresses: &[Object], requests: &[&str]) -> Vec<String> {
 fn answer_with(key: &str, value: &str) -> String {
     let mut ingress = site("open", 1, "x.com/", "Prefix");
     ingress.set(&["metadata", "annotations", key], value);
-    assert!(!annotation_warnings(&ingress).is_empty(), "{key}");
+    assert!(!annotation_warnings(&ingress, IngressDialect::Own).is_empty(), "{key}");
     answers(&[ingress], &["x.com/"]).concat()
 }
 
@@ -106,7 +107,10 @@ fn other_annotations_and_harmless_values_are_served() {
         &["metadata", "annotations"],
         json!({"example.com/auth-type": "basic", "traefik.io/auth-a": "b"}),
     );
-    assert!(annotation_warnings(&unrelated).is_empty() && unenforced_restrictions(&unrelated).is_empty());
+    assert!(
+        annotation_warnings(&unrelated, IngressDialect::Own).is_empty()
+            && unenforced_restrictions(&unrelated).is_empty()
+    );
 }
 
 #[test]

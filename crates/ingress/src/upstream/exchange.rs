@@ -52,7 +52,7 @@ impl<'a> EndpointExchange<'a> {
             first_endpoint,
             has_session: false,
             backend,
-            protocol: policy.protocol,
+            protocol: backend.protocol(),
             record: None,
         }
     }

@@ -5,7 +5,8 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_model::ingress_class::is_served;
+use xebec_model::built_in_ingress::TRAEFIK_SERVICE_PREFIX;
+use xebec_model::ingress_class::{IngressDialect, has_adopted, served_dialect};
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_model::{ingress, object};
 
@@ -33,17 +34,24 @@ pub(crate) fn set_default(
     Ok(())
 }
 
-/// Warns about the annotations that have no effect, if the built-in ingress serves the Ingress.
+/// Warns about the annotations of an Ingress or a Service that have no effect under the built-in ingress.
 pub(crate) fn warn_about_annotations(admission: &AdmissionContext<'_>, new: &Object) -> Result<(), ApiError> {
-    let is_ingress = admission.target.row.built_in_kind() == Some("Ingress");
-    if !is_ingress || !admission.target.subresource.is_empty() || !admission.ctx.is_from_client() {
+    let Some(rules) = &admission.settings.ingress_rules else { return Ok(()) };
+    if !admission.target.subresource.is_empty() || !admission.ctx.is_from_client() {
         return Ok(());
     }
-    if let Some(rules) = &admission.settings.ingress_rules
-        && is_served(new, &lookup::try_list(admission.state, CLASSES, None)?)
-    {
-        rules.annotation_warnings(new).into_iter().for_each(|text| admission.ctx.warnings.add(text));
-    }
+    let classes = || lookup::try_list(admission.state, CLASSES, None);
+    let warnings = match admission.target.row.built_in_kind() {
+        Some("Ingress") => {
+            served_dialect(new, &classes()?).map(|dialect| rules.annotation_warnings(new, dialect))
+        }
+        Some("Service") if new.annotations().any(|(key, _)| key.starts_with(TRAEFIK_SERVICE_PREFIX)) => {
+            let dialect = IngressDialect::Traefik;
+            has_adopted(dialect, &classes()?).then(|| rules.service_warnings(new, dialect))
+        }
+        _ => None,
+    };
+    warnings.into_iter().flatten().for_each(|text| admission.ctx.warnings.add(text));
     Ok(())
 }
 
