@@ -11,7 +11,7 @@ use xebec_api::object::Object;
 use xebec_model::ingress_class::IngressDialect;
 
 pub use self::access_rules::access_policy;
-use self::access_rules::read_access;
+use self::access_rules::{one_of, read_access};
 use self::reader::AnnotationReader;
 pub(crate) use self::reader::parse_bool;
 use crate::pattern::BoundedRegex;
@@ -25,7 +25,7 @@ const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 const NAMES: &str = "ssl-redirect force-ssl-redirect app-root use-regex rewrite-target
     permanent-redirect permanent-redirect-code temporal-redirect temporal-redirect-code
     backend-protocol upstream-vhost service-upstream
-    proxy-body-size proxy-connect-timeout proxy-send-timeout proxy-read-timeout
+    proxy-body-size proxy-connect-timeout proxy-send-timeout proxy-read-timeout proxy-request-buffering
     enable-cors cors-allow-origin cors-allow-methods cors-allow-headers cors-expose-headers
     cors-allow-credentials cors-max-age
     affinity session-cookie-name session-cookie-path session-cookie-domain session-cookie-samesite
@@ -143,6 +143,9 @@ fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str, dialect: Ingr
         max_body_bytes: reader
             .read("proxy-body-size", "a size such as 8m", parse_size)
             .filter(|bytes| *bytes > 0),
+        collects_uploads: reader
+            .read("proxy-request-buffering", "on or off", one_of([("on", true), ("off", false)]))
+            .unwrap_or(has_defaults),
         endpoint_host: reader.read("upstream-vhost", "a host name", |host| parse_host(host)?.parse().ok()),
 
         protocol: reader.read_essential("backend-protocol", protocols, parse_protocol).unwrap_or_default(),

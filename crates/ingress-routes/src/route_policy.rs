@@ -35,6 +35,8 @@ pub struct RoutePolicy {
     pub timeouts: EndpointTimeouts,
     /// The limit for a request's body.
     pub max_body_bytes: Option<u64>,
+    /// Whether a body without a length is read to its end first, so that the endpoint gets a length.
+    pub collects_uploads: bool,
     /// The `Host` that the endpoint gets in place of the client's.
     pub endpoint_host: Option<HeaderValue>,
     /// What the endpoints speak.

@@ -2,6 +2,7 @@
 
 pub(crate) mod body_copy;
 pub(crate) mod client_response;
+pub(crate) mod collected_body;
 pub(crate) mod compression;
 pub(crate) mod endpoint_request;
 pub(crate) mod forwarded;

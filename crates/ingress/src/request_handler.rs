@@ -27,6 +27,7 @@ use crate::downstream::client_info::ClientInfo;
 use crate::downstream::client_slots::ClientSlots;
 use crate::downstream::handshake::TlsConfigs;
 use crate::message::client_response::prepare_for_client;
+use crate::message::collected_body;
 use crate::message::compression::{BodyEncoder, accepts_gzip};
 use crate::message::endpoint_request::adapt_request;
 use crate::message::forwarded::{believed_fields, original_client};
@@ -53,6 +54,7 @@ pub(crate) struct RequestHandler {
     pub(crate) tls_configs: TlsConfigs,
     pub(crate) mirror_slots: SharedLimit,
     pub(crate) encoder_slots: SharedLimit,
+    pub(crate) upload_space: SharedLimit,
     pub(crate) client_slots: ClientSlots,
     pub(crate) passwords: PasswordVerifier,
     pub(crate) limits: ClientCounters,
@@ -261,7 +263,12 @@ impl RequestHandler {
                 .await?;
         }
         let upgrade = head.headers.get(header::UPGRADE).cloned();
-        let body = adapt_request(&mut head, body, &rule.policy, &forwarding);
+        let mut body = adapt_request(&mut head, body, &rule.policy, &forwarding);
+        if rule.policy.collects_uploads && !forwarding.protocol.is_http2 && body.size_hint().exact().is_none()
+        {
+            body = Box::pin(collected_body::collect(body, &self.upload_space, &rule.namespace)).await?;
+            head.headers.insert(header::CONTENT_LENGTH, body.size_hint().lower().into());
+        }
         let mut exchange =
             EndpointExchange::for_client(self, &rule.policy, &forwarding, client.arrival.pod_port, record);
         let (mut response, mut lease) = attempts::send(&mut exchange, &mut head, body).await?;

@@ -34,6 +34,7 @@ use crate::downstream::connection::ConnectionContext;
 use crate::downstream::gateway_sockets::GatewaySockets;
 use crate::downstream::handshake::TlsConfigs;
 use crate::downstream::listener::{Listener, bind};
+use crate::message::collected_body::MAX_COLLECTED_BYTES;
 use crate::message::compression::MAX_ENCODERS;
 use crate::metrics::IngressMetrics;
 use crate::request_handler::RequestHandler;
@@ -126,6 +127,11 @@ impl IngressServer {
             tls_configs: TlsConfigs::new()?,
             mirror_slots: SharedLimit::new("mirrored requests", MAX_MIRRORED, TenantShare::ThreeQuarters),
             encoder_slots: SharedLimit::new("compressed responses", MAX_ENCODERS, TenantShare::ThreeQuarters),
+            upload_space: SharedLimit::new(
+                "bytes of collected uploads",
+                MAX_COLLECTED_BYTES,
+                TenantShare::ThreeQuarters,
+            ),
             client_slots: ClientSlots::new(settings.max_connections, settings.max_unanswered_requests),
             passwords: PasswordVerifier::new(),
             limits: ClientCounters::new(),

@@ -241,6 +241,6 @@ fn parse_ranges(list: &str) -> Option<Vec<IpNet>> {
         .collect()
 }
 
-fn one_of<T, const N: usize>(choices: [(&'static str, T); N]) -> impl FnOnce(&str) -> Option<T> {
+pub(super) fn one_of<T, const N: usize>(choices: [(&'static str, T); N]) -> impl FnOnce(&str) -> Option<T> {
     move |text| choices.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(text)).map(|(_, value)| value)
 }

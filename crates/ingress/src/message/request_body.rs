@@ -9,12 +9,14 @@ use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::body_copy::BodyCopy;
+use super::collected_body::CollectedBody;
 use super::timed_body::{BodyError, TimedBody};
 use super::upload_progress::{UploadProgress, UploadState};
 
 pub(crate) enum RequestBody {
     Stored(Bytes),
     Streamed(Box<StreamedBody>),
+    Collected(Box<CollectedBody>),
 }
 
 /// A body that the client is still sending.
@@ -49,6 +51,8 @@ impl RequestBody {
         match self {
             Self::Stored(bytes) => copy.append(bytes),
             Self::Streamed(body) => body.copy = Some(Arc::clone(&copy)),
+            // It is too long for a copy.
+            Self::Collected(_) => drop(copy.finish()),
         }
         copy
     }
@@ -58,6 +62,7 @@ impl RequestBody {
         match self {
             Self::Stored(_) => UploadProgress::SENT,
             Self::Streamed(body) => body.upload.clone(),
+            Self::Collected(body) => body.upload.clone(),
         }
     }
 }
@@ -72,6 +77,7 @@ impl Body for RequestBody {
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         let StreamedBody { timed_body, copy, upload, bytes_left } = match self.get_mut() {
             Self::Streamed(body) => &mut **body,
+            Self::Collected(body) => return body.poll_frame(context),
             Self::Stored(bytes) => {
                 return Poll::Ready((!bytes.is_empty()).then(|| Ok(Frame::data(std::mem::take(bytes)))));
             }
@@ -101,6 +107,7 @@ impl Body for RequestBody {
         match self {
             Self::Stored(bytes) => bytes.is_empty(),
             Self::Streamed(body) => body.timed_body.body.is_end_stream(),
+            Self::Collected(body) => body.bytes_left == 0,
         }
     }
 
@@ -108,6 +115,7 @@ impl Body for RequestBody {
         match self {
             Self::Stored(bytes) => SizeHint::with_exact(bytes.len() as u64),
             Self::Streamed(body) => body.timed_body.body.size_hint(),
+            Self::Collected(body) => SizeHint::with_exact(body.bytes_left),
         }
     }
 }

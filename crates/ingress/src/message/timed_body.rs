@@ -21,9 +21,9 @@ pub(crate) enum BodyError {
     /// The sender stopped in the middle of the body.
     #[error("no data received for {0:?}")]
     TimedOut(Duration),
-    /// Compressing a response failed.
+    /// Compressing a response or reading a collected body failed.
     #[error(transparent)]
-    Encoding(#[from] std::io::Error),
+    Io(#[from] std::io::Error),
     /// A request body has passed the limit of its rule.
     #[error("the body is too large")]
     TooLarge,
@@ -32,7 +32,7 @@ pub(crate) enum BodyError {
 impl BodyError {
     pub(super) fn reason_for_client(&self) -> ErrorReason {
         match self {
-            Self::Http(_) | Self::Encoding(_) => {
+            Self::Http(_) | Self::Io(_) => {
                 ErrorReason::new(StatusCode::BAD_REQUEST, "the request body is incomplete or malformed")
             }
             Self::TimedOut(_) => {

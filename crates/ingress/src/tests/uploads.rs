@@ -1,4 +1,4 @@
-//! Request bodies that the endpoint does not read.
+//! Request bodies that the endpoint does not read, or not as they arrive.
 
 use std::time::Duration;
 
@@ -52,4 +52,32 @@ async fn a_client_that_sends_everything_first_gets_its_refusal() {
             .await;
         assert_eq!(client.response().await.status, status);
     }
+}
+
+#[tokio::test]
+async fn a_collected_upload_arrives_whole_with_its_length_or_not_at_all() {
+    let endpoint = TestEndpoint::Echo("a").run().await;
+    let ingress = TestIngress::with_nginx_annotations(
+        &[endpoint.address],
+        "proxy-request-buffering=on proxy-body-size=1m",
+    );
+    let mut client = ingress.connect().await;
+    let head = "PUT / HTTP/1.1\r\nHost: a.com\r\nTransfer-Encoding: chunked\r\n\r\n";
+    let chunks = |count| (0..count).map(|number| format!("{number:1024}"));
+    let request = |count| {
+        format!("{head}{}0\r\n\r\n", String::from_iter(chunks(count).map(|it| format!("400\r\n{it}\r\n"))))
+    };
+    for count in [0, 1, 64, 1000] {
+        client.send(&request(count)).await;
+        let echo = client.response().await.body;
+        let fields = echo.strip_suffix(&String::from_iter(chunks(count))).expect("the body is whole");
+        assert!(
+            fields.contains(&format!("content-length: {}\n", count << 10)) && !fields.contains("chunked"),
+            "{fields}"
+        );
+    }
+    client.send(&request(20_000)).await;
+    assert_eq!(client.response().await.status, 413);
+    let broken = ingress.raw(&format!("{head}1\r\na\r\nbroken\r\n")).await;
+    assert!(broken.starts_with("HTTP/1.1 400 "), "{broken}");
 }

@@ -18,6 +18,9 @@ use crate::{RuntimeError, check_disk_headroom};
 
 /// The path of the executable in the image.
 pub const SYSTEM_ENTRYPOINT: &str = "/xebec";
+/// A volume of the image, and so writable in a read-only root. An `emptyDir` would make `kubectl drain` refuse the pod.
+const SCRATCH_FOLDER: &str = "tmp";
+const SCRATCH_MODE: u32 = 0o1777;
 
 /// The name of the system image for a version.
 pub fn system_image_name(version: &str) -> String {
@@ -77,6 +80,7 @@ impl ImageStore {
             entrypoint: Some(vec![SYSTEM_ENTRYPOINT.into()]),
             env: library_search_path(&files[1..]).map(|variable| vec![variable]),
             working_dir: "/".into(),
+            volumes: vec![format!("/{SCRATCH_FOLDER}")],
             ..ProcessConfig::default()
         };
         let config = encode::config(process, &diff_id);
@@ -97,7 +101,8 @@ fn copy_files(files: &[ImageFile<'_>], dir: &Path) -> io::Result<()> {
             fs::set_permissions(dir.join(path), fs::Permissions::from_mode(0o755))?;
         }
     }
-    Ok(())
+    fs::create_dir_all(dir.join(SCRATCH_FOLDER))?;
+    fs::set_permissions(dir.join(SCRATCH_FOLDER), fs::Permissions::from_mode(SCRATCH_MODE))
 }
 
 /// Tells the dynamic loader where the libraries are, since the image has no `ld.so.cache`.
@@ -125,6 +130,9 @@ fn layer_digest(files: &[ImageFile<'_>]) -> io::Result<(Digest, u64)> {
         let size = source.metadata()?.len();
         tar.append_data(&mut file_header(size, 0o755), &file.path, source.take(size))?;
     }
+    let mut scratch = file_header(0, SCRATCH_MODE);
+    scratch.set_entry_type(tar::EntryType::Directory);
+    tar.append_data(&mut scratch, SCRATCH_FOLDER, io::empty())?;
     let (_, digest, size) = tar.into_inner()?.finish();
     Ok((digest, size))
 }
