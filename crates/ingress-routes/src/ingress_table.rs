@@ -36,6 +36,7 @@ pub struct IngressTable {
     /// The hosts in the `tls` of Ingresses for ingress-nginx, which have at least the default certificate.
     pub(crate) tls_hosts: HashSet<String>,
     pub(crate) omits_hsts: bool,
+    pub(crate) allows_external_names: bool,
     /// Whether the nodes keep the addresses of outside clients, so that none appears with that of a node.
     pub has_true_peers: bool,
     /// The challenges of the open ACME order. The caller fills them in.

@@ -32,12 +32,13 @@ mod prefix_map;
 mod problem;
 mod route_policy;
 mod rules;
+mod service_index;
 mod table_builder;
 mod traefik_annotations;
 mod trimming;
 
 pub use annotations::{annotation_warnings, service_warnings, unenforced_restrictions};
-pub use backend::IngressBackend;
+pub use backend::{ExternalServer, IngressBackend};
 pub use certificates::CertificateUser;
 pub use ingress_table::IngressTable;
 pub use nginx_annotations::{access_policy, is_passthrough, only_redirects};

@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 
 use xebec_api::object::Object;
 use xebec_model::built_in_ingress::{
-    COMPRESSION, EXCLUSIVE_HOSTS, HSTS, is_ingress_service, needs_true_peers,
+    COMPRESSION, EXCLUSIVE_HOSTS, EXTERNAL_NAMES, HSTS, is_ingress_service, needs_true_peers,
 };
 use xebec_model::trusted_proxies::TRUSTED_PROXIES;
 
@@ -26,6 +26,7 @@ pub(crate) fn configured_table<O: Borrow<Object>>(services: &[O]) -> IngressTabl
         has_true_peers: service.is_some_and(needs_true_peers),
         has_exclusive_hosts: setting(EXCLUSIVE_HOSTS) == Some("true"),
         omits_hsts: setting(HSTS) == Some("false"),
+        allows_external_names: setting(EXTERNAL_NAMES) == Some("true"),
         compresses: setting(COMPRESSION) == Some("true"),
         ..IngressTable::default()
     }

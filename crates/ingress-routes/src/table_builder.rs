@@ -25,13 +25,14 @@ pub use self::host_owners::{HOST_OWNERS, HostOwners, read_host_owners};
 use self::path_rules::RuleKey;
 use self::refusals::find_refusal_by_other;
 use crate::annotations::{ForeignAnnotations, RestrictionScope};
-use crate::backend::{IngressBackend, ServiceIndex, Strictness};
+use crate::backend::{IngressBackend, Strictness};
 use crate::ingress_table::IngressTable;
 use crate::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
 use crate::own_service::configured_table;
 use crate::pattern::PatternAllowance;
 use crate::problem::{IngressProblem, ProblemReason, quoted_part};
 use crate::route_policy::CanaryRule;
+use crate::service_index::ServiceIndex;
 use crate::traefik_annotations::EntryPoint;
 
 /// How many problems of one Ingress are reported. Each becomes an event.

@@ -248,7 +248,7 @@ fn problems_are_reported_and_affect_no_other_rule() {
         broken SecretNotFound: tls: there is no Secret "gone" of type kubernetes.io/tls in namespace "default"; its hosts get the default certificate
         broken ServiceNotFound: host "y.com" path "/gone" (Prefix): service "gone" does not exist in namespace "default": create it, or specify another
         broken UnsupportedBackend: host "y.com" path "/bucket" (Prefix): only Service backends are supported: specify a Service
-        broken UnsupportedBackend: host "y.com" path "/outside" (Prefix): service "outside" is of type ExternalName: use a Service with endpoints
+        broken UnsupportedBackend: host "y.com" path "/outside" (Prefix): service "outside" is of type ExternalName, which an administrator must allow with `xctl annotate -n kube-system service ingress ingress.xebec.io/external-names=true`
         young Conflict: host "x.com" path "/" (Prefix): ingress default/good has the same rule and is older; this one is not used
         young Conflict: tls: host "x.com" already uses secret default/site of an older Ingress; "other" is not used
     "#]]

@@ -2,6 +2,7 @@
 //!
 //! Each `async fn` copies its arguments and the futures that it awaits, so what is large travels in a box.
 
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -42,6 +43,7 @@ use crate::upstream::endpoint_connections::EndpointConnections;
 use crate::upstream::endpoint_selection::SuspectEndpoints;
 use crate::upstream::endpoint_tls::EndpointTls;
 use crate::upstream::exchange::EndpointExchange;
+use crate::upstream::external_names::ExternalNames;
 
 /// What all requests share.
 pub(crate) struct RequestHandler {
@@ -49,6 +51,7 @@ pub(crate) struct RequestHandler {
     pub(crate) log: Arc<AccessLog>,
     pub(crate) metrics: IngressMetrics,
     pub(crate) upstream: Arc<EndpointConnections>,
+    pub(crate) external_names: ExternalNames,
     pub(crate) suspects: SuspectEndpoints,
     pub(crate) certificates: Certificates,
     pub(crate) tls_configs: TlsConfigs,
@@ -129,17 +132,28 @@ impl RequestHandler {
         }
     }
 
+    /// The endpoints of a backend, or the addresses of its external name.
+    pub(crate) async fn endpoints_of(
+        &self,
+        backend: &IngressBackend,
+    ) -> Result<Arc<[SocketAddr]>, ErrorReason> {
+        match &backend.external_server {
+            Some(server) => Box::pin(self.external_names.resolve(&backend.namespace, server)).await,
+            None => Ok(Arc::clone(&backend.endpoints)),
+        }
+    }
+
     /// TLS to the endpoints of a rule, for a client that came to this port.
     pub(crate) fn endpoint_tls(&self, policy: &RoutePolicy, pod_port: u16) -> EndpointTls {
         // Only a verified endpoint sees the Gateway's certificate.
         if policy.verification.is_none() {
-            return EndpointTls { verification: None, client_certificate: None };
+            return EndpointTls::default();
         }
         let table = self.table.load();
         let port = table.gateway_ports.get(&pod_port);
         let client_certificate =
             port.and_then(|port| self.certificates.of_secret(port.client_certificate.as_ref()?));
-        EndpointTls { verification: policy.verification.clone(), client_certificate }
+        EndpointTls { verification: policy.verification.clone(), client_certificate, external_server: None }
     }
 
     fn find_rule(

@@ -41,6 +41,7 @@ use crate::request_handler::RequestHandler;
 use crate::upstream::attempts::MAX_MIRRORED;
 use crate::upstream::endpoint_connections::EndpointConnections;
 use crate::upstream::endpoint_selection::SuspectEndpoints;
+use crate::upstream::external_names::ExternalNames;
 
 /// How long to accept new connections after a stop request.
 const ACCEPT_AFTER_STOP: Duration = Duration::from_secs(3);
@@ -122,6 +123,7 @@ impl IngressServer {
             log: Arc::clone(&log),
             metrics: IngressMetrics::default(),
             upstream: Arc::new(EndpointConnections::new(settings.max_endpoint_connections)),
+            external_names: ExternalNames::new(),
             suspects: SuspectEndpoints::default(),
             certificates: Certificates::new()?,
             tls_configs: TlsConfigs::new()?,

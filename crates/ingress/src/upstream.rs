@@ -8,4 +8,5 @@ pub(crate) mod endpoint_selection;
 pub(crate) mod endpoint_stream;
 pub(crate) mod endpoint_tls;
 pub(crate) mod exchange;
+pub(crate) mod external_names;
 mod request_sender;

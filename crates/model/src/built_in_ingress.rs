@@ -13,10 +13,12 @@ pub const DISABLED_BY_CONFIG: &str = "ingress.xebec.io/disabled-by-config";
 pub const EXCLUSIVE_HOSTS: &str = "ingress.xebec.io/exclusive-hosts";
 /// Compresses responses with gzip.
 pub const COMPRESSION: &str = "ingress.xebec.io/compression";
+/// Lets Ingresses lead to Services of type `ExternalName`, and so to whatever the ingress can reach.
+pub const EXTERNAL_NAMES: &str = "ingress.xebec.io/external-names";
 /// With `false`, Ingresses for ingress-nginx get no `Strict-Transport-Security`.
 pub const HSTS: &str = "ingress.xebec.io/hsts";
 /// The switches that users set.
-pub const USER_SWITCHES: [&str; 4] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION, HSTS];
+pub const USER_SWITCHES: [&str; 5] = [DISABLED, EXCLUSIVE_HOSTS, COMPRESSION, EXTERNAL_NAMES, HSTS];
 
 /// The annotation of a Service with the other namespaces whose `auth-url` may name it, or `*`.
 pub const AUTH_NAMESPACES: &str = "ingress.xebec.io/auth-for-namespaces";

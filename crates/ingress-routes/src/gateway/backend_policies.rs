@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::references::{FirstProblem, GatewayProblem, ReferenceResolver};
 use super::spec::{PolicySpec, ResourceIdentity};
 use crate::EndpointVerification;
-use crate::backend::ServiceIndex;
+use crate::service_index::ServiceIndex;
 
 pub(super) struct CompiledPolicy<'a> {
     pub(super) identity: &'a ResourceIdentity,

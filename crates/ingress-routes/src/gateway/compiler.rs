@@ -19,8 +19,8 @@ use super::spec::{
     ClassSpec, GATEWAY_CONTROLLER, GatewayKind, GatewayResource, GatewaySpec, GrantSpec, ListenerSetSpec,
     ObjectReference, PolicySpec, ResourceIdentity, ResourceSpec, RouteSpec,
 };
-use crate::backend::ServiceIndex;
 use crate::pattern::PatternAllowance;
+use crate::service_index::ServiceIndex;
 use crate::{IngressBackend, IngressTable};
 
 type Specs<'a, S> = Vec<(&'a ResourceIdentity, &'a S)>;

@@ -14,9 +14,9 @@ use super::pod_ports::SERVICE_PREFIX;
 use super::references::{FirstProblem, GatewayProblem, ReferenceResolver};
 use super::route_match::{RouteMatch, WeightedBackend, WeightedBackends};
 use super::spec::{FilterSpec, GatewayKind, MatchSpec, ObjectReference, ResourceIdentity, RuleSpec};
-use crate::backend::ServiceIndex;
 use crate::pattern::PatternAllowance;
 use crate::route_policy::RequestMirror;
+use crate::service_index::ServiceIndex;
 use crate::{EndpointProtocol, EndpointTimeouts, ErrorReason, IngressBackend, RoutePolicy};
 
 /// How long a stream of gRPC may be quiet. A GRPCRoute has no field for it.

@@ -216,7 +216,9 @@ impl IngressBackend {
     /// A session comes before a canary's rule. A canary without endpoints gets nothing.
     fn choose_backend(&self, request: &RoutedRequest<'_>) -> (&Self, Option<usize>) {
         let headers = &request.head.headers;
-        let canary = self.canary.get().filter(|canary| !canary.backend.endpoints.is_empty());
+        let canary = self.canary.get().filter(|canary| {
+            !canary.backend.endpoints.is_empty() || canary.backend.external_server.is_some()
+        });
         for backend in [self].into_iter().chain(canary.map(|canary| &*canary.backend)) {
             let cookie = self.session_cookie_for(backend);
             if let Some(index) = cookie.and_then(|cookie| cookie.find_endpoint(headers, &backend.endpoints)) {

@@ -8,10 +8,11 @@ use xebec_model::{HttpIngressPath, PathType, http_ingress_path};
 
 use super::{IngressBuilder, describe_rule, host_or_star, owner_of, path_of};
 use crate::acme::CHALLENGE_PATH;
-use crate::backend::{IngressBackend, ServiceUser, Strictness};
+use crate::backend::{IngressBackend, Strictness};
 use crate::nginx_annotations::parse_cookie_path;
 use crate::path_guard::{certain_start, is_pattern};
 use crate::problem::ProblemReason;
+use crate::service_index::ServiceUser;
 
 use crate::route_policy::{CanaryBackend, ErrorReason, RoutePolicy};
 
@@ -124,6 +125,7 @@ impl<'a> IngressBuilder<'_, 'a> {
             namespace: self.ingress.namespace(),
             dialect: self.dialect,
             uses_cluster_ip: self.uses_cluster_ip,
+            may_use_external_names: self.shared.table.allows_external_names,
         };
         match self.shared.services.connect(&mut backend, user, reference) {
             Ok(()) => {

@@ -53,12 +53,13 @@ impl StreamRelay {
             self.tls.is_some(),
             &client.connection_load,
         )?;
+        let endpoints = handler.endpoints_of(&self.backend).await?;
         let start = rand::random::<u32>() as usize;
         let connect = |endpoint, time_limit| {
             record.set_endpoint(endpoint);
             handler.upstream.open_stream(endpoint, self.tls.as_ref(), time_limit)
         };
-        let mut endpoint = try_endpoints(&handler.suspects, &self.backend.endpoints, start, connect).await?;
+        let mut endpoint = try_endpoints(&handler.suspects, &endpoints, start, connect).await?;
         endpoint.write_all(&self.first_bytes).await.map_err(|_| INTERRUPTED)?;
         drop(self);
         let (from_client, to_client) = split(transport);

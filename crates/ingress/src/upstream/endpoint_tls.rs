@@ -14,7 +14,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, ClientConfig};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use xebec_ingress_routes::EndpointVerification;
+use xebec_ingress_routes::{EndpointVerification, ExternalServer};
 use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_tls::{ca_certificates, has_alternative_name};
 
@@ -23,18 +23,22 @@ use super::endpoint_stream::EndpointStream;
 static UNVERIFIED: LazyLock<ClientConfig> =
     LazyLock::new(|| BundleVerifier::insecure().into_config().with_no_client_auth());
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct EndpointTls {
     /// What the endpoint must prove. `None` accepts any certificate, as ingress-nginx does: pods usually make
     /// their own.
     pub(crate) verification: Option<Arc<EndpointVerification>>,
     pub(crate) client_certificate: Option<Arc<CertifiedKey>>,
+    /// Its name goes into the handshake.
+    pub(crate) external_server: Option<Arc<ExternalServer>>,
 }
 
 impl PartialEq for EndpointTls {
     fn eq(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|it| it.client_certificate.as_ref().map(Arc::as_ptr));
-        own == others && self.verification == other.verification
+        own == others
+            && self.verification == other.verification
+            && self.external_server == other.external_server
     }
 }
 
@@ -55,7 +59,10 @@ impl EndpointTls {
         is_http2: bool,
     ) -> io::Result<TlsStream<EndpointStream>> {
         let mut config = UNVERIFIED.clone();
-        let mut name = ServerName::from(address);
+        let mut name = match &self.external_server {
+            Some(server) => ServerName::try_from(server.host.clone()).map_err(io::Error::other)?,
+            None => ServerName::from(address),
+        };
         if is_http2 {
             config.alpn_protocols.push(b"h2".to_vec());
         }

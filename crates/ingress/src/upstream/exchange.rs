@@ -14,6 +14,7 @@ use xebec_ingress_routes::{
 use super::connection_lease::ConnectionLease;
 use super::connection_pool::{PoolKey, PooledConnection};
 use super::endpoint_selection::try_endpoints;
+use super::endpoint_tls::EndpointTls;
 use crate::access_log::AccessRecord;
 use crate::message::endpoint_request::frame_request;
 use crate::message::request_body::RequestBody;
@@ -108,6 +109,7 @@ impl<'a> EndpointExchange<'a> {
     /// Gets a connection to an endpoint, a new one if `force_new` is set. Tries other endpoints if one refuses.
     async fn lease(&mut self, start: usize, force_new: bool) -> Result<ConnectionLease, ErrorReason> {
         let Self { handler, policy, protocol, pod_port, backend, .. } = *self;
+        let endpoints = handler.endpoints_of(backend).await?;
         let connect = |endpoint, time_limit| {
             if let Some(record) = &mut self.record {
                 record.set_endpoint(endpoint);
@@ -115,11 +117,14 @@ impl<'a> EndpointExchange<'a> {
             let key = PoolKey {
                 endpoint,
                 is_http2: protocol.is_http2,
-                tls: protocol.has_tls.then(|| handler.endpoint_tls(policy, pod_port)),
+                tls: protocol.has_tls.then(|| EndpointTls {
+                    external_server: backend.external_server.clone(),
+                    ..handler.endpoint_tls(policy, pod_port)
+                }),
             };
             handler.upstream.lease(key, policy.timeouts.connect.unwrap_or(time_limit), force_new)
         };
-        try_endpoints(&handler.suspects, &backend.endpoints, start, connect).await
+        try_endpoints(&handler.suspects, &endpoints, start, connect).await
     }
 }
 

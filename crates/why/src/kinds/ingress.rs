@@ -13,11 +13,11 @@ use xebec_model::field::IntOrString;
 use xebec_model::ingress::{spec, status};
 use xebec_model::ingress_class::is_served;
 use xebec_model::ingress_service_backend::port;
-use xebec_model::service::spec::PORTS;
+use xebec_model::service::spec::{PORTS, TYPE};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_model::{
-    IngressBackend, IngressTls, event, http_ingress_path, ingress_backend, ingress_class,
+    IngressBackend, IngressTls, ServiceType, event, http_ingress_path, ingress_backend, ingress_class,
     ingress_load_balancer_ingress, ingress_port_status, ingress_rule, ingress_service_backend, ingress_tls,
     secret, service_port,
 };
@@ -314,7 +314,9 @@ impl<'a> RuleBackend<'a> {
             IntOrString::Int(number) => service_port::PORT.find(port) == Some(number),
             IntOrString::String(name) => service_port::NAME.find(port) == Some(name),
         };
-        if ports.clone().any(is_requested) {
+        let takes_any_number =
+            TYPE.is(service, ServiceType::ExternalName) && matches!(requested, IntOrString::Int(_));
+        if takes_any_number || ports.clone().any(is_requested) {
             return None;
         }
         let ports = ports.map(|port| (service_port::PORT.get(port), service_port::NAME.get(port)));

@@ -185,7 +185,7 @@ fn ingress_to_an_external_name() {
     served()
         .with(alias)
         .with(ingress("xebec", "outside", &json!({"number": 80})))
-        .check("Ingress/shop", &expect![[r#"Ingress shop has a rule without effect: host "shop.example.com" path "/" (Prefix): service "outside" is of type ExternalName: use a Service with endpoints; correct the backend of the rule."#]]);
+        .check("Ingress/shop", &expect![[r#"Ingress shop has a rule without effect: host "shop.example.com" path "/" (Prefix): service "outside" is of type ExternalName, which an administrator must allow with `xctl annotate -n kube-system service ingress ingress.xebec.io/external-names=true`; correct the backend of the rule."#]]);
 }
 
 #[test]

@@ -1,0 +1,297 @@
+//! Finds the Service port that a rule names, and its endpoints.
+
+use std::borrow::Borrow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use xebec_api::ip::IpFamily;
+use xebec_api::object::Object;
+use xebec_model::built_in_ingress::{AUTH_NAMESPACES, EXTERNAL_NAMES};
+use xebec_model::field::IntOrString;
+use xebec_model::ingress_class::IngressDialect;
+use xebec_model::service::spec;
+use xebec_model::{
+    ServiceBackendPort, ServicePort, ServiceType, ingress_backend, ingress_service_backend,
+    service_backend_port, service_port,
+};
+use xebec_service_routes::Protocol;
+use xebec_service_routes::endpoints::{SlicesByPort, SlicesByService, port_number, select_endpoints};
+use xebec_service_routes::load_balancer::TransportPort;
+use xebec_service_routes::route_budget::services_over_budget;
+
+use crate::annotations::service_warnings;
+use crate::backend::{ExternalServer, IngressBackend};
+use crate::problem::ProblemReason;
+use crate::route_policy::EndpointProtocol;
+use crate::traefik_annotations::TraefikService;
+
+/// How many ports of a Service a message lists.
+const MAX_LISTED_PORTS: usize = 8;
+
+/// Why the backend of a rule was not found.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackendError<'a> {
+    #[error("only Service backends are supported: specify a Service")]
+    NotAService,
+    #[error("service {name:?} does not exist in namespace {namespace:?}: create it, or specify another")]
+    ServiceNotFound { namespace: &'a str, name: &'a str },
+    #[error("service {0:?} is of type ExternalName: use a Service with endpoints")]
+    ExternalName(&'a str),
+    #[error(
+        "service {0:?} is of type ExternalName, which an administrator must allow with `xctl annotate -n kube-system service ingress {EXTERNAL_NAMES}=true`"
+    )]
+    ExternalNamesOff(&'a str),
+    #[error("service {name:?} has no {protocol} port {requested}: it has {available}")]
+    PortNotFound { name: &'a str, protocol: &'static str, requested: String, available: String },
+}
+
+impl BackendError<'_> {
+    /// The reason of the event that reports it.
+    pub(crate) fn reason(&self) -> ProblemReason {
+        match self {
+            Self::NotAService | Self::ExternalName(_) | Self::ExternalNamesOff(_) => {
+                ProblemReason::UnsupportedBackend
+            }
+            Self::ServiceNotFound { .. } => ProblemReason::ServiceNotFound,
+            Self::PortNotFound { .. } => ProblemReason::PortNotFound,
+        }
+    }
+}
+
+type ServiceName<'a> = (&'a str, &'a str);
+
+/// How an Ingress uses its Services.
+#[derive(Clone, Copy)]
+pub(crate) struct ServiceUser<'a> {
+    pub(crate) namespace: &'a str,
+    pub(crate) dialect: IngressDialect,
+    /// Whether a Service's ClusterIP stands for its endpoints.
+    pub(crate) uses_cluster_ip: bool,
+    pub(crate) may_use_external_names: bool,
+}
+
+/// The cluster's Services and slices. Each is read once, however many rules name it.
+pub(crate) struct ServiceIndex<'a> {
+    services: BTreeMap<ServiceName<'a>, &'a Object>,
+    slices: [SlicesByService<'a>; 2],
+    over_budget: BTreeSet<ServiceName<'a>>,
+    ports: BTreeMap<(ServiceName<'a>, Protocol), ServicePorts<'a>>,
+    warned: BTreeSet<(ServiceName<'a>, IngressDialect)>,
+}
+
+impl<'a> ServiceIndex<'a> {
+    pub(crate) fn new<O: Borrow<Object>>(services: &'a [O], slices: &'a [O]) -> Self {
+        let key = |object: &'a Object| (object.namespace(), object.name());
+        Self {
+            services: services.iter().map(Borrow::borrow).map(|service| (key(service), service)).collect(),
+            slices: IpFamily::BOTH.map(|family| SlicesByService::new(slices, family)),
+            over_budget: services_over_budget(services, slices),
+            ports: BTreeMap::new(),
+            warned: BTreeSet::new(),
+        }
+    }
+
+    /// Gives `backend` the Service port that its Ingress names in `reference`.
+    pub(crate) fn connect(
+        &mut self,
+        backend: &mut IngressBackend,
+        user: ServiceUser<'a>,
+        reference: &'a xebec_model::IngressBackend,
+    ) -> Result<(), BackendError<'a>> {
+        let reference = ingress_backend::SERVICE.find(reference).ok_or(BackendError::NotAService)?;
+        let name = ingress_service_backend::NAME.get(reference);
+        let ports = self.ports_of(user.namespace, name, Protocol::Tcp)?;
+        if ports.is_external() && !user.may_use_external_names {
+            return Err(BackendError::ExternalNamesOff(name));
+        }
+        let number = ports.number(ingress_service_backend::PORT.get(reference))?;
+        let port = ports.resolve(number)?;
+        name.clone_into(&mut backend.service);
+        if backend.is_refused {
+            return Ok(());
+        }
+        let mut uses_cluster_ip = user.uses_cluster_ip;
+        if user.dialect == IngressDialect::Traefik {
+            let settings =
+                ports.for_traefik.get_or_insert_with(|| TraefikService::from_service(ports.service));
+            uses_cluster_ip |= settings.uses_cluster_ip;
+            backend.service_cookie.clone_from(&settings.session_cookie);
+            if backend.policy.protocol == EndpointProtocol::default() {
+                backend.service_protocol = Some(settings.protocol_at(number, port.name));
+            }
+        }
+        if ports.is_external() {
+            backend.external_server = Some(Arc::new(ports.external_server(number, user.dialect)));
+        }
+        backend.endpoints = port.endpoints;
+        if uses_cluster_ip
+            && !backend.endpoints.is_empty()
+            && let Ok(address) = spec::CLUSTER_IP.get(ports.service).parse()
+        {
+            backend.endpoints = [SocketAddr::new(address, number)].into();
+        }
+        Ok(())
+    }
+
+    /// The warnings about a Service's annotations. Only the first Ingress of each dialect gets them.
+    pub(crate) fn take_warnings(&mut self, user: ServiceUser<'a>, name: &str) -> Vec<String> {
+        let service: Option<&'a Object> = self.services.get(&(user.namespace, name)).copied();
+        let Some(service) = service.filter(|it| it.annotations().next().is_some()) else { return Vec::new() };
+        let is_first = self.warned.insert(((user.namespace, service.name()), user.dialect));
+        if is_first { service_warnings(service, user.dialect) } else { Vec::new() }
+    }
+
+    pub(crate) fn find_port(
+        &mut self,
+        namespace: &'a str,
+        name: &'a str,
+        port: TransportPort,
+    ) -> Result<ResolvedPort<'a>, BackendError<'a>> {
+        let ports = self.ports_of(namespace, name, port.protocol)?;
+        if ports.is_external() { Err(BackendError::ExternalName(name)) } else { ports.resolve(port.number) }
+    }
+
+    /// The Service, if an `auth-url` of the namespace `user` may lead to it.
+    pub(crate) fn find_for_checks(&self, namespace: &str, name: &str, user: &str) -> Option<&'a Object> {
+        let service: &'a Object = self.services.get(&(namespace, name)).copied()?;
+        let mut admitted = service
+            .annotation(AUTH_NAMESPACES)
+            .unwrap_or_default()
+            .split(',')
+            .map(str::trim)
+            .chain([namespace]);
+        admitted.any(|it| [user, "*"].contains(&it)).then_some(service)
+    }
+
+    pub(crate) fn has_port_name(&mut self, namespace: &'a str, name: &'a str, port: &str) -> bool {
+        self.ports_of(namespace, name, Protocol::Tcp)
+            .is_ok_and(|ports| ports.numbers_by_name.contains_key(port))
+    }
+
+    fn ports_of(
+        &mut self,
+        namespace: &'a str,
+        name: &'a str,
+        protocol: Protocol,
+    ) -> Result<&mut ServicePorts<'a>, BackendError<'a>> {
+        let key = (namespace, name);
+        let service = *self.services.get(&key).ok_or(BackendError::ServiceNotFound { namespace, name })?;
+        // A pod of a Service with two families counts once.
+        let by_family = self.slices.each_ref().map(|slices| slices.for_service(namespace, name));
+        let slices = by_family
+            .into_iter()
+            .find(|slices| !slices.is_empty() && !self.over_budget.contains(&key))
+            .unwrap_or_default();
+        Ok(self.ports.entry((key, protocol)).or_insert_with(|| ServicePorts::new(service, slices, protocol)))
+    }
+}
+
+/// A port of a Service, with its endpoints in order.
+pub(crate) struct ResolvedPort<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) app_protocol: &'a str,
+    pub(crate) endpoints: Arc<[SocketAddr]>,
+}
+
+/// The ports of one Service that have one protocol.
+struct ServicePorts<'a> {
+    service: &'a Object,
+    protocol: Protocol,
+    by_number: BTreeMap<u16, &'a ServicePort>,
+    numbers_by_name: BTreeMap<&'a str, u16>,
+    /// By the port's name, once a rule needs them.
+    endpoints: BTreeMap<&'a str, Arc<[SocketAddr]>>,
+    slices: SlicesByPort<'a>,
+    /// Read when a rule needs it.
+    for_traefik: Option<TraefikService>,
+}
+
+impl<'a> ServicePorts<'a> {
+    fn new(service: &'a Object, slices: &[&'a Object], protocol: Protocol) -> Self {
+        let with_number =
+            |port| Some((TransportPort::declared(port).filter(|it| it.protocol == protocol)?.number, port));
+        let by_number: BTreeMap<_, _> = spec::PORTS.get(service).filter_map(with_number).collect();
+        let numbers_by_name = by_number
+            .iter()
+            .filter_map(|(number, port)| Some((service_port::NAME.non_empty(*port)?, *number)))
+            .collect();
+        Self {
+            service,
+            protocol,
+            by_number,
+            numbers_by_name,
+            endpoints: BTreeMap::new(),
+            slices: SlicesByPort::new(slices),
+            for_traefik: None,
+        }
+    }
+
+    fn is_external(&self) -> bool {
+        spec::TYPE.is(self.service, ServiceType::ExternalName)
+    }
+
+    /// ingress-nginx follows `targetPort`, and Traefik does not.
+    fn external_server(&self, number: u16, dialect: IngressDialect) -> ExternalServer {
+        let target = match self.by_number.get(&number).and_then(|port| service_port::TARGET_PORT.find(*port))
+        {
+            Some(IntOrString::Int(target)) if dialect != IngressDialect::Traefik => port_number(target),
+            _ => None,
+        };
+        ExternalServer {
+            host: spec::EXTERNAL_NAME.get(self.service).to_owned(),
+            port: target.unwrap_or(number),
+        }
+    }
+
+    fn number(&self, requested: &ServiceBackendPort) -> Result<u16, BackendError<'a>> {
+        let name = service_backend_port::NAME.get(requested);
+        match service_backend_port::NUMBER.find(requested) {
+            Some(number) => port_number(number).ok_or_else(|| self.port_not_found(number.to_string())),
+            None => self
+                .numbers_by_name
+                .get(name)
+                .copied()
+                .ok_or_else(|| self.port_not_found(format!("{name:?}"))),
+        }
+    }
+
+    /// Selects endpoints like the Service proxy, on all nodes.
+    fn resolve(&mut self, number: u16) -> Result<ResolvedPort<'a>, BackendError<'a>> {
+        if self.is_external() {
+            // Such a Service need not list its ports.
+            let name = self.by_number.get(&number).map_or("", |port| service_port::NAME.get(*port));
+            return Ok(ResolvedPort { name, app_protocol: "", endpoints: Arc::default() });
+        }
+        let port = *self.by_number.get(&number).ok_or_else(|| self.port_not_found(number.to_string()))?;
+        let name = service_port::NAME.get(port);
+        let endpoints = self.endpoints.entry(name).or_insert_with(|| {
+            let states = self.slices.collect_endpoints(name, self.protocol, "");
+            select_endpoints(&states, false).into_iter().map(|it| it.address).collect()
+        });
+        Ok(ResolvedPort {
+            name,
+            app_protocol: service_port::APP_PROTOCOL.get(port),
+            endpoints: Arc::clone(endpoints),
+        })
+    }
+
+    fn port_not_found(&self, requested: String) -> BackendError<'a> {
+        let describe = |(number, port): (&u16, &&ServicePort)| match service_port::NAME.get(port) {
+            "" => number.to_string(),
+            name => format!("{number} ({name})"),
+        };
+        let listed: Vec<String> = self.by_number.iter().take(MAX_LISTED_PORTS).map(describe).collect();
+        let end = match self.by_number.len() {
+            0 => "none",
+            1..=MAX_LISTED_PORTS => "",
+            _ => " and more",
+        };
+        BackendError::PortNotFound {
+            name: self.service.name(),
+            protocol: self.protocol.name(),
+            requested,
+            available: listed.join(", ") + end,
+        }
+    }
+}
