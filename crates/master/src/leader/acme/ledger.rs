@@ -23,6 +23,8 @@ const INTERVAL: i64 = 300;
 const MAX_ENTRIES: usize = 500;
 const MAX_HELD_HOSTS: usize = 8192;
 const MAX_MESSAGE_BYTES: usize = 512;
+/// An order that the CA has not completed in so many attempts is stuck.
+const MAX_ATTEMPTS_OF_ORDER: u32 = 3;
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -58,6 +60,16 @@ pub(super) struct LedgerEntry {
 pub(super) struct PlacedOrder {
     pub(super) url: String,
     pub(super) key_pem: String,
+    #[serde(default)]
+    pub(super) failed_attempts: u32,
+}
+
+impl LedgerEntry {
+    /// Counts an attempt in which the CA did not complete the order. Removes and returns an order that is stuck.
+    pub(super) fn count_failure_of_order(&mut self) -> Option<PlacedOrder> {
+        self.order.as_mut()?.failed_attempts += 1;
+        self.order.take_if(|order| order.failed_attempts >= MAX_ATTEMPTS_OF_ORDER)
+    }
 }
 
 impl OrderLedger {
@@ -240,5 +252,13 @@ mod tests {
             ledger.finish("a/b", &certificate);
         }
         assert_eq!(["a/c", "other/b"].map(|key| ledger.earliest_attempt(key)), [now + INTERVAL, 0]);
+    }
+
+    #[test]
+    fn an_order_of_an_earlier_release_is_given_up_after_three_attempts() {
+        let mut entry: LedgerEntry =
+            serde_json::from_str(r#"{"order": {"url": "u", "key_pem": "k"}}"#).unwrap();
+        let given_up = [(); 4].map(|()| entry.count_failure_of_order().is_some());
+        assert_eq!(given_up, [false, false, true, false]);
     }
 }

@@ -20,6 +20,7 @@ use super::transport::AcmeTransport;
 
 /// All other orders wait meanwhile.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
+const GIVE_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the ingress pods get to learn of the challenges.
 const PROPAGATION: Duration = Duration::from_secs(2);
 const POLLING: RetryPolicy = RetryPolicy::new().timeout(ORDER_TIMEOUT);
@@ -84,6 +85,17 @@ impl OrderRun<'_> {
             {
                 self.ledger.account = None
             }
+            Err(OrderError::Acme(_)) => {
+                if let Some(stuck) = self.ledger.entry(self.key).count_failure_of_order() {
+                    let closed =
+                        timeout(GIVE_UP_TIMEOUT, Box::pin(self.close(stuck, transport.clone()))).await;
+                    tracing::warn!(
+                        secret = self.key,
+                        ?closed,
+                        "gave up an order that the CA does not complete"
+                    );
+                }
+            }
             Err(OrderError::WrongCertificate) => self.ledger.entry(self.key).order = None,
             _ => {}
         }
@@ -101,6 +113,18 @@ impl OrderRun<'_> {
             Box::pin(self.order_other_hosts(&account, error)).await;
         }
         outcome
+    }
+
+    /// Makes an order invalid. While it is open, a CA may answer a new order for the same hosts with this one.
+    async fn close(&mut self, placed: PlacedOrder, transport: AcmeTransport) -> Result<(), OrderError> {
+        let mut order = self.account(transport).await?.order(placed.url).await?;
+        let mut authorizations = order.authorizations();
+        while let Some(mut authorization) = authorizations.next().await.transpose()? {
+            if matches!(authorization.status, AuthorizationStatus::Pending | AuthorizationStatus::Valid) {
+                authorization.deactivate().await?;
+            }
+        }
+        Ok(())
     }
 
     /// Keeps a refused host from blocking the others of its Secret. The attempt still counts as failed, so the next
@@ -186,7 +210,7 @@ impl OrderRun<'_> {
     }
 
     async fn resume_or_place(&mut self, account: &Account) -> Result<(Order, String), OrderError> {
-        if let Some(PlacedOrder { url, key_pem }) = self.ledger.entry(self.key).order.clone() {
+        if let Some(PlacedOrder { url, key_pem, .. }) = self.ledger.entry(self.key).order.clone() {
             match account.order(url).await.map(|mut order| (order.state().status, order)) {
                 Ok((OrderStatus::Invalid, _)) => {}
                 Ok((_, order)) => return Ok((order, key_pem)),
@@ -196,7 +220,7 @@ impl OrderRun<'_> {
         }
         let (order, key_pem) = place(account, self.certificate).await?;
         self.ledger.entry(self.key).order =
-            Some(PlacedOrder { url: order.url().to_owned(), key_pem: key_pem.clone() });
+            Some(PlacedOrder { url: order.url().to_owned(), key_pem: key_pem.clone(), failed_attempts: 0 });
         self.storage.save_ledger(self.ledger).await?;
         Ok((order, key_pem))
     }
