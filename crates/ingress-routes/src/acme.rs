@@ -1,6 +1,7 @@
 //! The certificates that objects ask an ACME CA for, and the challenges that the ingress answers for the leader.
 //!
-//! The ingress can prove every host that leads to it. So only one namespace may ask for each host.
+//! The leader can prove every host that leads to the ingress, and every name in the domains whose DNS it may change.
+//! So only one namespace may ask for each host.
 
 mod host_claims;
 
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::{ingress, ingress_rule, ingress_tls, object};
 
-use self::host_claims::{ClaimError, ClaimsByName, HostClaim, HostClaims};
+use self::host_claims::{ClaimError, HostClaims, covering_wildcard, is_wildcard};
 use crate::HostOwners;
 use crate::gateway::{GatewaySpec, NamedHost, admitting_namespace};
 
@@ -37,6 +38,19 @@ pub struct AcmeChallenge {
     pub key_authorization: String,
     /// TLS-ALPN-01, or else HTTP-01.
     pub is_tls: bool,
+}
+
+/// The domains in which the leader proves names by DNS records, in lower case and without a final dot.
+#[derive(Clone, Debug, Default)]
+pub struct DnsDomains(pub Vec<String>);
+
+impl DnsDomains {
+    /// Whether a host or a wildcard is one of the domains, or below one.
+    #[must_use]
+    pub fn contains(&self, host: &str) -> bool {
+        let mut prefixes = self.0.iter().filter_map(|domain| host.strip_suffix(domain));
+        prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+    }
 }
 
 /// A Secret to fill.
@@ -77,25 +91,15 @@ impl CertificateWishes {
     pub fn new(
         objects: impl Iterator<Item = Object>,
         exclusive_owners: &HostOwners,
+        dns_domains: &DnsDomains,
         is_held: impl Fn(&str, &str) -> bool,
     ) -> Self {
-        let mut claims = HostClaims {
-            exclusive_owners,
-            of_ingresses: ClaimsByName::default(),
-            of_listeners: ClaimsByName::default(),
-        };
+        let mut claims = HostClaims::new(exclusive_owners);
         let mut asking = Vec::new();
         for object in objects {
             let hosts = named_hosts(&object);
-            let of_kind =
-                if object.kind() == "Ingress" { &mut claims.of_ingresses } else { &mut claims.of_listeners };
             for NamedHost { host, .. } in &hosts {
-                let claim = HostClaim {
-                    is_new: !is_held(object.namespace(), host),
-                    created_at: created_at(&object).to_owned(),
-                    namespace: object.namespace().to_owned(),
-                };
-                of_kind.add(host, claim);
+                claims.add(host, &object, is_held(object.namespace(), host));
             }
             if asks_for_certificates(&object) {
                 asking.push((object, hosts));
@@ -110,7 +114,13 @@ impl CertificateWishes {
             let admitter = admitting_namespace(&object);
             for NamedHost { host, secret } in &hosts {
                 let Some(secret) = secret else { continue };
-                let claim = claims.check(host, object.namespace(), admitter.as_deref());
+                let claim = if !is_wildcard(host) {
+                    claims.check(host, object.namespace(), admitter.as_deref())
+                } else if dns_domains.contains(host) {
+                    claims.check_wildcard(host, object.namespace(), admitter.as_deref())
+                } else {
+                    Err(ClaimError::WildcardWithoutDns)
+                };
                 problems.extend(wishes.add(&object, secret, host, claim));
             }
             if hosts.iter().all(|it| it.secret.is_none()) {
@@ -121,6 +131,11 @@ impl CertificateWishes {
             wishes
                 .problems
                 .extend(problems.into_iter().take(MAX_PROBLEMS).map(|message| (object.clone(), message)));
+        }
+        // Let's Encrypt refuses a host beside the wildcard that covers it.
+        for WantedCertificate { hosts, .. } in wishes.wanted.values_mut() {
+            let named = hosts.clone();
+            hosts.retain(|host| covering_wildcard(host).is_none_or(|wildcard| !named.contains(&wildcard)));
         }
         wishes
     }
@@ -135,8 +150,8 @@ impl CertificateWishes {
     ) -> Option<String> {
         if belongs_to_cert_manager(object) {
             return Some(format!("it also has annotations for cert-manager: remove those, or {ACME}"));
-        } else if host.is_empty() || host.starts_with('*') {
-            return Some(format!("secret {secret:?}: only DNS can prove a wildcard: name each host"));
+        } else if host.is_empty() {
+            return Some(format!("secret {secret:?}: no certificate covers all names: name a host"));
         } else if let Err(error) = claim {
             return Some(format!("host {host:?} {error}"));
         }
@@ -181,8 +196,8 @@ mod tests {
     use super::*;
     use crate::tests::ingress;
 
-    /// Who gets `w.test`. `objects` are `NAMESPACE KIND HOSTS`, the oldest first, and all of them ask.
-    fn recipients(objects: &[&str], owners: &[(&str, &str)], holder: &str) -> String {
+    /// `objects` are `NAMESPACE KIND HOSTS`, the oldest first, and all of them ask. `held` is `NAMESPACE HOST`.
+    fn wishes(objects: &[&str], owners: &[(&str, &str)], held: &str) -> CertificateWishes {
         let objects = objects.iter().zip(1..).map(|(text, minute)| {
             let words = Vec::from_iter(text.split(' '));
             let hosts = &words[2..];
@@ -199,10 +214,15 @@ mod tests {
             object
         });
         let owners = owners.iter().map(|&(host, owner)| (host.to_owned(), owner.to_owned())).collect();
-        let wishes = CertificateWishes::new(objects, &owners, |namespace, host| {
-            namespace == holder && host == "w.test"
-        });
-        wishes
+        let domains = DnsDomains(vec!["lan".to_owned()]);
+        CertificateWishes::new(objects, &owners, &domains, |namespace, host| {
+            held == format!("{namespace} {host}")
+        })
+    }
+
+    /// Who gets `w.test`.
+    fn recipients(objects: &[&str], owners: &[(&str, &str)], holder: &str) -> String {
+        wishes(objects, owners, &format!("{holder} w.test"))
             .wanted
             .values()
             .filter(|it| it.hosts.contains("w.test"))
@@ -254,21 +274,43 @@ mod tests {
             both,
             older,
         ];
-        let CertificateWishes { wanted, problems } =
-            CertificateWishes::new(objects.into_iter(), &HostOwners::new(), |namespace, host| {
-                (namespace, host) == ("default", "b.com")
-            });
+        let CertificateWishes { wanted, problems } = CertificateWishes::new(
+            objects.into_iter(),
+            &HostOwners::new(),
+            &DnsDomains::default(),
+            |namespace, host| (namespace, host) == ("default", "b.com"),
+        );
         let wanted =
             wanted.iter().map(|(key, it)| format!("{key} for {}: {:?}\n", it.owner.name(), it.hosts));
         let problems = problems.iter().map(|(object, message)| format!("{}: {message}\n", object.name()));
         expect![[r#"
             default/site for a: {"a.com", "b.com"}
+            b: host "*.b.com" can be proven only by DNS: name each host, or have its domain added to dns-domains in secret kube-system/acme
             b: host "bank.com" belongs to namespace bank: ask for its certificate there
             b: host "www.bank.com" belongs to namespace bank: ask for its certificate there
-            b: secret "site": only DNS can prove a wildcard: name each host
             both: it also has annotations for cert-manager: remove those, or ingress.xebec.io/acme
             empty: there is nothing to order: name hosts and a Secret of this namespace for TLS
         "#]]
         .assert_eq(&String::from_iter(wanted.chain(problems)));
+    }
+
+    #[test]
+    fn a_wildcard_takes_no_host_from_another_namespace() {
+        let ordered = |objects: &[&str], owners: &[(&str, &str)], held| {
+            let wanted = wishes(objects, owners, held).wanted.into_values();
+            Vec::from_iter(
+                wanted.map(|it| format!("{} {}", it.owner.namespace(), Vec::from_iter(it.hosts).join(" "))),
+            )
+        };
+        let wildcard = "a Ingress *.lan";
+        let host = "b Ingress w.lan";
+        assert_eq!(ordered(&["a Ingress *.lan lan w.lan x.w.lan *.wlan"], &[], ""), ["a *.lan lan x.w.lan"]);
+        assert_eq!(ordered(&[wildcard, host], &[], ""), ["a *.lan"]);
+        assert_eq!(ordered(&[host, wildcard], &[], ""), ["b w.lan"]);
+        assert_eq!(ordered(&[wildcard, host], &[], "b w.lan"), ["b w.lan"]);
+        assert_eq!(ordered(&[wildcard, host], &[("w.lan", "b")], ""), ["b w.lan"]);
+        assert_eq!(ordered(&[host, wildcard], &[], "a *.lan"), ["a *.lan", "b w.lan"]);
+        assert_eq!(ordered(&["b Gateway *.lan", wildcard], &[], "a *.lan"), ["a *.lan"]);
+        assert_eq!(ordered(&[host, "kube-system Ingress *.lan"], &[], ""), ["b w.lan", "kube-system *.lan"]);
     }
 }

@@ -1,5 +1,5 @@
 //! Certificates from pebble, the test CA of Let's Encrypt. It runs on the demo's bridge, and every name leads it to
-//! the first node.
+//! the first node. For DNS-01 it asks Knot.
 
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
@@ -13,8 +13,9 @@ use xebec_tests::go;
 use crate::curl_any_status;
 use crate::edge::{wait_for_fragment, wait_for_text};
 use crate::gateways::{install_definitions, run, why};
+use crate::knot::{self, Knot};
 
-const BRIDGE: &str = "10.99.0.1";
+pub(crate) const BRIDGE: &str = "10.99.0.1";
 /// The key of the external account that the CA demands. Only base64url has `-` and `_`.
 const ACCOUNT_KEY: &str = "the-key_of-an_external-account_in-this_test-0000";
 
@@ -43,32 +44,28 @@ impl Pebble {
             fs::write(folder.path().join(name), text).expect("written");
         }
         let dns = format!(
-            "-http01= -https01= -tlsalpn01= -doh= -management={BRIDGE}:8055 -defaultIPv6= -defaultIPv4={}",
+            "-http01= -https01= -tlsalpn01= -doh= -dnsserver={BRIDGE}:8053 -management={BRIDGE}:8055 -defaultIPv6= -defaultIPv4={}",
             NODE_ADDRESSES[0]
         );
-        let processes =
-            [("pebble-challtestsrv", dns.as_str()), ("pebble", "-config=config")].map(|(name, arguments)| {
-                let mut command = Command::new(go::install(&format!(
-                    "github.com/letsencrypt/pebble/v2/cmd/{name}@v2.10.3"
-                )));
+        let dns_port = if challenge == "dns-01" { knot::PORT } else { 8053 };
+        let ca = format!("-config=config -dnsserver={BRIDGE}:{dns_port}");
+        let processes = [("pebble-challtestsrv", dns), ("pebble", ca)].map(|(name, arguments)| {
+            let mut command =
+                Command::new(go::install(&format!("github.com/letsencrypt/pebble/v2/cmd/{name}@v2.10.3")));
+            command.args(arguments.split(' ')).current_dir(&folder).env_clear();
+            command.envs([
+                ("PEBBLE_VA_NOSLEEP", "1"),
+                ("PEBBLE_WFE_NONCEREJECT", "0"),
+                ("PEBBLE_AUTHZREUSE", "0"),
+            ]);
+            KillOnDrop(
                 command
-                    .args(arguments.split(' '))
-                    .arg(format!("-dnsserver={BRIDGE}:8053"))
-                    .current_dir(&folder)
-                    .env_clear();
-                command.envs([
-                    ("PEBBLE_VA_NOSLEEP", "1"),
-                    ("PEBBLE_WFE_NONCEREJECT", "0"),
-                    ("PEBBLE_AUTHZREUSE", "0"),
-                ]);
-                KillOnDrop(
-                    command
-                        .stdout(File::create(folder.path().join(name)).expect("a log"))
-                        .stderr(Stdio::null())
-                        .spawn()
-                        .expect("it starts"),
-                )
-            });
+                    .stdout(File::create(folder.path().join(name)).expect("a log"))
+                    .stderr(Stdio::null())
+                    .spawn()
+                    .expect("it starts"),
+            )
+        });
         let pebble = Self { folder, _processes: processes };
         let root = wait_for_fragment("BEGIN", || {
             curl_any_status(&["-k", &format!("https://{BRIDGE}:15000/roots/0")])
@@ -148,6 +145,35 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
     pebble.wait_for_trusted("good.test:443", "A website");
     wait_for_fragment("forbidden by policy", || why(demo, "ingress/mixed"));
     run(demo, "delete ingress first manual mixed").expect("deleted");
+    run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
+}
+
+fn change_setting(demo: &Demo, key: &str, value: &str) {
+    let patch = json!({"stringData": {key: value}});
+    run(demo, &format!("patch secret acme -n kube-system -p {patch}")).expect("patched");
+}
+
+pub(crate) fn a_wildcard_is_proven_by_dns(demo: &Demo) {
+    let _knot = Knot::start();
+    let pebble = Pebble::start(demo, "dns-01", 90 * 86_400, false);
+    let hosts = ["*.lan.test", "lan.test", "www.lan.test", "nas.cellar.lan.test"];
+    let rules = hosts.map(|host| format!("--rule {host}/*=website:http,tls=lan")).join(" ");
+    run(demo, &format!("create ingress lan {rules} --annotation ingress.xebec.io/acme=true"))
+        .expect("created");
+    wait_for_fragment("together with dns-domains", || why(demo, "ingress/lan"));
+    change_setting(demo, "dns-wait-seconds", "0");
+    change_setting(demo, "dns-domains", "lan.test");
+    change_setting(demo, "rfc2136-server", &format!("{BRIDGE}:{}", knot::PORT));
+    change_setting(demo, "rfc2136-key", "hmac-sha256:acme:AAAA");
+    wait_for_fragment("answers NotAuth: check rfc2136-key", || why(demo, "ingress/lan"));
+
+    change_setting(demo, "rfc2136-key", knot::KEY);
+    for host in hosts {
+        pebble.wait_for_trusted(&format!("{}:443", host.replace('*', "any")), "A website");
+    }
+    wait_for_text(r#""foreign""#, || Ok(Knot::challenge_records()));
+    assert_eq!(pebble.count("Issued certificate"), 1);
+    run(demo, "delete ingress lan").expect("deleted");
     run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
 }
 

@@ -5,6 +5,7 @@ mod access;
 mod acme;
 mod edge;
 mod gateways;
+mod knot;
 mod peer_echo;
 mod raw_http;
 mod websocket;
@@ -62,6 +63,7 @@ fn main() -> ExitCode {
             access::an_ingress_for_nginx_gets_its_login_and_its_source_range,
             access::the_ingress_can_be_switched_off_and_on,
             acme::an_order_outlives_its_leader_and_failures_are_explained,
+            acme::a_wildcard_is_proven_by_dns,
             acme::a_gateways_certificate_is_proven_by_tls_and_renewed,
             edge::port_80_goes_to_whoever_needs_it_first
         ],

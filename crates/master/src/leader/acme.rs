@@ -3,18 +3,20 @@
 //! ```text
 //! Ingresses, Gateways ─► wishes ─► due? ─► ledger admits ─► order ─► Secret
 //!                                                            │
-//!                                     ingress pods ◄─ challenges
+//!                                ingress pods, DNS ◄─ challenges
 //! ```
 //!
 //! The account, each order's URL and key, and all waiting times are in the store before they matter. A new leader
 //! resumes an order instead of placing another, and keeps to the waits of the old one.
 
+mod dns;
 mod issued_secret;
 mod ledger;
 mod order;
 mod settings;
 mod storage;
 mod transport;
+mod validation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +28,9 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_apiserver::RequestContext;
 use xebec_controllers::{EventRecord, EventType};
-use xebec_ingress_routes::acme::{ACME, CertificateWishes, ISSUED, ORDER_FAILED, WantedCertificate};
+use xebec_ingress_routes::acme::{
+    ACME, CertificateWishes, DnsDomains, ISSUED, ORDER_FAILED, WantedCertificate,
+};
 use xebec_ingress_routes::{HOST_OWNERS, read_host_owners};
 use xebec_model::built_in_ingress::INPUT_NAMESPACE;
 use xebec_state::Key;
@@ -90,12 +94,17 @@ impl CertificateIssuer<'_> {
         let storage = AcmeStorage(self.term);
         let now = self.term.context.clock.now().as_second();
         let mut ledger = storage.ledger();
-        let CertificateWishes { wanted, mut problems } = self.read_wishes(&ledger);
-        let settings = match AcmeSettings::from_secret(storage.settings().as_ref()) {
+        let settings = AcmeSettings::from_secret(storage.settings().as_ref());
+        let dns = settings.as_ref().ok().and_then(|settings| settings.dns.as_ref());
+        let dns_domains = dns.map(|dns| dns.domains.clone()).unwrap_or_default();
+        let CertificateWishes { wanted, mut problems } = self.read_wishes(&ledger, &dns_domains);
+        let settings = match settings {
             Ok(settings) => settings,
             Err(error) => {
-                problems.extend(wanted.into_values().map(|it| (it.owner, error.to_string())));
-                self.report(problems).await;
+                // Other problems may only follow from this one, such as a wildcard that cannot be proven.
+                let refused = problems.into_iter().map(|(object, _)| object);
+                let asking = refused.chain(wanted.into_values().map(|it| it.owner));
+                self.report(asking.map(|object| (object, error.to_string())).collect()).await;
                 return Ok(REMINDER);
             }
         };
@@ -121,15 +130,16 @@ impl CertificateIssuer<'_> {
             Some((time, key)) if time <= now => {
                 self.order(&settings, ledger, key, &wanted[key]).await.map(|()| Duration::ZERO)
             }
-            next => storage
-                .publish(&[])
-                .await
-                .map(|()| next.map_or(REMINDER, |(time, _)| Duration::from_secs(time.abs_diff(now)))),
+            next => {
+                storage.publish(&[]).await?;
+                self.remove_dns_records(&settings, ledger).await?;
+                Ok(next.map_or(REMINDER, |(time, _)| Duration::from_secs(time.abs_diff(now))))
+            }
         }
     }
 
     /// Decodes nothing in a cluster that does not use the annotation.
-    fn read_wishes(&self, ledger: &OrderLedger) -> CertificateWishes {
+    fn read_wishes(&self, ledger: &OrderLedger, dns_domains: &DnsDomains) -> CertificateWishes {
         let state = self.term.context.api.state();
         let entries = || ASKING_KINDS.iter().flat_map(|kind| state.list(kind, None)).map(|(.., entry)| entry);
         let is_used =
@@ -141,6 +151,7 @@ impl CertificateIssuer<'_> {
         CertificateWishes::new(
             entries().take_while(|_| is_used).filter_map(|entry| self.term.objects.read_in_passing(entry)),
             &owners,
+            dns_domains,
             |namespace, host| ledger.is_held(namespace, host),
         )
     }
@@ -172,7 +183,24 @@ impl CertificateIssuer<'_> {
             }
             Err((error, retry_after)) => ledger.fail(key, &error.to_string(), now(), retry_after),
         }
-        storage.save_ledger(&ledger).await
+        storage.save_ledger(&ledger).await?;
+        self.remove_dns_records(settings, ledger).await
+    }
+
+    /// Also those of an earlier leader.
+    async fn remove_dns_records(
+        &self,
+        settings: &AcmeSettings,
+        mut ledger: OrderLedger,
+    ) -> Result<(), ApiError> {
+        let records = std::mem::take(&mut ledger.dns_records);
+        if records.is_empty() {
+            return Ok(());
+        }
+        if let Some(dns) = &settings.dns {
+            dns.remove(records).await;
+        }
+        AcmeStorage(self.term).save_ledger(&ledger).await
     }
 
     async fn report(&mut self, problems: Vec<(Object, String)>) {

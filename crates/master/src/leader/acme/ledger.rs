@@ -9,6 +9,7 @@ use serde_json::Value;
 use xebec_ingress_routes::acme::WantedCertificate;
 use xebec_shares::{SharedLimit, TenantShare};
 
+use super::dns::ChallengeRecord;
 use super::fingerprint;
 use super::settings::AcmeSettings;
 
@@ -31,6 +32,8 @@ const MAX_ATTEMPTS_OF_ORDER: u32 = 3;
 pub(super) struct OrderLedger {
     /// The credentials, as `instant_acme` writes them.
     pub(super) account: Option<Value>,
+    /// The records that an attempt may have added, and that nobody has removed yet.
+    pub(super) dns_records: BTreeSet<ChallengeRecord>,
     account_fingerprint: String,
     settings_version: String,
     /// The certificates that are due and were attempted, by `NAMESPACE/SECRET`.

@@ -3,27 +3,25 @@
 use std::time::Duration;
 
 use instant_acme::{
-    Account, AuthorizationStatus, ChallengeStatus, ChallengeType, Error, Identifier, NewAccount, NewOrder,
-    Order, OrderStatus, RetryPolicy,
+    Account, AuthorizationStatus, Error, Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use xebec_api::error::ApiError;
-use xebec_ingress_routes::acme::{AcmeChallenge, WantedCertificate};
+use xebec_ingress_routes::acme::WantedCertificate;
 
 use super::issued_secret::{ForeignSecret, fill, is_rest_due, renewal_of_chain, renewal_time};
 use super::ledger::{OrderLedger, PlacedOrder};
 use super::settings::AcmeSettings;
 use super::storage::AcmeStorage;
 use super::transport::AcmeTransport;
+use super::validation::{HostFailure, prove_hosts};
 
 /// All other orders wait meanwhile.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
 const GIVE_UP_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long the ingress pods get to learn of the challenges.
-const PROPAGATION: Duration = Duration::from_secs(2);
-const POLLING: RetryPolicy = RetryPolicy::new().timeout(ORDER_TIMEOUT);
+pub(super) const POLLING: RetryPolicy = RetryPolicy::new().timeout(ORDER_TIMEOUT);
 /// How often one attempt orders again without the hosts that the CA has refused.
 const MAX_SMALLER_ORDERS: usize = 3;
 const REJECTED_HOST: &str = "urn:ietf:params:acme:error:rejectedIdentifier";
@@ -33,8 +31,8 @@ const UNKNOWN_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 pub(super) enum OrderError {
     #[error(transparent)]
     Acme(#[from] Error),
-    #[error("check that {host} leads to port {port} of the ingress: the CA says: {detail}")]
-    NotValidated { host: String, port: u16, detail: String, other_hosts: Vec<String> },
+    #[error("{first}")]
+    NotValidated { first: HostFailure, others: Vec<HostFailure> },
     #[error("the CA's certificate is unreadable, lacks a host or is for another key")]
     WrongCertificate,
     #[error("cannot make a key or a request: {0}")]
@@ -49,9 +47,7 @@ impl OrderError {
     /// Whether the CA has refused this host in particular.
     fn blames(&self, name: &str) -> bool {
         match self {
-            Self::NotValidated { host, other_hosts, .. } => {
-                host == name || other_hosts.iter().any(|it| it == name)
-            }
+            Self::NotValidated { first, others } => others.iter().chain([first]).any(|it| it.host == name),
             Self::Acme(Error::Api(problem)) => {
                 let identifier = Some(Identifier::Dns(name.to_owned()));
                 // Subproblems are optional, so a CA may name the host only in its sentence.
@@ -76,7 +72,9 @@ impl OrderRun<'_> {
     /// An error comes with the CA's `Retry-After`.
     pub(super) async fn complete(mut self) -> Result<(), (OrderError, Option<String>)> {
         let transport = AcmeTransport::new(&self.settings.roots).map_err(|error| (error.into(), None))?;
-        let outcome = timeout(ORDER_TIMEOUT, Box::pin(self.advance(transport.clone())))
+        let dns_wait = self.settings.dns.as_ref().map_or(Duration::ZERO, |dns| dns.wait);
+        // An order without refused hosts waits for DNS a second time.
+        let outcome = timeout(ORDER_TIMEOUT + 2 * dns_wait, Box::pin(self.advance(transport.clone())))
             .await
             .unwrap_or(Err(Error::Timeout(None).into()));
         match &outcome {
@@ -159,7 +157,7 @@ impl OrderRun<'_> {
         certificate: &WantedCertificate,
     ) -> Result<(), OrderError> {
         if order.state().status == OrderStatus::Pending {
-            self.prove_hosts(&mut order).await?;
+            prove_hosts(self, &mut order).await?;
         }
         if order.state().status == OrderStatus::Ready {
             let mut params = CertificateParams::new(Vec::from_iter(certificate.hosts.clone()))?;
@@ -224,30 +222,6 @@ impl OrderRun<'_> {
         self.storage.save_ledger(self.ledger).await?;
         Ok((order, key_pem))
     }
-
-    async fn prove_hosts(&mut self, order: &mut Order) -> Result<(), OrderError> {
-        self.storage.publish(&list_challenges(order).await?).await?;
-        sleep(PROPAGATION).await;
-        let kinds = &self.settings.challenges;
-        let kind = &kinds[self.ledger.entry(self.key).failures as usize % kinds.len()];
-        let mut authorizations = order.authorizations();
-        while let Some(mut host) = authorizations.next().await.transpose()? {
-            // An earlier leader may have started one.
-            if host.status == AuthorizationStatus::Pending
-                && host.challenges.iter().all(|it| it.status == ChallengeStatus::Pending)
-            {
-                host.challenge(kind.clone())
-                    .ok_or(Error::Unsupported("this type of challenge"))?
-                    .set_ready()
-                    .await?;
-            }
-        }
-        let outcome = order.poll_ready(&POLLING).await;
-        if order.state().status == OrderStatus::Invalid {
-            check_validations(order).await?;
-        }
-        Ok(outcome.map(drop)?)
-    }
 }
 
 /// Returns a new order, and a new key for it in PEM.
@@ -255,41 +229,4 @@ async fn place(account: &Account, certificate: &WantedCertificate) -> Result<(Or
     let hosts = Vec::from_iter(certificate.hosts.iter().cloned().map(Identifier::Dns));
     let order = account.new_order(&NewOrder::new(&hosts)).await?;
     Ok((order, KeyPair::generate()?.serialize_pem()))
-}
-
-async fn list_challenges(order: &mut Order) -> Result<Vec<AcmeChallenge>, Error> {
-    let mut challenges = Vec::new();
-    for (kind, is_tls) in [(ChallengeType::Http01, false), (ChallengeType::TlsAlpn01, true)] {
-        let mut authorizations = order.authorizations();
-        while let Some(mut host) = authorizations.next().await.transpose()? {
-            challenges.extend(host.challenge(kind.clone()).map(|it| AcmeChallenge {
-                host: it.identifier().to_string(),
-                key_authorization: it.key_authorization().as_str().to_owned(),
-                is_tls,
-            }));
-        }
-    }
-    Ok(challenges)
-}
-
-/// Fails with the hosts that the CA could not validate. The order itself does not say which.
-async fn check_validations(order: &mut Order) -> Result<(), OrderError> {
-    let mut failure = None;
-    let mut authorizations = order.authorizations();
-    while let Some(authorization) = authorizations.next().await.transpose()? {
-        let Some((kind, problem)) =
-            authorization.challenges.iter().find_map(|it| Some((&it.r#type, it.error.as_ref()?)))
-        else {
-            continue;
-        };
-        let host = authorization.identifier().to_string();
-        if let Some(OrderError::NotValidated { other_hosts, .. }) = &mut failure {
-            other_hosts.push(host);
-        } else {
-            let port = if *kind == ChallengeType::Http01 { 80 } else { 443 };
-            let detail = problem.detail.clone().unwrap_or_default();
-            failure = Some(OrderError::NotValidated { host, port, detail, other_hosts: Vec::new() });
-        }
-    }
-    failure.map_or(Ok(()), Err)
 }

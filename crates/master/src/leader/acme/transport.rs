@@ -14,7 +14,7 @@ use rustls::pki_types::CertificateDer;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_RESPONSE_BYTES: usize = 256 << 10;
+pub(super) const MAX_RESPONSE_BYTES: usize = 256 << 10;
 
 #[derive(Clone)]
 pub(super) struct AcmeTransport {
@@ -24,13 +24,7 @@ pub(super) struct AcmeTransport {
 
 impl AcmeTransport {
     pub(super) fn new(roots: &[CertificateDer<'static>]) -> Result<Self, Error> {
-        let host_roots =
-            if roots.is_empty() { rustls_native_certs::load_native_certs().certs } else { Vec::new() };
-        let tls = BundleVerifier::new(roots.to_vec(), host_roots).into_config().with_no_client_auth();
-        let builder = reqwest::Client::builder()
-            .tls_backend_preconfigured(tls)
-            .https_only(true)
-            .timeout(REQUEST_TIMEOUT);
+        let builder = client_builder(roots).https_only(true);
         Ok(Self { client: builder.build().map_err(describe)?, retry_after: Arc::default() })
     }
 
@@ -55,6 +49,14 @@ impl HttpClient for AcmeTransport {
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>> {
         Box::pin(self.clone().send(request))
     }
+}
+
+/// A client that trusts `roots`, or without any, the host's.
+pub(super) fn client_builder(roots: &[CertificateDer<'static>]) -> reqwest::ClientBuilder {
+    let host_roots =
+        if roots.is_empty() { rustls_native_certs::load_native_certs().certs } else { Vec::new() };
+    let tls = BundleVerifier::new(roots.to_vec(), host_roots).into_config().with_no_client_auth();
+    reqwest::Client::builder().tls_backend_preconfigured(tls).timeout(REQUEST_TIMEOUT)
 }
 
 /// Tenants read the message, and a URL may have a token.
