@@ -4,6 +4,7 @@
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use tempfile::TempDir;
 use xebec_tests::child_process::KillOnDrop;
@@ -153,7 +154,7 @@ fn change_setting(demo: &Demo, key: &str, value: &str) {
     run(demo, &format!("patch secret acme -n kube-system -p {patch}")).expect("patched");
 }
 
-pub(crate) fn a_wildcard_is_proven_by_dns(demo: &Demo) {
+pub(crate) fn a_wildcard_is_proven_by_dns_and_renewed_when_the_ca_asks(demo: &Demo) {
     let _knot = Knot::start();
     let pebble = Pebble::start(demo, "dns-01", 90 * 86_400, false);
     let hosts = ["*.lan.test", "lan.test", "www.lan.test", "nas.cellar.lan.test"];
@@ -173,6 +174,18 @@ pub(crate) fn a_wildcard_is_proven_by_dns(demo: &Demo) {
     }
     wait_for_text(r#""foreign""#, || Ok(Knot::challenge_records()));
     assert_eq!(pebble.count("Issued certificate"), 1);
+
+    let stored = || run(demo, r"get secret lan -o=jsonpath={.data.tls\.crt}");
+    let first = stored().expect("a Secret");
+    let chain = String::from_utf8(BASE64_STANDARD.decode(first.trim()).expect("base64")).expect("PEM");
+    let leaf = chain.split_inclusive("-----END CERTIFICATE-----\n").next();
+    let info = json!({"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}});
+    let request = json!({"Certificate": leaf, "ARIResponse": info.to_string()}).to_string();
+    curl_any_status(&["-k", "-d", &request, &format!("https://{BRIDGE}:15000/set-renewal-info/")])
+        .expect("set");
+    change_setting(demo, "dns-wait-seconds", "1");
+    wait_for_text("true", || Ok((stored()? != first).to_string()));
+    assert_eq!([pebble.count("is a replacement"), pebble.count("Issued certificate")], [1, 2]);
     run(demo, "delete ingress lan").expect("deleted");
     run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
 }

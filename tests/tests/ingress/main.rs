@@ -63,7 +63,7 @@ fn main() -> ExitCode {
             access::an_ingress_for_nginx_gets_its_login_and_its_source_range,
             access::the_ingress_can_be_switched_off_and_on,
             acme::an_order_outlives_its_leader_and_failures_are_explained,
-            acme::a_wildcard_is_proven_by_dns,
+            acme::a_wildcard_is_proven_by_dns_and_renewed_when_the_ca_asks,
             acme::a_gateways_certificate_is_proven_by_tls_and_renewed,
             edge::port_80_goes_to_whoever_needs_it_first
         ],

@@ -13,6 +13,7 @@ mod dns;
 mod issued_secret;
 mod ledger;
 mod order;
+mod renewal_info;
 mod settings;
 mod storage;
 mod transport;
@@ -35,9 +36,10 @@ use xebec_ingress_routes::{HOST_OWNERS, read_host_owners};
 use xebec_model::built_in_ingress::INPUT_NAMESPACE;
 use xebec_state::Key;
 
-use self::issued_secret::renewal_time;
+use self::issued_secret::{IssuedCertificate, renewal_time};
 use self::ledger::OrderLedger;
 use self::order::OrderRun;
+use self::renewal_info::RenewalAdvisor;
 use self::settings::AcmeSettings;
 use self::storage::{AcmeStorage, SECRETS};
 use crate::leader::LeaderTerm;
@@ -58,8 +60,12 @@ const REMINDER: Duration = Duration::from_secs(900);
 pub(crate) async fn run(term: LeaderTerm) {
     let mut revisions = term.context.revisions.clone();
     let api = &term.context.api;
-    let mut issuer =
-        CertificateIssuer { term: &term, reported: BTreeSet::new(), reported_since: Instant::now() };
+    let mut issuer = CertificateIssuer {
+        term: &term,
+        advisor: RenewalAdvisor::default(),
+        reported: BTreeSet::new(),
+        reported_since: Instant::now(),
+    };
     loop {
         let seen = api.state().revision();
         let wait = Box::pin(issuer.step()).await.unwrap_or_else(|error| {
@@ -83,6 +89,7 @@ pub(crate) async fn run(term: LeaderTerm) {
 
 struct CertificateIssuer<'a> {
     term: &'a LeaderTerm,
+    advisor: RenewalAdvisor,
     /// The uid and the message of each recent warning.
     reported: BTreeSet<(String, String)>,
     reported_since: Instant,
@@ -108,15 +115,29 @@ impl CertificateIssuer<'_> {
                 return Ok(REMINDER);
             }
         };
+        ledger.adopt_settings(&settings);
         let mut due_times = BTreeMap::new();
+        let mut fitting = BTreeMap::new();
         for (key, certificate) in &wanted {
-            match renewal_time(storage.secret_of(certificate).as_ref(), certificate, &settings.directory) {
-                Ok(time) => drop(due_times.insert(key.as_str(), time)),
+            let stored = storage.secret_of(certificate);
+            match renewal_time(stored.as_ref(), certificate, &settings.directory) {
+                Ok(time) => {
+                    due_times.insert(key.as_str(), time);
+                    if time > 0
+                        && let Some(issued) =
+                            stored.and_then(|it| IssuedCertificate::read(&it, &settings.directory))
+                    {
+                        fitting.insert(key.as_str(), issued);
+                    }
+                }
                 Err(error) => problems.push((certificate.owner.clone(), error.to_string())),
             }
         }
+        self.advisor.refresh(&fitting, &settings, &ledger, now).await;
+        for (key, time) in &mut due_times {
+            *time = self.advisor.renewal_time(key).unwrap_or(*time);
+        }
 
-        ledger.adopt_settings(&settings);
         ledger.retain(now, &wanted, |key| due_times.get(key).is_some_and(|time| *time <= now));
         storage.save_ledger(&ledger).await?;
         problems.extend(
@@ -133,7 +154,8 @@ impl CertificateIssuer<'_> {
             next => {
                 storage.publish(&[]).await?;
                 self.remove_dns_records(&settings, ledger).await?;
-                Ok(next.map_or(REMINDER, |(time, _)| Duration::from_secs(time.abs_diff(now))))
+                let next = next.map(|(time, _)| time).into_iter().chain(self.advisor.next_question()).min();
+                Ok(next.map_or(REMINDER, |time| Duration::from_secs(time.abs_diff(now))))
             }
         }
     }
@@ -171,6 +193,7 @@ impl CertificateIssuer<'_> {
         match (OrderRun { storage, settings, ledger: &mut ledger, key, certificate }).complete().await {
             Ok(()) => {
                 ledger.finish(key, certificate);
+                self.advisor.note_issued(key, now());
                 self.record(
                     &certificate.owner,
                     EventType::Normal,

@@ -1,7 +1,9 @@
 //! The Secret with an issued certificate. An annotation has the fingerprint of what the leader wrote, so whoever
 //! stores another certificate in it owns it from then on.
 
+use instant_acme::CertificateIdentifier;
 use rcgen::{KeyPair, PublicKeyData as _};
+use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 use xebec_api::object::Object;
@@ -18,6 +20,30 @@ const DIRECTORY: &str = "ingress.xebec.io/acme-directory";
 #[derive(Debug, PartialEq, thiserror::Error)]
 #[error("secret {0:?} is somebody else's, and is left alone: delete it, or name another")]
 pub(super) struct ForeignSecret(String);
+
+/// The first certificate of a Secret.
+pub(super) struct IssuedCertificate {
+    /// What the CA knows it by.
+    pub(super) id: CertificateIdentifier<'static>,
+    pub(super) valid_from: i64,
+    pub(super) valid_until: i64,
+}
+
+impl IssuedCertificate {
+    /// `None` unless it is from the CA of `directory`.
+    pub(super) fn read(stored: &Object, directory: &str) -> Option<Self> {
+        if stored.annotation(DIRECTORY) != Some(&fingerprint(directory)) {
+            return None;
+        }
+        let (_, first) = parse_x509_pem(secret_text(stored, "tls.crt").as_bytes()).ok()?;
+        let validity = first.parse_x509().ok()?.validity.clone();
+        Some(Self {
+            id: CertificateIdentifier::try_from(&CertificateDer::from(first.contents)).ok()?,
+            valid_from: validity.not_before.timestamp(),
+            valid_until: validity.not_after.timestamp(),
+        })
+    }
+}
 
 /// The second from which the Secret needs a new certificate: after two thirds of the present one's life, or 0 if
 /// that does not fit.

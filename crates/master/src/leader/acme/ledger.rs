@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use instant_acme::AccountCredentials;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -76,6 +77,10 @@ impl LedgerEntry {
 }
 
 impl OrderLedger {
+    pub(super) fn credentials(&self) -> Option<AccountCredentials> {
+        serde_json::from_value(self.account.clone()?).ok()
+    }
+
     /// Any change of the settings ends the own waits. Only another account ends those that the CA demands.
     pub(super) fn adopt_settings(&mut self, settings: &AcmeSettings) {
         if self.account_fingerprint != settings.account_fingerprint {
@@ -260,7 +265,7 @@ mod tests {
     #[test]
     fn an_order_of_an_earlier_release_is_given_up_after_three_attempts() {
         let mut entry: LedgerEntry =
-            serde_json::from_str(r#"{"order": {"url": "u", "key_pem": "k"}}"#).unwrap();
+            serde_json::from_str(r#"{"order": {"url": "u", "key_pem": "k"}}"#).expect("valid");
         let given_up = [(); 4].map(|()| entry.count_failure_of_order().is_some());
         assert_eq!(given_up, [false, false, true, false]);
     }

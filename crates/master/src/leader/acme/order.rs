@@ -11,7 +11,9 @@ use tokio::time::timeout;
 use xebec_api::error::ApiError;
 use xebec_ingress_routes::acme::WantedCertificate;
 
-use super::issued_secret::{ForeignSecret, fill, is_rest_due, renewal_of_chain, renewal_time};
+use super::issued_secret::{
+    ForeignSecret, IssuedCertificate, fill, is_rest_due, renewal_of_chain, renewal_time,
+};
 use super::ledger::{OrderLedger, PlacedOrder};
 use super::settings::AcmeSettings;
 use super::storage::AcmeStorage;
@@ -140,7 +142,7 @@ impl OrderRun<'_> {
             {
                 return;
             }
-            let outcome = match place(account, &rest).await {
+            let outcome = match self.place(account, &rest).await {
                 Ok((order, key_pem)) => self.obtain(order, &key_pem, &rest).await,
                 Err(error) => Err(error),
             };
@@ -189,8 +191,7 @@ impl OrderRun<'_> {
 
     async fn account(&mut self, transport: AcmeTransport) -> Result<Account, OrderError> {
         let builder = Account::builder_with_http(Box::new(transport));
-        if let Some(credentials) = self.ledger.account.clone().and_then(|it| serde_json::from_value(it).ok())
-        {
+        if let Some(credentials) = self.ledger.credentials() {
             return Ok(builder.from_credentials(credentials).await?);
         }
         let AcmeSettings { directory, contact, external_account, .. } = self.settings;
@@ -216,17 +217,32 @@ impl OrderRun<'_> {
                 Err(error) => return Err(error.into()),
             }
         }
-        let (order, key_pem) = place(account, self.certificate).await?;
+        let (order, key_pem) = self.place(account, self.certificate).await?;
         self.ledger.entry(self.key).order =
             Some(PlacedOrder { url: order.url().to_owned(), key_pem: key_pem.clone(), failed_attempts: 0 });
         self.storage.save_ledger(self.ledger).await?;
         Ok((order, key_pem))
     }
-}
 
-/// Returns a new order, and a new key for it in PEM.
-async fn place(account: &Account, certificate: &WantedCertificate) -> Result<(Order, String), OrderError> {
-    let hosts = Vec::from_iter(certificate.hosts.iter().cloned().map(Identifier::Dns));
-    let order = account.new_order(&NewOrder::new(&hosts)).await?;
-    Ok((order, KeyPair::generate()?.serialize_pem()))
+    /// Returns a new order, and a new key for it in PEM.
+    async fn place(
+        &self,
+        account: &Account,
+        certificate: &WantedCertificate,
+    ) -> Result<(Order, String), OrderError> {
+        let hosts = Vec::from_iter(certificate.hosts.iter().cloned().map(Identifier::Dns));
+        let key_pem = KeyPair::generate()?.serialize_pem();
+        let stored = self.storage.secret_of(certificate);
+        // A CA may exempt an order from its rate limits if it names the certificate that it replaces.
+        if let Some(old) = stored.and_then(|it| IssuedCertificate::read(&it, &self.settings.directory)) {
+            match account.new_order(&NewOrder::new(&hosts).replaces(old.id)).await {
+                Ok(order) => return Ok((order, key_pem)),
+                Err(Error::Api(problem)) if problem.status == Some(429) => {
+                    return Err(Error::Api(problem).into());
+                }
+                Err(error) => tracing::debug!(secret = self.key, %error, "the CA takes no replacing order"),
+            }
+        }
+        Ok((account.new_order(&NewOrder::new(&hosts)).await?, key_pem))
+    }
 }
