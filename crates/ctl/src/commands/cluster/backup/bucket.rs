@@ -4,10 +4,12 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::{Bytes, BytesMut};
-use reqwest::header::ETAG;
+use md5::{Digest as _, Md5};
+use reqwest::header::{ETAG, HeaderMap};
 use reqwest::{Client, Method, Response, StatusCode, Url};
-use rusty_s3::actions::ListObjectsV2;
+use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
 use rusty_s3::{Credentials, S3Action as _, UrlStyle};
 use tokio::time::sleep;
 
@@ -21,6 +23,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
 /// The pauses before a request is repeated.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(3)];
+const CONTENT_MD5: &str = "content-md5";
 
 pub(super) struct Bucket {
     address: rusty_s3::Bucket,
@@ -69,7 +72,7 @@ impl Bucket {
         let mut keys = Vec::new();
         loop {
             let text = self.send(Method::GET, request.sign(SIGNATURE_LIFETIME), Bytes::new()).await?;
-            let page = ListObjectsV2::parse_response(&read_text(text).await?).context(NOT_S3)?;
+            let page = parse_list(&read_text(text).await?).context(NOT_S3)?;
             keys.extend(page.contents.into_iter().map(|object| object.key));
             let Some(token) = page.next_continuation_token else { return Ok(keys) };
             request.with_continuation_token(token);
@@ -103,11 +106,21 @@ impl Bucket {
         Ok(MultipartUpload { bucket: self, key, id, unsent: BytesMut::new(), etags: Vec::new() })
     }
 
-    /// No error has the URL: its signature is as good as the credentials.
     async fn send(&self, method: Method, url: Url, body: Bytes) -> Result<Response> {
+        self.send_with_headers(method, url, HeaderMap::new(), body).await
+    }
+
+    /// No error has the URL: its signature is as good as the credentials.
+    async fn send_with_headers(
+        &self,
+        method: Method,
+        url: Url,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Response> {
         let mut delays = RETRY_DELAYS.into_iter();
         loop {
-            let mut request = self.client.request(method.clone(), url.clone());
+            let mut request = self.client.request(method.clone(), url.clone()).headers(headers.clone());
             if [Method::PUT, Method::POST].contains(&method) {
                 // Servers insist on the length of an empty body too.
                 request = request.header("content-length", body.len()).body(body.clone());
@@ -116,7 +129,7 @@ impl Bucket {
                 Ok(response) if response.status().is_success() => return Ok(response),
                 Ok(response) => {
                     let status = response.status();
-                    let error = refusal(status, &read_text(response).await.unwrap_or_default());
+                    let error = self.read_refusal(response).await.into();
                     if !status.is_server_error() && status != StatusCode::TOO_MANY_REQUESTS {
                         return Err(error);
                     }
@@ -129,12 +142,34 @@ impl Bucket {
             sleep(delays.next().ok_or(error)?).await;
         }
     }
+
+    async fn read_refusal(&self, response: Response) -> StorageRefusal {
+        let status = response.status();
+        let header = response.headers().get("x-amz-bucket-region").cloned();
+        let body = read_text(response).await.unwrap_or_default();
+        let mut refusal = refusal(status, &body);
+        let region = header.as_ref().and_then(|it| it.to_str().ok()).or_else(|| element(&body, "Region"));
+        let may_be_region = status.is_redirection() || status == StatusCode::BAD_REQUEST;
+        if may_be_region
+            && let Some(region) = region.filter(|it| !it.is_empty() && *it != self.address.region())
+        {
+            refusal.cure = format!("set AWS_REGION={}, where the bucket is", printable(region));
+        }
+        refusal
+    }
 }
 
 const NOT_S3: &str = "the server does not answer as S3 does: check AWS_ENDPOINT_URL";
 
 async fn read_text(response: Response) -> Result<String> {
     response.text().await.map_err(|error| http::without_wrappers(&error))
+}
+
+/// Reads a list in any namespace. Google's has one of its own.
+fn parse_list(xml: &str) -> Option<ListObjectsV2Response> {
+    let (_attributes, content) = xml.split_once("<ListBucketResult")?.1.split_once('>')?;
+    let xml = format!(r#"<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{content}"#);
+    ListObjectsV2::parse_response(&xml).ok()
 }
 
 /// The text of an element. Not every server puts its XML into the namespace on which `rusty_s3` insists.
@@ -147,10 +182,10 @@ fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
 pub(super) struct StorageRefusal {
     pub(super) status: StatusCode,
     answer: String,
-    cure: &'static str,
+    cure: String,
 }
 
-fn refusal(status: StatusCode, body: &str) -> anyhow::Error {
+fn refusal(status: StatusCode, body: &str) -> StorageRefusal {
     let code = element(body, "Code").unwrap_or(status.canonical_reason().unwrap_or(status.as_str()));
     let cure = match code {
         "NoSuchBucket" => "create the bucket",
@@ -161,7 +196,11 @@ fn refusal(status: StatusCode, body: &str) -> anyhow::Error {
         _ => "check AWS_ENDPOINT_URL and AWS_REGION",
     };
     let message = element(body, "Message").map(|message| format!(" ({message})")).unwrap_or_default();
-    StorageRefusal { status, answer: printable(&format!("{code}{message}")).into_owned(), cure }.into()
+    StorageRefusal {
+        status,
+        answer: printable(&format!("{code}{message}")).into_owned(),
+        cure: cure.to_owned(),
+    }
 }
 
 /// An object that is being written. It appears only when it is finished.
@@ -210,8 +249,15 @@ impl MultipartUpload<'_> {
     async fn send_part(&mut self, bytes: usize) -> Result<()> {
         let Bucket { address, credentials, .. } = self.bucket;
         let number = u16::try_from(self.etags.len() + 1).context("the backup has too many parts")?;
-        let url = address.upload_part(Some(credentials), self.key, number, &self.id).sign(SIGNATURE_LIFETIME);
-        let response = self.bucket.send(Method::PUT, url, self.unsent.split_to(bytes).freeze()).await?;
+        let part = self.unsent.split_to(bytes).freeze();
+        // A bucket with Object Lock demands a checksum. All servers know this one.
+        let checksum = BASE64_STANDARD.encode(Md5::digest(&part));
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_MD5, checksum.parse()?);
+        let mut request = address.upload_part(Some(credentials), self.key, number, &self.id);
+        request.headers_mut().insert(CONTENT_MD5, checksum);
+        let url = request.sign(SIGNATURE_LIFETIME);
+        let response = self.bucket.send_with_headers(Method::PUT, url, headers, part).await?;
         let etag = response.headers().get(ETAG).and_then(|etag| etag.to_str().ok()).context(NOT_S3)?;
         self.etags.push(etag.to_owned());
         Ok(())
@@ -231,6 +277,9 @@ impl Write for MultipartUpload<'_> {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::TcpListener;
+
     use super::*;
 
     fn open(name: &str, settings: &[(&str, &str)]) -> Result<String> {
@@ -254,5 +303,42 @@ mod tests {
         assert!(error("..", &[]).contains("not the name of a bucket"));
         assert!(error("hold", &[("AWS_ENDPOINT_URL", "storage:9000")]).contains("AWS_ENDPOINT_URL"));
         assert!(error("hold", &[("AWS_SECRET_ACCESS_KEY", "")]).ends_with("set AWS_SECRET_ACCESS_KEY"));
+    }
+
+    #[test]
+    fn a_list_is_read_in_any_namespace() {
+        for namespace in [" xmlns='http://doc.s3.amazonaws.com/2006-03-01'", ""] {
+            let xml = format!(
+                "<?xml version='1.0' encoding='UTF-8'?><ListBucketResult{namespace}><IsTruncated>false</IsTruncated>\
+                 <Contents><Key>a&amp;b</Key><Generation>1</Generation></Contents></ListBucketResult>"
+            );
+            assert_eq!(parse_list(&xml).expect("a list").contents[0].key, "a&b");
+        }
+        assert!(parse_list("<html></html>").is_none());
+    }
+
+    #[tokio::test]
+    async fn a_part_has_a_signed_checksum_and_a_refusal_names_the_region() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let variable = |name: &str| Some(if name.contains("URL") { url.clone() } else { "any".to_owned() });
+        let bucket = &Bucket::open("hold", variable).expect("valid");
+        let mut upload =
+            MultipartUpload { bucket, key: "k", id: "1".into(), unsent: "abc".into(), etags: Vec::new() };
+        let serve = async {
+            let mut stream = BufReader::new(listener.accept().await.expect("a client").0);
+            let mut head = String::new();
+            while stream.read_line(&mut head).await.expect("a line") > 2 {}
+            let answer = "HTTP/1.1 301 Moved\r\nx-amz-bucket-region: eu-west-3\r\ncontent-length: 0\r\n\r\n";
+            stream.write_all(answer.as_bytes()).await.expect("sent");
+            (head, stream)
+        };
+        let ((head, _open), outcome) = tokio::join!(serve, upload.finish());
+        assert!(head.contains("content-md5: kAFQmDzST7DWlj99KOF/cg==\r\n"), "{head}");
+        assert!(head.contains("SignedHeaders=content-md5%3Bhost"), "{head}");
+        assert_eq!(
+            outcome.expect_err("refused").to_string(),
+            "the storage answers Moved Permanently: set AWS_REGION=eu-west-3, where the bucket is"
+        );
     }
 }
