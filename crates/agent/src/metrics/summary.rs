@@ -57,7 +57,8 @@ pub(super) async fn measure(node: &NodeMetrics) -> Result<Value, RuntimeError> {
             "volume": Vec::from_iter(volumes.iter().filter(|volume| volume.pod_uid == pod.pod_uid))})
     });
     let text = meminfo::read();
-    let [total, free, available, anonymous] = ["MemTotal", "MemFree", "MemAvailable", "AnonPages"]
+    let available = meminfo::available_bytes(&text).unwrap_or_default();
+    let [total, free, anonymous] = ["MemTotal", "MemFree", "AnonPages"]
         .map(|name| meminfo::field_bytes(&text, name).unwrap_or_default());
     // Go clients follow these pointers without a check.
     let memory = json!({"time": time, "workingSetBytes": host.working_set_bytes, "availableBytes": available,

@@ -84,8 +84,8 @@ fn measure_host(data_dir: &Path) -> HostResources {
 }
 
 fn memory_level(meminfo: &str) -> Option<ResourceLevel> {
-    let field = |name: &str| meminfo::field_bytes(meminfo, name);
-    Some(ResourceLevel { available: field("MemAvailable")?, capacity: field("MemTotal")? })
+    let capacity = meminfo::field_bytes(meminfo, "MemTotal")?;
+    Some(ResourceLevel { available: meminfo::available_bytes(meminfo)?, capacity })
 }
 
 /// The bytes and inodes of a disk. File systems without an inode limit report a capacity of 0.

@@ -22,8 +22,8 @@ fn busy_ns(stat: &str) -> u64 {
 }
 
 fn used_memory_bytes(meminfo: &str) -> u64 {
-    let field = |name: &str| meminfo::field_bytes(meminfo, name).unwrap_or_default();
-    field("MemTotal").saturating_sub(field("MemAvailable"))
+    let total = meminfo::field_bytes(meminfo, "MemTotal").unwrap_or_default();
+    total.saturating_sub(meminfo::available_bytes(meminfo).unwrap_or_default())
 }
 
 #[cfg(test)]
