@@ -144,9 +144,10 @@ spec:
   - name: init
     image: nginx
     securityContext: {privileged: true}
-    command: [sh, -ec, "cd /sys/fs/cgroup; mkdir init; echo 1 >init/cgroup.procs; echo +memory >cgroup.subtree_control; exec sleep 999"]
+    command: [sh, -ec, "cd /sys/fs/cgroup$(cut -d: -f3 /proc/1/cgroup); mkdir init; echo 1 >init/cgroup.procs; echo +memory >cgroup.subtree_control; exec sleep 999"]
 EOF
-    await "exec works" on 1 'xctl exec nested -- cat /proc/self/cgroup | grep -x 0::/init'
+    await "exec works" on 1 'xctl exec nested -- cat /proc/self/cgroup | grep -x 0::/xebec/.*/init'
+    on 1 'findmnt /sys/fs/cgroup | grep nsdelegate'
     on 1 xctl delete pod nested
 }
 

@@ -59,7 +59,7 @@ start_registry() {
     on "$1" bash -eu >"$WORK/nginx$1.tar" <<'EOF'
 mkdir -p image/bin image/www/cgi-bin
 cp /bin/busybox image/bin
-for applet in sh httpd wget sleep cat mkdir timeout seq grep mount mountpoint fallocate; do ln -s busybox image/bin/$applet; done
+for applet in sh httpd wget sleep cat cut mkdir timeout seq grep mount mountpoint fallocate; do ln -s busybox image/bin/$applet; done
 echo welcome >image/www/index.html
 printf '#!/bin/sh\necho\necho "$REMOTE_ADDR"\n' >image/www/cgi-bin/peer
 printf '#!/bin/sh\ntrap exit TERM\nhttpd -f -p 0.0.0.0:80 -h /www &\nwait\n' >image/serve

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use super::cgroup_view::CgroupView;
 use super::devices::DeviceRule;
 use super::volumes::StagedVolumes;
 use crate::shim::protocol::{ShimConfig, StartRequest};
@@ -51,10 +52,7 @@ pub(super) struct ConfigurationInputs<'a> {
     pub(super) environment: &'a [String],
     /// The PID namespace to join.
     pub(super) pid_namespace: Option<RawFd>,
-    /// The cgroup mounts, if libcontainer does not create them.
-    pub(super) cgroups: &'a [Mount],
-    /// Whether the host uses cgroup v2, which has cgroup namespaces.
-    pub(super) unified: bool,
+    pub(super) cgroups: &'a CgroupView,
     /// The limits that this host supports.
     pub(super) resources: Resources,
 }
@@ -145,7 +143,7 @@ fn namespaces(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
         Some(fd) => Some(json!({ "type": "pid", "path": format!("/proc/self/fd/{fd}") })),
         None => (!inputs.config.spec.host_pid).then(|| json!({ "type": "pid" })),
     };
-    let cgroup = inputs.unified.then(|| json!({ "type": "cgroup" }));
+    let cgroup = inputs.cgroups.has_namespace.then(|| json!({ "type": "cgroup" }));
     [json!({ "type": "mount" })].into_iter().chain(pid).chain(cgroup).collect()
 }
 
@@ -202,10 +200,10 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
         mount("/dev/mqueue", "mqueue", &["nosuid", "noexec", "nodev"]),
         mount("/sys", "sysfs", &["nosuid", "noexec", "nodev", sys]),
     ];
-    if inputs.cgroups.is_empty() {
+    if inputs.cgroups.mounts.is_empty() {
         all.push(mount("/sys/fs/cgroup", "cgroup", &["nosuid", "noexec", "nodev", "relatime", sys]));
     }
-    all.extend(inputs.cgroups.iter().map(user_mount));
+    all.extend(inputs.cgroups.mounts.iter().map(user_mount));
     all.extend(inputs.volumes.mounts.iter().map(user_mount));
     if let Some(label) = inputs.request.spec.security.file_label() {
         all.iter_mut().for_each(|mount| add_label(mount, label));
@@ -370,8 +368,7 @@ mod tests {
             root: Path::new("/root"),
             environment: &["A=1".to_owned()],
             pid_namespace: None,
-            cgroups: &[],
-            unified: true,
+            cgroups: &CgroupView { has_namespace: true, mounts: Vec::new() },
             resources,
         };
         let built = configuration(&inputs);

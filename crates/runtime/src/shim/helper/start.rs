@@ -10,6 +10,7 @@ use libcontainer::syscall::syscall::create_syscall;
 use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
 
 use super::causes::LoggedErrors;
+use super::cgroup_view::CgroupView;
 use super::devices::DeviceRule;
 use super::identity::{PreparedIdentity, ProcessIdentity};
 use super::mount_plan::MountPlanner;
@@ -18,8 +19,8 @@ use super::own_dev::DevVolume;
 use super::program::{ProgramRole, UserProgram};
 use super::volumes::{StagedVolumes, VolumeStager, mount_failure};
 use super::{
-    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, container_builder,
-    device_filter, environment, io_failure, libcontainer_failure, status_pipe, user, wait_for_program,
+    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, container_builder, device_filter,
+    environment, io_failure, libcontainer_failure, status_pipe, user, wait_for_program,
 };
 use crate::cgroup::CgroupHierarchies;
 use crate::image::RootedDir;
@@ -82,7 +83,7 @@ pub(in crate::shim) fn start(
     volumes.mounts = as_pod_root(job, || planner.prepare(volumes.mounts))?;
     let role = ProgramRole::Main { dev_volume: DevVolume::postpone(&mut volumes.mounts) };
     let mut warnings = Vec::new();
-    let identity = configure(job, &volumes, &paths, &root.merged, &mut warnings)?;
+    let identity = configure(job, &volumes, &staging, &paths, &root.merged, &mut warnings)?;
     fs::create_dir_all(&paths.libcontainer).map_err(io_failure("creating libcontainer's folder"))?;
     let built = as_pod_root(job, || run(request, &paths, stdio, identity, role));
     // The container has its own copies of these mounts.
@@ -137,6 +138,7 @@ fn diagnose_failure(
 fn configure(
     job: &StartJob<'_>,
     volumes: &StagedVolumes,
+    staging: &VolumeStaging,
     paths: &ContainerPaths,
     merged: &Path,
     warnings: &mut Vec<String>,
@@ -164,8 +166,7 @@ fn configure(
         identity.check_ids_are_mapped().map_err(ShimFailure::Invalid)?;
     }
     fs::create_dir_all(&paths.bundle).map_err(io_failure("creating the bundle"))?;
-    let cgroups = if security.privileged { Vec::new() } else { hierarchies.legacy_folders(&cgroup) };
-    let cgroups = cgroup_view::prepare(&paths.bundle, cgroups)
+    let cgroups = CgroupView::prepare(job, &hierarchies, &cgroup, staging)
         .map_err(io_failure("creating the container's view of its cgroups"))?;
     let configuration = oci::configuration(&ConfigurationInputs {
         config,
@@ -175,7 +176,6 @@ fn configure(
         environment: &environment,
         pid_namespace: job.pid_namespace.as_ref().map(AsRawFd::as_raw_fd),
         cgroups: &cgroups,
-        unified: hierarchies.unified(),
         resources: supported_limits(&request.spec.resources, &hierarchies.controllers(), warnings),
     });
     write_private(&paths.bundle.join("config.json"), configuration.to_string().as_bytes())

@@ -105,6 +105,9 @@ pub(super) async fn container_cannot_change_its_own_limits() {
     let (code, text) = node.exec("u1", "a-0", script).await;
     let lines: std::collections::BTreeSet<&str> = text.lines().collect();
     assert_eq!((code, Vec::from_iter(lines)), (0, vec!["sees itself"]), "{text}");
+    let (_, magic) = node.exec("u1", "a-0", "busybox stat -f -c %t /sys/fs/cgroup").await;
+    let expected = if is_unified() { libc::CGROUP2_SUPER_MAGIC } else { libc::TMPFS_MAGIC };
+    assert_eq!(magic, format!("{expected:x}\n"));
     node.runtime.remove_sandbox("u1").await.expect("removes");
     assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }

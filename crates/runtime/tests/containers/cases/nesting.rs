@@ -11,8 +11,11 @@ pub(super) async fn exec_into_a_container_with_its_own_cgroups() {
     let node = TestNode::new().await;
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     let delegate = "for name in $(cat cgroup.controllers); do echo +$name > cgroup.subtree_control; done";
-    let (hierarchy, delegate, expected) =
-        if is_unified() { ("", delegate, "0::/init.scope\n") } else { ("pids", "true", "/podu1/a-0\n") };
+    let (hierarchy, delegate, expected) = if is_unified() {
+        ("$(busybox sed -n s/^0:://p /proc/self/cgroup)", delegate, "/podu1/a-0/init.scope\n")
+    } else {
+        ("pids", "true", "/podu1/a-0\n")
+    };
     let script = format!(
         "set -e; cd /sys/fs/cgroup/{hierarchy}; busybox mkdir init.scope; echo 1 > init.scope/cgroup.procs
         {delegate}; echo ready; exec sleep 1000"
