@@ -6,6 +6,8 @@
 //! a master's removal too, which must not roll objects back. Nobody keeps them applied then, so that is reported.
 
 mod folder;
+mod placeholders;
+mod restore_streak;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -132,7 +134,14 @@ impl ManifestApplier {
             document.settled_at = revision;
             return Ok(());
         }
+        if stored.is_some() && document.restores.is_paused(Instant::now()) {
+            return Err(bad_request(
+                "something keeps changing the object back, so it is left alone for an hour: remove the fields \
+                 that `xctl diff -f` shows from this file",
+            ));
+        }
         let mut object = read_configuration(document)?;
+        placeholders::leave_to_others(&mut object, stored.as_ref());
         metadata::NAMESPACE.set_or_omit(&mut object, &target.namespace);
         metadata::ANNOTATIONS.insert(&mut object, SOURCE, format!("{} {}", self.master, document.modified));
         // A master that lags must not overwrite what a newer file has set.
@@ -147,7 +156,8 @@ impl ManifestApplier {
         }
         let was_settled =
             std::mem::replace(&mut document.settled_at, applied.resource_version().parse().ok()).is_some();
-        if was_settled && document.settled_at != revision {
+        if was_settled && document.settled_at != revision && !has_same_content(stored, applied.clone()) {
+            document.restores.count(Instant::now());
             let message =
                 format!("set back to {} on the master {}: change it there", document.position, self.master);
             self.events
@@ -184,6 +194,15 @@ impl ManifestApplier {
         };
         self.events.record(&RequestContext::internal(COMPONENT), &event).await;
     }
+}
+
+/// Whether a write has changed only who owns the fields.
+fn has_same_content(before: Option<Object>, mut after: Object) -> bool {
+    before.is_some_and(|before| {
+        metadata::MANAGED_FIELDS.copy(&before, &mut after);
+        metadata::RESOURCE_VERSION.copy(&before, &mut after);
+        before == after
+    })
 }
 
 fn read_configuration(document: &ManifestDocument) -> Result<Object, ApiError> {

@@ -12,6 +12,8 @@ use walkdir::{DirEntry, WalkDir};
 use xebec_api::error::ApiError;
 use xebec_kinds::manifest::{ParsedManifest, is_manifest};
 
+use super::restore_streak::RestoreStreak;
+
 const MAX_FILE_MIB: u64 = 32;
 
 pub(super) struct ManifestFolder {
@@ -52,6 +54,7 @@ pub(super) struct ManifestDocument {
     /// The master whose newer file counted at that revision.
     pub(super) overruled_by: Option<String>,
     pub(super) failure: Option<ApplyFailure>,
+    pub(super) restores: RestoreStreak,
 }
 
 pub(super) struct ApplyFailure {
@@ -153,6 +156,7 @@ impl ManifestFile {
                     settled_at: None,
                     overruled_by: None,
                     failure: None,
+                    restores: RestoreStreak::default(),
                 }),
                 Err((position, problem)) => self.problems.push(format!("{position}: {problem}")),
             }

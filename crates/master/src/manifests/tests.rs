@@ -144,3 +144,60 @@ async fn the_newer_file_of_a_removed_master_is_reported_and_not_rolled_back() {
     masters.write("m1/a.yaml", &paint("red"), 3);
     assert_eq!(masters.color().await, "red");
 }
+
+#[tokio::test(start_paused = true)]
+async fn placeholders_are_left_to_whoever_fills_them() {
+    let masters = TestMasters::start().await;
+    let filled_keys = json!({"tls.crt": "YQ==", "tls.key": "Yg=="});
+    let cases = [
+        (
+            "secrets",
+            "v1, kind: Secret, type: kubernetes.io/tls, data: {tls.crt: ''}, stringData: {tls.key: ''}",
+            "/data",
+            filled_keys,
+        ),
+        (
+            "clusterroles",
+            "rbac.authorization.k8s.io/v1, kind: ClusterRole, rules: [], \
+             aggregationRule: {clusterRoleSelectors: [{matchLabels: {a: b}}]}",
+            "/rules",
+            json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]),
+        ),
+        (
+            "validatingwebhookconfigurations",
+            "admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, webhooks: [{name: a.b.test, \
+             sideEffects: None, admissionReviewVersions: [v1], clientConfig: {url: 'https://a.test', caBundle: Cg==}}]",
+            "/webhooks/0/clientConfig/caBundle",
+            json!("YQ=="),
+        ),
+    ];
+    for (resource, fields, path, value) in cases {
+        let manifest = format!("{}---\n{{metadata: {{name: it}}, apiVersion: {fields}}}", paint("red"));
+        masters.write("m1/a.yaml", &manifest, 1);
+        masters.color().await;
+        let (group, namespace) = fields.split_once("/v1").map_or(("", "default"), |(group, _)| (group, ""));
+        let target = Target::new(group, "v1", resource, namespace, "it", "").expect("a target");
+        let fill = Patch::Json(json!([{"op": "add", "path": path, "value": value}]));
+        masters.api.patch(&masters.admin, &target, &fill).await.expect("patched");
+        masters.color().await;
+        let stored = masters.api.get(&masters.admin, &target).await.expect("it exists");
+        assert_eq!(stored.into_value().pointer(path), Some(&value));
+    }
+    assert_eq!(masters.api.state().list("events", None).count(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fight_over_a_field_pauses_for_an_hour() {
+    let masters = TestMasters::start().await;
+    masters.write("m1/a.yaml", &paint("red"), 1);
+    assert_eq!(masters.color().await, "red");
+    for _ in 0..6 {
+        let edit = Patch::Merge(json!({"data": {"color": "gray"}}));
+        masters.api.patch(&masters.admin, &target(), &edit).await.expect("patched");
+        tokio::time::sleep(2 * INTERVAL).await;
+    }
+    assert_eq!(masters.color().await, "gray");
+    assert_eq!(masters.api.state().list("events", Some("kube-system")).count(), 1);
+    tokio::time::sleep(Duration::from_secs(3600)).await;
+    assert_eq!(masters.color().await, "red");
+}
