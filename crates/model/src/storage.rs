@@ -13,6 +13,8 @@ use crate::{Volume, object, persistent_volume, persistent_volume_claim, pod, vol
 pub const LOCAL_PATH_CLASS: &str = "local-path";
 /// The built-in provisioner of folders on nodes.
 pub const LOCAL_PATH_PROVISIONER: &str = "xebec.io/local-path";
+/// The provisioner of k3s. The built-in one stands in for it, unless it is installed.
+pub const RANCHER_PROVISIONER: &str = "rancher.io/local-path";
 /// The label of a local-path volume with its node, see [`local_path_node_label`].
 pub const LOCAL_PATH_NODE: &str = "xebec.io/local-path-node";
 

@@ -15,7 +15,9 @@ use xebec_model::storage::{
     SELECTED_NODE, default_class, local_path_node_label,
 };
 use xebec_model::well_known::LOCAL_PATH_ROOT;
-use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc, storage_class};
+use xebec_model::{
+    container, persistent_volume as pv, persistent_volume_claim as pvc, storage_class, workload,
+};
 
 use super::claim_binder::claim_reference;
 use super::claim_events::{COMPONENT, warn};
@@ -23,7 +25,7 @@ use super::provisioning::wait_for_consumer;
 use super::{pods_of_claim, requested_size};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
-use crate::resources::{NODES, STORAGE_CLASSES, VOLUMES};
+use crate::resources::{DEPLOYMENTS, NODES, STORAGE_CLASSES, VOLUMES};
 use crate::view::ClusterView;
 
 /// The controller that creates the class. It never changes it, so users may.
@@ -62,6 +64,16 @@ impl Controller for LocalPathClass {
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
         vec![ObjectKey::new(STORAGE_CLASSES, "", LOCAL_PATH_CLASS)]
     }
+}
+
+/// Whether the classes of k3s' provisioner are served here. An installed one keeps them, because it may be set to
+/// use another disk.
+pub(super) fn stands_in_for_rancher(view: &dyn ClusterView) -> bool {
+    let is_rancher = |deployment: &Object| {
+        let mut containers = workload::spec::template::spec::CONTAINERS.get(deployment);
+        containers.any(|it| container::IMAGE.get(it).contains("local-path-provisioner"))
+    };
+    !view.settings().disables(BuiltInPart::LocalPath) && !view.list(DEPLOYMENTS, None).iter().any(is_rancher)
 }
 
 /// Creates the volume of a claim once its node is known.

@@ -4,7 +4,7 @@
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::storage::{
-    LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, class_name, default_class,
+    LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE, class_name, default_class,
 };
 use xebec_model::{persistent_volume_claim as pvc, storage_class};
 
@@ -29,6 +29,9 @@ pub(super) fn request_volume(
     let Some(class) = class else { return wait_for_class(view, claim, plan) };
     match storage_class::PROVISIONER.get(class) {
         LOCAL_PATH_PROVISIONER => local_path::provision(view, claim, class, plan),
+        RANCHER_PROVISIONER if local_path::stands_in_for_rancher(view) => {
+            local_path::provision(view, claim, class, plan)
+        }
         _ if waits_for_consumer(class) && claim.annotation(SELECTED_NODE).is_none() => {
             wait_for_consumer(view, claim, plan);
         }

@@ -6,8 +6,8 @@ use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::status::PHASE as VOLUME_PHASE;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::storage::{
-    LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, claim_names, class_name,
-    find_mismatch,
+    LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
+    claim_names, class_name, find_mismatch,
 };
 use xebec_model::{ClaimPhase, VolumeBindingMode, VolumePhase, event, storage_class};
 
@@ -119,6 +119,8 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacl
             }),
             None => last_warning(facts, claim),
         },
+        // The built-in provisioner may stand in for it, and refuses a claim before it has a pod.
+        RANCHER_PROVISIONER if waits_for_pod => last_warning(facts, claim),
         _ if waits_for_pod => None,
         provisioner => last_warning(facts, claim).or_else(|| {
             Some(BindingObstacle {

@@ -125,3 +125,21 @@ fn an_ephemeral_claim_lives_as_long_as_its_pod() {
     delete(&mut cluster, PODS, "p");
     assert_eq!(only_volume(&cluster).text(&["status", "phase"]), "Released");
 }
+
+#[test]
+fn a_class_of_k3s_is_served_unless_its_provisioner_is_installed() {
+    for (image, volumes) in [("nginx", 1), ("rancher/local-path-provisioner:v0.0.32", 0)] {
+        let mut cluster = with_local_path(cluster());
+        cluster.put(
+            json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "k3s"},
+            "provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer"}),
+        );
+        let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": image}]}});
+        cluster.put(json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d", "namespace": "default"},
+            "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": template}}));
+        put_claim(&mut cluster, "data", &json!({"storageClassName": "k3s"}));
+        edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+        assert_eq!(cluster.list(VOLUMES, None).len(), volumes, "{image}");
+        assert_eq!(binding(&cluster, "data").starts_with("Bound"), volumes == 1);
+    }
+}
