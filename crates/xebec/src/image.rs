@@ -1,6 +1,6 @@
 //! `xebec image`: images without a container engine.
 
-#![allow(clippy::print_stdout, reason = "the command prints its result")]
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "the command prints its result")]
 
 use std::path::PathBuf;
 
@@ -26,7 +26,7 @@ pub(crate) enum ImageCommand {
         /// The program, and its fixed arguments.
         #[arg(long, num_args = 1..)]
         entrypoint: Vec<String>,
-        /// Arguments that a pod's `args` replace.
+        /// Arguments that a pod's `args` replace. It takes all words after it, so put it last.
         #[arg(long, num_args = 1.., allow_hyphen_values = true)]
         cmd: Vec<String>,
         /// Environment variables, as NAME=VALUE.
@@ -83,6 +83,12 @@ pub(crate) enum ImageCommand {
 pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
     match command {
         ImageCommand::Pack { dir, name, entrypoint, cmd, env, workdir, user, output } => {
+            // The program may have such an option itself, as in `mysqld --user`.
+            if let Some(option) = find_own_option(&cmd) {
+                eprintln!(
+                    "warning: {option} comes after --cmd, so it is part of the image's command: if it is meant for `image pack`, put it before --cmd"
+                );
+            }
             let output = output.unwrap_or_else(|| default_output(&name));
             let non_empty = |list: Vec<String>| (!list.is_empty()).then_some(list);
             let process = ProcessConfig {
@@ -119,6 +125,15 @@ pub(crate) fn run(command: ImageCommand) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The first of these words that is also an option of `image pack`.
+fn find_own_option(words: &[String]) -> Option<&str> {
+    let commands = ImageCommand::augment_subcommands(clap::Command::new("image"));
+    let options =
+        Vec::from_iter(commands.find_subcommand("pack")?.get_arguments().filter_map(clap::Arg::get_long));
+    let mut names = words.iter().filter_map(|word| word.split('=').next());
+    names.find(|name| name.strip_prefix("--").is_some_and(|name| options.contains(&name)))
+}
+
 async fn pull(name: &str, registries_file: Option<PathBuf>, node: &NodeArgs) -> anyhow::Result<()> {
     let (inline, configured_file) =
         node.load_config()?.map(|config| (config.registries, config.registries_file)).unwrap_or_default();
@@ -146,4 +161,20 @@ fn print_image(image: &ImageInfo) {
 fn default_output(name: &str) -> PathBuf {
     let last = name.rsplit('/').next().unwrap_or(name);
     PathBuf::from(format!("{}.tar", last.replace(':', "-")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_option_of_pack_is_found_in_the_command() {
+        for (command, found) in [
+            ("tail --lines 1 user", None),
+            ("sh --output a", Some("--output")),
+            ("sh --env=A=b", Some("--env")),
+        ] {
+            assert_eq!(find_own_option(&Vec::from_iter(command.split(' ').map(str::to_owned))), found);
+        }
+    }
 }
