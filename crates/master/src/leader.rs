@@ -17,6 +17,7 @@ mod csi_calls;
 mod driver;
 mod event_expiry;
 mod execute;
+mod image_copies;
 mod lease_expiry;
 mod metric_fetches;
 mod object_cache;
@@ -310,6 +311,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
         loops.spawn(until_stopped(stop, certificate_signer::run(term.clone())));
         loops.spawn(until_stopped(stop, acme::run(term.clone())));
         loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
+        loops.spawn(until_stopped(stop, image_copies::run(term.clone())));
         loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
     }
     loops

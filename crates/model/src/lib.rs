@@ -30,6 +30,7 @@ pub mod dns_settings;
 pub mod fencing;
 pub mod field;
 pub mod host_port;
+pub mod image_push;
 pub mod ingress_class;
 pub mod json_schema;
 pub mod messages;

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use prost::bytes::Bytes;
+use sha2::{Digest as _, Sha256};
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt as _;
 use tokio_util::io::ReaderStream;
@@ -28,8 +29,9 @@ pub trait FilePart {
 macro_rules! file_parts {
     ($($message:ty),*) => {$(
         impl FilePart for $message {
+            #[allow(clippy::needless_update, reason = "one of the messages has more fields")]
             fn new(node: String, size_bytes: u64, data: Bytes) -> Self {
-                Self { node, size_bytes, data }
+                Self { node, size_bytes, data, ..Self::default() }
             }
 
             fn size_bytes(&self) -> u64 {
@@ -78,6 +80,19 @@ pub async fn write_parts<P: FilePart>(
     }
     file.flush().await?;
     if missing == 0 { Ok(()) } else { Err(wrong_size()) }
+}
+
+/// The SHA-256 of a file, in hexadecimal digits.
+///
+/// # Errors
+/// If the file cannot be read.
+pub async fn hash_file(path: &Path) -> io::Result<String> {
+    let mut parts = ReaderStream::with_capacity(File::open(path).await?, PART_BYTES);
+    let mut hash = Sha256::new();
+    while let Some(part) = parts.try_next().await? {
+        hash.update(&part);
+    }
+    Ok(format!("{:x}", hash.finalize()))
 }
 
 #[cfg(test)]

@@ -93,14 +93,27 @@ pub(crate) fn a_pushed_image_runs_on_every_node(demo: &Demo) {
             .args([&archive, &root]),
     );
     let push = |flags: &[&str]| demo.xctl(&[&["image", "push", &archive.to_string_lossy()], flags].concat());
-    assert_eq!(
-        push(&[]).expect("pushed"),
-        "node/n1 has xebec.local/pushed:1\nnode/n2 has xebec.local/pushed:1\n"
-    );
+    demo.xctl(&["label", "node", "n1", "images=all"]).expect("labeled");
+    let mut from_input = Xctl::new(&demo.kubeconfig()).command(&["image", "push", "-", "-l", "images=all"]);
+    from_input.stdin(fs::File::open(&archive).expect("opened"));
+    assert_eq!(expect_success(&mut from_input), "node/n1 has xebec.local/pushed:1\n");
+    // It gets the archive from n1, as a node that joins would.
+    demo.xctl(&["label", "node", "n2", "images=all"]).expect("labeled");
     for node in ["n1", "n2"] {
         run_pod(demo, "pushed", node, "xebec.local/pushed:1", json!({"emptyDir": {}}));
         demo.xctl(&["delete", "pod", "pushed"]).expect("deleted");
     }
+    assert_eq!(
+        push(&[]).expect("pushed"),
+        "node/n1 has xebec.local/pushed:1\nnode/n2 has xebec.local/pushed:1\n"
+    );
+    eventually("each node to keep only the second archive", TIMEOUT, || {
+        let mut find = Command::new("find");
+        find.arg(demo.dir()).args(["-maxdepth", "5", "-path", "*/images/pushed/*.names", "-printf", "%.2f"]);
+        let kept = find.output()?.stdout;
+        ensure!(kept == b"2-2-", "{}", kept.escape_ascii());
+        Ok(())
+    });
     let token = demo.xctl(&["create", "token", "-n", "kube-system", "kube-proxy"]).expect("a token");
     let mut config = demo.xctl_json(&["config", "view", "--raw"]).expect("a kubeconfig");
     config["users"][0]["user"] = json!({"token": token.trim()});

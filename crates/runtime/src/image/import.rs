@@ -30,9 +30,11 @@ impl ImageStore {
     }
 
     /// Like [`ImageStore::import`], but refuses an archive with an image that this machine cannot run.
+    /// It leaves `spared_names` as they are.
     pub fn import_runnable(
         &self,
         path: &Path,
+        spared_names: &[String],
         cancel: &CancellationToken,
     ) -> Result<Vec<String>, RuntimeError> {
         self.import_selected(path, cancel, |found| {
@@ -46,7 +48,12 @@ impl ImageStore {
                     "the archive is not for this node: build it with --platform linux/{arch}"
                 )));
             }
-            apply_name(found, None)
+            let mut found = apply_name(found, None)?;
+            found.retain_mut(|image| {
+                image.names.retain(|name| !spared_names.contains(&name.to_string()));
+                !image.names.is_empty()
+            });
+            Ok(found)
         })
     }
 

@@ -183,7 +183,7 @@ fn a_docker_archive_is_imported() {
     let store = ImageStore::open(scratch.path()).expect("opens");
     assert!(
         store
-            .import_runnable(&archive, &CancellationToken::new())
+            .import_runnable(&archive, &[], &CancellationToken::new())
             .is_err_and(|error| error.to_string().contains("--platform"))
     );
     let imported = store.import_dir(scratch.path());
