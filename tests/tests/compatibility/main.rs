@@ -1,9 +1,10 @@
-//! Other people's programs as judges of the API. They take long to build, so they are a part of the release check.
+//! Other people's programs as judges of the API and the ingress. They take long to build, so they are a part of the release check.
 
 #![allow(clippy::print_stdout, reason = "the comparisons print their figures")]
 
 mod answers;
 mod controller_runtime;
+mod ingress_peers;
 mod libraries;
 mod samples;
 

@@ -34,6 +34,26 @@ pub(crate) fn an_ingress_for_nginx_gets_its_login_and_its_source_range(demo: &De
     wait_for_text("", || run(demo, "get secrets -n kube-system -l ingress.xebec.io/input -o name"));
 }
 
+pub(crate) fn an_external_name_is_a_backend_only_with_the_switch(demo: &Demo) {
+    let get = || curl_any_status(&["-H", "Host: alias.test", NODE_ADDRESSES[0]]);
+    let port = run(demo, "get service website -o=jsonpath={.spec.ports[0].port}").expect("a port");
+    demo.apply(
+        "{apiVersion: v1, kind: Service, metadata: {name: alias}, \
+         spec: {type: ExternalName, externalName: website.default.svc.cluster.local}}",
+    );
+    run(demo, &format!("create ingress alias --rule alias.test/*=alias:{port}")).expect("created");
+    wait_for_fragment("external-names", || why(demo, "ingress/alias"));
+    for (change, page) in [("=true", "A website"), ("-", "503")] {
+        run(
+            demo,
+            &format!("annotate -n kube-system service ingress ingress.xebec.io/external-names{change}"),
+        )
+        .expect("annotated");
+        wait_for_fragment(page, get);
+    }
+    run(demo, "delete ingress/alias service/alias").expect("deleted");
+}
+
 pub(crate) fn the_ingress_can_be_switched_off_and_on(demo: &Demo) {
     let switch = |value: &str| {
         run(

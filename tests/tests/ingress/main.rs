@@ -61,6 +61,7 @@ fn main() -> ExitCode {
             gateways::tcp_and_udp_pass_through_a_service_that_follows_its_gateway,
             edge::only_configured_load_balancers_are_believed,
             access::an_ingress_for_nginx_gets_its_login_and_its_source_range,
+            access::an_external_name_is_a_backend_only_with_the_switch,
             access::the_ingress_can_be_switched_off_and_on,
             acme::an_order_outlives_its_leader_and_failures_are_explained,
             acme::a_wildcard_is_proven_by_dns_and_renewed_when_the_ca_asks,
