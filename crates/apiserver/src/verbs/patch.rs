@@ -14,6 +14,7 @@ use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::object;
+use xebec_model::workload::spec::selector::MATCH_LABELS;
 use xebec_schema::{schema_table, strategic_merge, written_fields};
 
 use super::{read_converted, scale, stored_form, update};
@@ -65,6 +66,14 @@ impl ApiServer {
                     "scale" => scale::from_object(&target.row, &old),
                     _ => stored_form::decode(target, old.clone()),
                 };
+                if let Patch::Merge(patch) = patch
+                    && schema_table::for_kind(base.api_version(), base.kind()).is_some()
+                    && let Some(label) = find_pruned_label(patch, false)
+                {
+                    ctx.warnings.add(format!(
+                        "matchLabels: {label:?} is null and is left out, so the selector matches more"
+                    ));
+                }
                 let mut request = apply(base, patch, old.resource_version())?;
                 if request.name().is_empty() {
                     return Err(bad_request("metadata.name: a patch may not remove the name of its object"));
@@ -87,11 +96,10 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
     let mut value =
         if matches!(patch, Patch::Json(_)) { written_fields::completed(base) } else { base.into_value() };
     match patch {
+        Patch::Merge(patch) if patch.is_object() && facts.is_none() => json_patch::merge(&mut value, patch),
         Patch::Merge(patch) if patch.is_object() => {
             let mut patch = patch.clone();
-            if facts.is_some() {
-                prune_nulls_in_lists(&mut patch, false);
-            }
+            prune_nulls_in_lists(&mut patch, false);
             json_patch::merge(&mut value, &patch);
         }
         Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object")),
@@ -134,6 +142,20 @@ fn prune_nulls_in_lists(patch: &mut Value, is_in_list: bool) {
             map.values_mut().for_each(|value| prune_nulls_in_lists(value, is_in_list));
         }
         _ => {}
+    }
+}
+
+/// A label that [`prune_nulls_in_lists`] takes out of a selector, such as that of a NetworkPolicy's peer.
+fn find_pruned_label(patch: &Value, is_in_list: bool) -> Option<&str> {
+    match patch {
+        Value::Array(items) => items.iter().find_map(|item| find_pruned_label(item, true)),
+        Value::Object(map) => map.iter().find_map(|(key, value)| match value {
+            Value::Object(labels) if is_in_list && key == MATCH_LABELS.name() => {
+                labels.iter().find(|(_, value)| value.is_null()).map(|(label, _)| label.as_str())
+            }
+            _ => find_pruned_label(value, is_in_list),
+        }),
+        _ => None,
     }
 }
 
@@ -211,5 +233,12 @@ mod tests {
             serde_json::json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}}),
         );
         assert_eq!(apply(Object::from_typed(&scale(1)), &patch, "1").map(Object::into_value), Ok(scale(3)));
+    }
+
+    #[test]
+    fn only_a_null_label_within_a_list_is_reported() {
+        let peer = json!({"podSelector": {"matchLabels": {"app": "web", "team": null}}});
+        assert_eq!(find_pruned_label(&json!({"spec": {"ingress": [{"from": [peer]}]}}), false), Some("team"));
+        assert_eq!(find_pruned_label(&json!({"spec": peer}), false), None);
     }
 }
