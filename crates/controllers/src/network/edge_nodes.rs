@@ -95,7 +95,7 @@ pub(crate) fn is_edge_change(view: &dyn ClusterView, node: &Object) -> bool {
         Vec::from_iter(
             EdgeNode::from_node(node, &[])
                 .into_iter()
-                .map(|edge| (edge.address, edge.published, edge.ready, edge.host_ports)),
+                .map(|edge| (edge.address, edge.published, edge.ready, edge.link_networks, edge.host_ports)),
         )
     })
 }
