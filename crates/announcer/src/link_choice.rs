@@ -8,7 +8,7 @@ use xebec_netlink::InterfaceAddress;
 
 /// Of two interfaces in the address's network, the first field that differs decides.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Suitability {
+struct LinkSuitability {
     has_neighbors: bool,
     is_wired: bool,
     prefix_length: u8,
@@ -23,7 +23,7 @@ pub(crate) fn choose(own: &[InterfaceAddress], address: IpAddr) -> Option<&Inter
         return candidates.first().copied();
     }
     let source = source_for(address);
-    candidates.into_iter().max_by_key(|it| Suitability {
+    candidates.into_iter().max_by_key(|it| LinkSuitability {
         has_neighbors: it.has_neighbors,
         is_wired: !Path::new("/sys/class/net").join(&it.interface).join("phy80211").exists(),
         prefix_length: it.network.prefix_len(),

@@ -20,7 +20,7 @@ pub(super) fn server_container_context() -> Value {
 }
 
 /// The proxy runs as root, but only with the capabilities for the node's network: `NET_ADMIN` for
-/// rules, routes and transparent sockets, `NET_BIND_SERVICE` to answer from Service ports,
+/// rules, routes and transparent sockets, `NET_BIND_SERVICE` to send from a UDP client's low port,
 /// `NET_RAW` to pass on handshakes and to ask for the verdict of policies, and `SYS_RESOURCE` for pipes
 /// beyond root's limit. `privileged` is explicit, since the DaemonSet of an earlier version set it.
 /// SELinux would deny it the host's network settings.

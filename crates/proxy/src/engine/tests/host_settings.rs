@@ -16,37 +16,38 @@ const MESSAGE: [u8; 4000] = [b'x'; 4000];
 
 /// A namespace or a Service, with its address in each family.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Place {
+struct NamedAddresses {
     name: &'static str,
     v4: &'static str,
     v6: &'static str,
 }
 
-impl Place {
+impl NamedAddresses {
     fn at(self, family: IpFamily, port: u16) -> SocketAddr {
         SocketAddr::new(family.pick(self.v4, self.v6).parse().expect("an address"), port)
     }
 }
 
-const NEAR_POD: Place = Place { name: "pod1", v4: "10.42.0.2", v6: "fd42::2" };
-const CLIENT_POD: Place = Place { name: "pod2", v4: "10.42.0.3", v6: "fd42::3" };
-const FAR_POD: Place = Place { name: "pod3", v4: "10.42.1.2", v6: "fd42::1:2" };
-const NODE: Place = Place { name: "node", v4: "10.99.0.1", v6: "2001:db8:99::1" };
-const OUTSIDE: Place = Place { name: "outside", v4: "10.99.0.9", v6: "2001:db8:99::9" };
-const CONTAINER: Place = Place { name: "container", v4: "172.17.0.9", v6: "fd17::9" };
-const VPN_PEER: Place = Place { name: "vpn", v4: "100.64.0.9", v6: "fd7a::9" };
-const CLUSTER_IP: Place = Place { name: "ClusterIP", v4: "10.43.0.5", v6: "fd43::5" };
-const POOL_ADDRESS: Place = Place { name: "pool", v4: "198.51.100.5", v6: "2001:db8:51::5" };
+const NEAR_POD: NamedAddresses = NamedAddresses { name: "pod1", v4: "10.42.0.2", v6: "fd42::2" };
+const CLIENT_POD: NamedAddresses = NamedAddresses { name: "pod2", v4: "10.42.0.3", v6: "fd42::3" };
+const FAR_POD: NamedAddresses = NamedAddresses { name: "pod3", v4: "10.42.1.2", v6: "fd42::1:2" };
+const NODE: NamedAddresses = NamedAddresses { name: "node", v4: "10.99.0.1", v6: "2001:db8:99::1" };
+const OUTSIDE: NamedAddresses = NamedAddresses { name: "outside", v4: "10.99.0.9", v6: "2001:db8:99::9" };
+const CONTAINER: NamedAddresses = NamedAddresses { name: "container", v4: "172.17.0.9", v6: "fd17::9" };
+const VPN_PEER: NamedAddresses = NamedAddresses { name: "vpn", v4: "100.64.0.9", v6: "fd7a::9" };
+const CLUSTER_IP: NamedAddresses = NamedAddresses { name: "ClusterIP", v4: "10.43.0.5", v6: "fd43::5" };
+const POOL_ADDRESS: NamedAddresses =
+    NamedAddresses { name: "pool", v4: "198.51.100.5", v6: "2001:db8:51::5" };
 
 /// The Service's ports, each with its one endpoint.
-const PORTS: [(u16, Place); 2] = [(53, NEAR_POD), (54, FAR_POD)];
+const PORTS: [(u16, NamedAddresses); 2] = [(53, NEAR_POD), (54, FAR_POD)];
 
 /// A column of the matrix.
 struct WayToPod {
-    client: Place,
+    client: NamedAddresses,
     destination: SocketAddr,
     protocol: Protocol,
-    endpoint: Place,
+    endpoint: NamedAddresses,
 }
 
 fn all_ways() -> Vec<WayToPod> {
@@ -117,10 +118,10 @@ impl WayToPod {
 }
 
 fn any_address(family: IpFamily, port: u16) -> SocketAddr {
-    Place { name: "any", v4: "0.0.0.0", v6: "::" }.at(family, port)
+    NamedAddresses { name: "any", v4: "0.0.0.0", v6: "::" }.at(family, port)
 }
 
-fn bind_udp(net: &TestNetwork, host: Place, address: SocketAddr) -> UdpSocket {
+fn bind_udp(net: &TestNetwork, host: NamedAddresses, address: SocketAddr) -> UdpSocket {
     let socket = net.in_namespace(host.name, || UdpSocket::bind(address)).expect("a free port");
     socket.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     socket
