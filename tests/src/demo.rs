@@ -27,6 +27,8 @@ pub const NODE_ADDRESSES: [&str; 2] = ["10.99.0.21", "10.99.0.22"];
 pub struct Demo {
     dir: PathBuf,
     topology: Topology,
+    /// What the scripts start.
+    binary: PathBuf,
     access: DemoAccess,
     api: ApiReader,
     footprint_before: MachineFootprint,
@@ -66,7 +68,7 @@ impl Demo {
     /// With the log of every host, if the cluster does not come up.
     #[must_use]
     pub fn up() -> Option<Self> {
-        Self::boot(Topology::ThreeMasters).inspect(Self::spread_system_pods)
+        Self::boot(Topology::ThreeMasters, programs::xebec()).inspect(Self::spread_system_pods)
     }
 
     /// Boots a single-process cluster (`xebec up`) and the webshop. `None` without root.
@@ -75,10 +77,21 @@ impl Demo {
     /// With its log, if the cluster does not come up.
     #[must_use]
     pub fn up_single() -> Option<Self> {
-        Self::boot(Topology::Single)
+        Self::boot(Topology::Single, programs::xebec())
     }
 
-    fn boot(topology: Topology) -> Option<Self> {
+    /// Like [`Self::up`], with another binary that has `guestbook` beside it. Hosts that start later get the new one.
+    ///
+    /// # Panics
+    /// With the log of every host, if the cluster does not come up.
+    #[must_use]
+    pub fn up_with_release(binary: PathBuf) -> Option<Self> {
+        let mut demo = Self::boot(Topology::ThreeMasters, binary)?;
+        demo.binary = programs::xebec();
+        Some(demo)
+    }
+
+    fn boot(topology: Topology, binary: PathBuf) -> Option<Self> {
         if !root_or_skip("network namespaces, mounts and cgroups") {
             return None;
         }
@@ -93,7 +106,7 @@ impl Demo {
         );
         let footprint_before = MachineFootprint::capture();
         let api = ApiReader::new(&topology.kubeconfig(&dir));
-        let mut demo = Self { dir, topology, access: Default::default(), api, footprint_before };
+        let mut demo = Self { dir, topology, binary, access: Default::default(), api, footprint_before };
         demo.run_script("down.sh", &[]).expect("down.sh succeeds without a cluster");
         demo.access = demo.run_up_script();
         Some(demo)
@@ -375,7 +388,7 @@ impl Demo {
             .args(["-euo", "pipefail", "-O", "expand_aliases", "-c", &commands])
             .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
             .env("XEBEC_DEMO_DIR", &self.dir)
-            .env("XEBEC_BIN", programs::xebec())
+            .env("XEBEC_BIN", &self.binary)
             .stdin(Stdio::null())
             .output()?;
         let stdout = String::from_utf8_lossy(&output.stdout);
@@ -388,7 +401,7 @@ impl Demo {
         let output = Command::new(scripts.join(name))
             .args(args)
             .env("XEBEC_DEMO_DIR", &self.dir)
-            .env("XEBEC_BIN", programs::xebec())
+            .env("XEBEC_BIN", &self.binary)
             .output()
             .with_context(|| format!("cannot run {name}"))?;
         let stdout = String::from_utf8_lossy(&output.stdout);

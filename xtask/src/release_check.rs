@@ -38,7 +38,7 @@ enum CheckPart {
     Binary,
     /// Open the data of every release.
     ReleasedData,
-    /// Compare answers with kube-apiserver, and run client libraries and the tests of controller-runtime.
+    /// Compare answers with kube-apiserver, Traefik and nginx, run other people's clients, and upgrade a busy proxy.
     Compatibility,
     /// Run many rounds of power losses, and some seeds of `faults`.
     Faults,

@@ -1,4 +1,4 @@
-//! Other people's programs as judges of the API and the ingress. They take long to build, so they are a part of the release check.
+//! Other people's programs and an earlier release as judges. They take long to build, so they are a part of the release check.
 
 #![allow(clippy::print_stdout, reason = "the comparisons print their figures")]
 
@@ -6,6 +6,7 @@ mod answers;
 mod controller_runtime;
 mod ingress_peers;
 mod libraries;
+mod proxy_upgrade;
 mod samples;
 
 use std::path::PathBuf;
