@@ -8,7 +8,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use xebec_service_routes::dns::{
-    AddressFamily, Addresses, DnsTable, Name, Records, SCHEMA_VERSION, ServiceRecords, SrvPort,
+    AddressFamily, Addresses, DnsTable, Name, Records, SCHEMA_VERSION, ServiceRecords, SrvTarget,
 };
 
 use crate::query::{CLASS_IN, HEADER_BYTES, Query, QueryRejection, Rcode, bits};
@@ -146,7 +146,9 @@ impl<'b> ResponseWriter<'b> {
             Records::Address(address) => {
                 self.add_address(Section::Answer, OwnerName::Question, *address);
             }
-            Records::Srv { service, port, service_at } => self.add_srv(service, port, *service_at, query),
+            Records::Srv { service, targets, service_at } => {
+                self.add_srv(service, targets, *service_at, query)
+            }
             Records::Names(names) => {
                 for name in names {
                     self.add_name(OwnerName::Question, PTR, name);
@@ -215,9 +217,15 @@ impl<'b> ResponseWriter<'b> {
         }
     }
 
-    fn add_srv(&mut self, service: &ServiceRecords, port: &SrvPort, service_at: usize, query: &Query<'_>) {
+    fn add_srv(
+        &mut self,
+        service: &ServiceRecords,
+        targets: &[SrvTarget],
+        service_at: usize,
+        query: &Query<'_>,
+    ) {
         let parent = query.name().get(service_at..).unwrap_or_default();
-        for target in port.targets() {
+        for target in targets {
             let Some((label, _)) = service.target(*target) else { continue };
             let mut data = [0, 0, 0, 10, 0, 0];
             data[4..].copy_from_slice(&target.port.to_be_bytes());
@@ -227,8 +235,8 @@ impl<'b> ResponseWriter<'b> {
                 return;
             }
         }
-        for target in port.targets() {
-            let Some((label, addresses)) = service.target(*target) else { continue };
+        for of_host in targets.chunk_by(|one, next| one.host == next.host) {
+            let Some((label, addresses)) = service.target(of_host[0]) else { continue };
             let owner = OwnerName::QuestionSuffix { label, position: HEADER_BYTES + service_at };
             for address in addresses.v4.iter() {
                 // Missing additional records do not count as truncation.

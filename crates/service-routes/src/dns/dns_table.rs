@@ -8,7 +8,7 @@ use imbl::{HashMap, HashSet, OrdSet};
 
 use super::name::{Labels, Name};
 use super::own_names::OwnNames;
-use super::records::{Addresses, Protocol, ServiceRecords, SrvPort};
+use super::records::{Addresses, Protocol, ServiceRecords, SrvTarget};
 use super::reverse::{self, ReverseZone};
 
 /// More names of one address than fit into a message.
@@ -93,12 +93,12 @@ pub enum Records<'a> {
     Addresses(&'a Addresses, AddressFamily),
     /// The address that a pod's name encodes.
     Address(IpAddr),
-    /// A named port.
+    /// A named port, or all ports of a Service or an endpoint.
     Srv {
         /// The Service with the port.
         service: &'a ServiceRecords,
-        /// The port's records.
-        port: &'a SrvPort,
+        /// The records, sorted by host.
+        targets: &'a [SrvTarget],
         /// The position of the Service's name within the queried name.
         service_at: usize,
     },
@@ -204,20 +204,27 @@ impl DnsTable {
         }
     }
 
-    fn lookup_service(
-        &self,
+    fn lookup_service<'a>(
+        &'a self,
         labels: &Labels<'_>,
         prefix_labels: usize,
         kind: RecordType,
-    ) -> LookupResult<'_> {
+    ) -> LookupResult<'a> {
         let at = prefix_labels - 3;
         let Some(service) = self.services.get(labels.range(at, at + 2)) else {
             return LookupResult::NoSuchName(&self.zone);
         };
+        let srv_records = |targets: &'a [SrvTarget]| match targets {
+            [] => LookupResult::NoData(&self.zone),
+            _ => LookupResult::Found(Records::Srv { service, targets, service_at: labels.start(at) }),
+        };
+        let is_srv = matches!(kind, RecordType::Srv);
         match (&**service, at) {
             (ServiceRecords::Alias(name), 0) => LookupResult::Alias(name),
+            (ServiceRecords::Hosted { all_targets, .. }, 0) if is_srv => srv_records(all_targets),
             (ServiceRecords::Hosted { addresses, .. }, 0) => select_addresses(&self.zone, addresses, kind),
             (_, 1) => match service.host(labels.get(0)) {
+                Some(host) if is_srv => srv_records(service.targets_of_host(&host.label)),
                 Some(host) => select_addresses(&self.zone, &host.addresses, kind),
                 None if Protocol::from_label(labels.get(0))
                     .is_some_and(|protocol| service.has_protocol(protocol)) =>
@@ -231,9 +238,7 @@ impl DnsTable {
                 let port = protocol.and_then(|protocol| service.port(labels.get(0), protocol));
                 match (port, kind) {
                     (None, _) => LookupResult::NoSuchName(&self.zone),
-                    (Some(port), RecordType::Srv | RecordType::Any) => {
-                        LookupResult::Found(Records::Srv { service, port, service_at: labels.start(at) })
-                    }
+                    (Some(port), RecordType::Srv | RecordType::Any) => srv_records(&port.targets),
                     (Some(_), _) => LookupResult::NoData(&self.zone),
                 }
             }

@@ -82,6 +82,8 @@ pub enum ServiceRecords {
         hosts: Box<[EndpointHost]>,
         /// The named ports, sorted by name and protocol.
         ports: Box<[SrvPort]>,
+        /// The targets of all ports, sorted and each once. Databases find their peers by them.
+        all_targets: Box<[SrvTarget]>,
     },
     /// The Service's name is an alias (CNAME).
     Alias(Name),
@@ -107,7 +109,7 @@ pub struct SrvPort {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SrvTarget {
     /// The index of the host, or `None` for the Service itself.
-    pub(super) host: Option<u32>,
+    pub host: Option<u32>,
     /// The port.
     pub port: u16,
 }
@@ -130,10 +132,25 @@ impl ServiceRecords {
                     .collect();
                 ports.sort_by(|a, b| a.key().cmp(&b.key()));
                 let addresses = Addresses::collect(addresses.iter().copied());
-                Some(Self::Hosted { addresses, hosts: Box::default(), ports: ports.into() })
+                Some(Self::hosted(addresses, Box::default(), ports))
             }
             DnsService::Headless { publish_not_ready } => headless_records(slices, *publish_not_ready),
         }
+    }
+
+    fn hosted(addresses: Addresses, hosts: Box<[EndpointHost]>, mut ports: Vec<SrvPort>) -> Self {
+        let all_targets = BTreeSet::from_iter(ports.iter().flat_map(|port| port.targets.iter().copied()));
+        ports.retain(|port| !port.name.is_empty());
+        Self::Hosted { addresses, hosts, ports: ports.into(), all_targets: all_targets.into_iter().collect() }
+    }
+
+    /// The targets of all ports of the host with this label.
+    pub(super) fn targets_of_host(&self, label: &[u8]) -> &[SrvTarget] {
+        let Self::Hosted { all_targets, .. } = self else { return &[] };
+        let label_of = |target: &SrvTarget| self.target(*target).and_then(|(label, _)| label);
+        let start = all_targets.partition_point(|target| label_of(target) < Some(label));
+        let end = all_targets.partition_point(|target| label_of(target) <= Some(label));
+        &all_targets[start..end]
     }
 
     /// The host with this label.
@@ -185,12 +202,6 @@ impl SrvPort {
     fn key(&self) -> (&str, Protocol) {
         (&self.name, self.protocol)
     }
-
-    /// The targets of the records.
-    #[must_use]
-    pub fn targets(&self) -> &[SrvTarget] {
-        &self.targets
-    }
 }
 
 /// The records of a headless Service. Without published endpoints its name does not exist.
@@ -223,7 +234,7 @@ fn headless_records(slices: &[(Box<str>, Arc<DnsSlice>)], publish_not_ready: boo
     let hosts =
         by_label.into_iter().map(|(label, all)| EndpointHost { label, addresses: Addresses::collect(all) });
     let hosts: Box<[EndpointHost]> = hosts.collect();
-    (!hosts.is_empty()).then_some(ServiceRecords::Hosted { addresses, hosts, ports })
+    (!hosts.is_empty()).then(|| ServiceRecords::hosted(addresses, hosts, ports))
 }
 
 /// The label of each address of an endpoint: its hostname, or the address with dashes.

@@ -18,7 +18,7 @@ pub enum DnsService {
     Cluster {
         /// The ClusterIPs.
         addresses: Box<[IpAddr]>,
-        /// The named ports.
+        /// The ports.
         ports: Box<[DnsPort]>,
     },
     /// Its name resolves to its endpoints.
@@ -32,10 +32,10 @@ pub enum DnsService {
     Nameless,
 }
 
-/// A named port.
+/// A port.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsPort {
-    /// The name in lower case.
+    /// The name in lower case. It may be empty.
     pub(super) name: Box<str>,
     pub(super) protocol: Protocol,
     pub(super) number: u16,
@@ -74,10 +74,10 @@ impl DnsService {
 }
 
 impl DnsPort {
-    /// `None` for a port without a name or with an invalid number, which has no SRV record.
+    /// `None` for a port with an invalid number, which has no SRV record.
     pub(super) fn new(name: &str, protocol: &str, number: i64) -> Option<Self> {
         let protocol = Protocol::parse(protocol)?;
         let number = port_number(number)?;
-        (!name.is_empty()).then(|| Self { name: name.to_ascii_lowercase().into(), protocol, number })
+        Some(Self { name: name.to_ascii_lowercase().into(), protocol, number })
     }
 }

@@ -71,13 +71,13 @@ fn format_result(lookup: &LookupResult<'_>) -> String {
             AddressFamily::V6 => format!("{:?}", addresses.v6),
             AddressFamily::Any => format!("{:?} {:?}", addresses.v4, addresses.v6),
         },
-        LookupResult::Found(Records::Srv { service, port, service_at }) => {
+        LookupResult::Found(Records::Srv { service, targets, service_at }) => {
             let target = |target: &SrvTarget| {
                 let (label, addresses) = service.target(*target).expect("the target exists");
                 let label = label.map_or("the Service".to_owned(), |label| label.escape_ascii().to_string());
                 format!("{label}:{} {:?}", target.port, addresses.v4)
             };
-            let targets: Vec<String> = port.targets().iter().map(target).collect();
+            let targets: Vec<String> = targets.iter().map(target).collect();
             format!("from {service_at}: {}", targets.join(", "))
         }
         LookupResult::Found(Records::Names(names)) => format!("{names:?}"),

@@ -174,3 +174,14 @@ fn a_label_that_contains_the_domain_is_not_the_domain() {
     assert_eq!(table.lookup(inside, RecordType::A), LookupResult::OutsideZones);
     assert_eq!(table.lookup(b"\0", RecordType::A), LookupResult::OutsideZones);
 }
+
+#[test]
+fn as_in_coredns_a_name_without_a_port_has_the_srv_records_of_all_ports() {
+    expect![[r#"
+        SRV web.default.svc.cluster.local: from 0: the Service:9 [10.43.0.5], the Service:53 [10.43.0.5], the Service:80 [10.43.0.5]
+        SRV db.default.svc.cluster.local: from 0: 10-42-1-2:1 [10.42.1.2], 10-42-1-2:5432 [10.42.1.2], db-0:1 [10.42.0.2], db-0:5432 [10.42.0.2]
+        SRV db-0.early.default.svc.cluster.local: from 5: db-0:1 [10.42.0.2], db-0:5432 [10.42.0.2]
+        SRV _._tcp.db.default.svc.cluster.local: no name in cluster.local.
+    "#]]
+    .assert_eq(&lookup_all(&table(), &["SRV web.default.svc.cluster.local", "SRV db.default.svc.cluster.local", "SRV db-0.early.default.svc.cluster.local", "SRV _._tcp.db.default.svc.cluster.local"]));
+}
