@@ -72,6 +72,8 @@ policy_agnhost_root() {
 agnhost_root() {
     network_tools_root "$1"
     cp "$PROGRAMS/agnhost" "$1"
+    # That of busybox would run its own applets instead of the host's programs.
+    add_program "$1" "$(command -v nsenter)" /bin/nsenter
     ln -s agnhost "$1/agnhost-2"
     mkdir "$1/uploads"
     openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=localhost -days 3650 \
