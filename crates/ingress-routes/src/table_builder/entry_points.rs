@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 
 use xebec_api::object::Object;
+use xebec_model::{PathType, http_ingress_path};
 
 use super::{ServedIngress, path_of, paths};
 use crate::access_policy;
@@ -31,6 +32,7 @@ struct RuleName<'a> {
     namespace: &'a str,
     host: String,
     path: &'a str,
+    is_exact: bool,
 }
 
 impl<'a> EntryPointRules<'a> {
@@ -54,5 +56,10 @@ impl<'a> EntryPointRules<'a> {
 }
 
 fn rule_names(ingress: &Object) -> impl Iterator<Item = RuleName<'_>> {
-    paths(ingress).map(|(host, rule)| RuleName { namespace: ingress.namespace(), host, path: path_of(rule) })
+    paths(ingress).map(|(host, rule)| RuleName {
+        namespace: ingress.namespace(),
+        host,
+        path: path_of(rule),
+        is_exact: http_ingress_path::PATH_TYPE.is(rule, PathType::Exact),
+    })
 }

@@ -81,6 +81,17 @@ fn a_restriction_closes_the_other_port_unless_that_has_its_own_ingress() {
 }
 
 #[test]
+fn an_exact_path_on_the_other_port_does_not_open_a_restricted_prefix() {
+    let admin = for_traefik(site("admin", 1, "x.com/admin", "Prefix"), "router.entrypoints=websecure");
+    let ingresses = [
+        with(admin, "allowlist-source-range", "10.0.0.0/8"),
+        for_traefik(site("redirect", 1, "x.com/admin", "Exact"), "router.entrypoints=web"),
+        site("site", 1, "x.com/", "Prefix"),
+    ];
+    assert_eq!(answers(&cluster("traefik", &ingresses), "/admin/users"), ["403", "admin"]);
+}
+
+#[test]
 fn a_prefix_ends_where_its_controller_ends_it() {
     let matches = |path: &str, kind| {
         let ingresses = [site("api", 1, &format!("x.com{path}"), kind)];
