@@ -15,6 +15,8 @@ use xebec_shares::{KeyedLocks, TenantCache};
 const MAX_NAMES: usize = 4096;
 const MAX_ADDRESSES: usize = 32;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// For a name without an address, whose requests all fail meanwhile.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_WAIT: Duration = Duration::from_secs(5);
 const NO_ADDRESS: ErrorReason = ErrorReason::new(
     StatusCode::BAD_GATEWAY,
@@ -29,6 +31,13 @@ pub(crate) struct ExternalNames {
 struct KnownAddresses {
     addresses: Arc<[SocketAddr]>,
     refresh_at: Instant,
+}
+
+impl KnownAddresses {
+    fn new(addresses: Arc<[SocketAddr]>, now: Instant) -> Self {
+        let interval = if addresses.is_empty() { RETRY_INTERVAL } else { REFRESH_INTERVAL };
+        Self { addresses, refresh_at: now + interval }
+    }
 }
 
 impl ExternalNames {
@@ -57,7 +66,7 @@ impl ExternalNames {
         let Some(known) = cache.get_mut(namespace, server) else { return true };
         let is_due = known.refresh_at <= now;
         if is_due {
-            known.refresh_at = now + REFRESH_INTERVAL;
+            *known = KnownAddresses::new(Arc::clone(&known.addresses), now);
         }
         is_due
     }
@@ -77,7 +86,7 @@ impl ExternalNames {
         tracing::debug!(host = server.host, ?found, "looked an external name up");
         if found.is_ok() || !was_known {
             let addresses = select_addresses(found.unwrap_or_default());
-            let known = KnownAddresses { addresses, refresh_at: Instant::now() + REFRESH_INTERVAL };
+            let known = KnownAddresses::new(addresses, Instant::now());
             self.known().insert(namespace, Arc::clone(server), known);
         }
     }
