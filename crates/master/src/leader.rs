@@ -42,9 +42,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use xebec_apiserver::ApiServer;
 use xebec_apiserver::clock::{Clock, SystemClock};
-use xebec_controllers::{ClusterSettings, Controller};
+use xebec_apiserver::{ApiServer, RequestContext};
+use xebec_controllers::{ClusterSettings, Controller, EventRecord};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::Leadership;
 
@@ -144,6 +144,13 @@ pub(crate) struct LeaderTerm {
     pub(crate) queue_metrics: QueueMetrics,
     pub(crate) scheduler_metrics: Arc<SchedulerMetrics>,
     pub(crate) cancellation: CancellationToken,
+}
+
+impl LeaderTerm {
+    /// Records an event in the name of its component.
+    pub(crate) async fn record(&self, event: EventRecord) {
+        self.events.record(&RequestContext::system(event.component, self.number), &event).await;
+    }
 }
 
 /// Runs the loops whenever this master leads, until the master stops.

@@ -27,7 +27,6 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout_at};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_apiserver::RequestContext;
 use xebec_controllers::{EventRecord, EventType};
 use xebec_ingress_routes::acme::{
     ACME, CertificateWishes, DnsDomains, ISSUED, ORDER_FAILED, WantedCertificate,
@@ -194,13 +193,10 @@ impl CertificateIssuer<'_> {
             Ok(()) => {
                 ledger.finish(key, certificate);
                 self.advisor.note_issued(key, now());
-                self.record(
-                    &certificate.owner,
-                    EventType::Normal,
-                    ISSUED,
-                    format!("secret {:?} has a new certificate", certificate.secret),
-                )
-                .await;
+                let message = format!("secret {:?} has a new certificate", certificate.secret);
+                let event =
+                    EventRecord::new(&certificate.owner, COMPONENT, EventType::Normal, ISSUED, message);
+                self.term.record(event).await;
                 // The object's other problems must come after that event.
                 self.reported.retain(|(uid, _)| uid != certificate.owner.uid());
             }
@@ -235,14 +231,10 @@ impl CertificateIssuer<'_> {
         for (object, message) in problems {
             let key = (object.uid().to_owned(), message.clone());
             if self.reported.insert(key.clone()) && !known.contains(&key) {
-                self.record(&object, EventType::Warning, ORDER_FAILED, message).await;
+                let event = EventRecord::new(&object, COMPONENT, EventType::Warning, ORDER_FAILED, message);
+                self.term.record(event).await;
             }
         }
-    }
-
-    async fn record(&self, object: &Object, kind: EventType, reason: &str, message: String) {
-        let context = RequestContext::system(COMPONENT, self.term.number);
-        self.term.events.record(&context, &EventRecord::new(object, COMPONENT, kind, reason, message)).await;
     }
 }
 

@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use rand::seq::SliceRandom as _;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_apiserver::RequestContext;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{EventRecord, EventType};
 use xebec_model::condition;
@@ -35,7 +35,8 @@ const MAX_SOURCES: usize = 3;
 /// Runs until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     let mut revisions = term.context.revisions.clone();
-    let mut copier = ImageCopier { term: &term, pushes: Vec::new(), nodes: BTreeMap::new() };
+    let mut copier =
+        ImageCopier { term: &term, pushes: Vec::new(), pushes_changed_at: 0, nodes: BTreeMap::new() };
     loop {
         copier.follow_state();
         Box::pin(copier.visit_due_nodes()).await;
@@ -51,6 +52,8 @@ struct ImageCopier<'a> {
     term: &'a LeaderTerm,
     /// The newest first, so that a node never runs an image that a later push replaces.
     pushes: Vec<ImagePush>,
+    /// The last change of any ConfigMap before `pushes` was read.
+    pushes_changed_at: u64,
     /// By name. Empty until there is a push.
     nodes: BTreeMap<String, NodeProgress>,
 }
@@ -92,11 +95,14 @@ impl ImageCopier<'_> {
 
     /// Makes each node due whose goal has changed, and all after a change of the records.
     fn follow_state(&mut self) {
-        let pushes = self.read_pushes();
-        if pushes != self.pushes {
+        let changed_at = self.term.context.api.state().changed_at("configmaps");
+        if std::mem::replace(&mut self.pushes_changed_at, changed_at) != changed_at
+            && let pushes = self.read_pushes()
+            && pushes != self.pushes
+        {
             self.pushes = pushes;
             self.nodes.clear();
-        } else if pushes.is_empty() && self.nodes.is_empty() {
+        } else if self.pushes.is_empty() && self.nodes.is_empty() {
             return;
         }
         let mut earlier = std::mem::take(&mut self.nodes);
@@ -198,7 +204,10 @@ impl ImageCopier<'_> {
     async fn copy(&self, push: &ImagePush, target: &str) -> Result<(), Status> {
         let id = archive_id(push);
         let sources = self.nodes.iter().filter(|(_, node)| node.archives.contains(&id));
-        let sources = Vec::from_iter(sources.map(|(name, _)| name).take(MAX_SOURCES));
+        let mut sources = Vec::from_iter(sources.map(|(name, _)| name));
+        // The next attempt must not depend on the same nodes.
+        sources.shuffle(&mut rand::rng());
+        sources.truncate(MAX_SOURCES);
         let mut target = NodeArchives::connect(self.term, target).await?;
         let mut failure =
             Status::not_found("no ready node has the archive: push it again, or delete that ConfigMap");
@@ -216,8 +225,7 @@ impl ImageCopier<'_> {
     async fn record(&self, name: &str, kind: EventType, reason: &str, message: String) {
         let node = self.term.context.api.state().get(&Key::new("nodes", "", name)).and_then(decode_entry);
         let Some(node) = node else { return };
-        let context = RequestContext::system(COMPONENT, self.term.number);
-        self.term.events.record(&context, &EventRecord::new(&node, COMPONENT, kind, reason, message)).await;
+        self.term.record(EventRecord::new(&node, COMPONENT, kind, reason, message)).await;
     }
 }
 
