@@ -15,10 +15,12 @@ use xebec_model::{
 };
 
 use super::claim_events::{COMPONENT, warn};
-use super::{claim_key, claim_keys, expansion, is_reserved_for, object_keys, provisioning};
+use super::{claim_key, claim_keys, expansion, is_reserved_for, local_path, object_keys, provisioning};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
-use crate::resources::{CSI_DRIVERS, EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
+use crate::resources::{
+    CSI_DRIVERS, DEPLOYMENTS, EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES,
+};
 use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
@@ -48,6 +50,7 @@ impl Controller for ClaimBinder {
             }
             STORAGE_CLASSES => [name(), String::new()].map(StorageLink::UnboundClaims).map(linked).concat(),
             CSI_DRIVERS => self.initial_keys(view),
+            DEPLOYMENTS if local_path::is_rancher_provisioner(object) => self.initial_keys(view),
             PODS if node_name(object).is_some() => claim_keys(object).collect(),
             NODES => {
                 let of_pods: Vec<_> = view.pods_on(object.name()).iter().flat_map(claim_keys).collect();

@@ -69,11 +69,13 @@ impl Controller for LocalPathClass {
 /// Whether the classes of k3s' provisioner are served here. An installed one keeps them, because it may be set to
 /// use another disk.
 pub(super) fn stands_in_for_rancher(view: &dyn ClusterView) -> bool {
-    let is_rancher = |deployment: &Object| {
-        let mut containers = workload::spec::template::spec::CONTAINERS.get(deployment);
-        containers.any(|it| container::IMAGE.get(it).contains("local-path-provisioner"))
-    };
-    !view.settings().disables(BuiltInPart::LocalPath) && !view.list(DEPLOYMENTS, None).iter().any(is_rancher)
+    !view.settings().disables(BuiltInPart::LocalPath)
+        && !view.scan(DEPLOYMENTS, None).any(|it| is_rancher_provisioner(&it))
+}
+
+pub(super) fn is_rancher_provisioner(deployment: &Object) -> bool {
+    let mut containers = workload::spec::template::spec::CONTAINERS.get(deployment);
+    containers.any(|it| container::IMAGE.get(it).contains("local-path-provisioner"))
 }
 
 /// Creates the volume of a claim once its node is known.

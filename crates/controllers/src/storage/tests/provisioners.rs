@@ -141,5 +141,7 @@ fn a_class_of_k3s_is_served_unless_its_provisioner_is_installed() {
         edit_claim(&mut cluster, &SELECTED_NODE, "n1");
         assert_eq!(cluster.list(VOLUMES, None).len(), volumes, "{image}");
         assert_eq!(binding(&cluster, "data").starts_with("Bound"), volumes == 1);
+        delete(&mut cluster, crate::resources::DEPLOYMENTS, "d");
+        assert_eq!(cluster.list(VOLUMES, None).len(), 1, "{image}");
     }
 }
