@@ -21,12 +21,57 @@ const DIRECTORY: &str = "ingress.xebec.io/acme-directory";
 #[error("secret {0:?} is somebody else's, and is left alone: delete it, or name another")]
 pub(super) struct ForeignSecret(String);
 
-/// The first certificate of a Secret.
+/// The first certificate of a chain.
+struct LeafCertificate {
+    der: CertificateDer<'static>,
+    public_key: Vec<u8>,
+    hosts: Vec<String>,
+    lifetime: ValidityPeriod,
+}
+
+impl LeafCertificate {
+    fn parse(chain: &str) -> Option<Self> {
+        let (_, first) = parse_x509_pem(chain.as_bytes()).ok()?;
+        let certificate = first.parse_x509().ok()?;
+        let names = &certificate.subject_alternative_name().ok()??.value.general_names;
+        let hosts = names.iter().filter_map(|name| match name {
+            GeneralName::DNSName(host) => Some((*host).to_owned()),
+            _ => None,
+        });
+        Some(Self {
+            public_key: certificate.public_key().raw.to_vec(),
+            hosts: hosts.collect(),
+            lifetime: ValidityPeriod {
+                start: certificate.validity.not_before.timestamp(),
+                end: certificate.validity.not_after.timestamp(),
+            },
+            der: CertificateDer::from(first.contents.clone()),
+        })
+    }
+}
+
+/// When a certificate is valid, in seconds since 1970.
+#[derive(Clone, Copy)]
+pub(super) struct ValidityPeriod {
+    pub(super) start: i64,
+    pub(super) end: i64,
+}
+
+impl ValidityPeriod {
+    fn usual_renewal(self) -> i64 {
+        self.end - (self.end - self.start) / 3
+    }
+
+    /// Leaves the last sixth for failed attempts.
+    pub(super) fn latest_renewal(self) -> i64 {
+        self.end - (self.end - self.start) / 6
+    }
+}
+
+/// A certificate that its CA can be asked about.
 pub(super) struct IssuedCertificate {
-    /// What the CA knows it by.
     pub(super) id: CertificateIdentifier<'static>,
-    pub(super) valid_from: i64,
-    pub(super) valid_until: i64,
+    pub(super) lifetime: ValidityPeriod,
 }
 
 impl IssuedCertificate {
@@ -35,13 +80,8 @@ impl IssuedCertificate {
         if stored.annotation(DIRECTORY) != Some(&fingerprint(directory)) {
             return None;
         }
-        let (_, first) = parse_x509_pem(secret_text(stored, "tls.crt").as_bytes()).ok()?;
-        let validity = first.parse_x509().ok()?.validity.clone();
-        Some(Self {
-            id: CertificateIdentifier::try_from(&CertificateDer::from(first.contents)).ok()?,
-            valid_from: validity.not_before.timestamp(),
-            valid_until: validity.not_after.timestamp(),
-        })
+        let leaf = LeafCertificate::parse(&secret_text(stored, "tls.crt"))?;
+        Some(Self { id: CertificateIdentifier::try_from(&leaf.der).ok()?, lifetime: leaf.lifetime })
     }
 }
 
@@ -65,19 +105,10 @@ pub(super) fn renewal_time(
 
 /// `None` unless it covers all hosts and belongs to the key.
 pub(super) fn renewal_of_chain(chain: &str, key: &str, wanted: &WantedCertificate) -> Option<i64> {
-    let (_, first) = parse_x509_pem(chain.as_bytes()).ok()?;
-    let certificate = first.parse_x509().ok()?;
-    KeyPair::from_pem(key)
-        .ok()
-        .filter(|key| key.subject_public_key_info() == certificate.public_key().raw)?;
-    let names = &certificate.subject_alternative_name().ok()??.value.general_names;
-    let start = certificate.validity.not_before.timestamp();
-    let end = certificate.validity.not_after.timestamp();
-    wanted
-        .hosts
-        .iter()
-        .all(|host| names.contains(&GeneralName::DNSName(host)))
-        .then(|| end - (end - start) / 3)
+    let leaf = LeafCertificate::parse(chain)?;
+    let has_key = KeyPair::from_pem(key).ok()?.subject_public_key_info() == leaf.public_key;
+    let has_hosts = wanted.hosts.iter().all(|host| leaf.hosts.contains(host));
+    (has_key && has_hosts).then(|| leaf.lifetime.usual_renewal())
 }
 
 /// Whether to order a certificate for `rest`, the hosts of `wanted` that the CA has not refused. A refusal may
@@ -90,13 +121,9 @@ pub(super) fn is_rest_due(
     now: i64,
 ) -> bool {
     let kept_until = || {
-        let (_, first) = parse_x509_pem(secret_text(stored?, "tls.crt").as_bytes()).ok()?;
-        let certificate = first.parse_x509().ok()?;
-        let names = &certificate.subject_alternative_name().ok()??.value.general_names;
-        let start = certificate.validity.not_before.timestamp();
-        let end = certificate.validity.not_after.timestamp();
+        let leaf = LeafCertificate::parse(&secret_text(stored?, "tls.crt"))?;
         let mut refused = wanted.hosts.difference(&rest.hosts);
-        refused.any(|host| names.contains(&GeneralName::DNSName(host))).then(|| end - (end - start) / 6)
+        refused.any(|host| leaf.hosts.contains(host)).then(|| leaf.lifetime.latest_renewal())
     };
     !rest.hosts.is_empty()
         && renewal_time(stored, rest, directory).is_ok_and(|time| time <= now)

@@ -106,16 +106,14 @@ impl RenewalAdvisor {
     }
 }
 
-/// Spreads certificates over the window, in the same way on every leader. The last sixth of a certificate's life is
-/// left for failed attempts.
+/// Spreads certificates over the window, in the same way on every leader.
 fn choose_time(certificate: &IssuedCertificate, window: Range<i64>) -> Option<i64> {
     if window.is_empty() {
         return None;
     }
     let position = i64::from(Sha256::digest(certificate.id.to_string())[0]);
     let chosen = window.start + (window.end - window.start) * position / 256;
-    let latest = certificate.valid_until - (certificate.valid_until - certificate.valid_from) / 6;
-    Some(chosen.min(latest))
+    Some(chosen.min(certificate.lifetime.latest_renewal()))
 }
 
 #[cfg(test)]
@@ -123,11 +121,12 @@ mod tests {
     use instant_acme::CertificateIdentifier;
 
     use super::*;
+    use crate::leader::acme::issued_secret::ValidityPeriod;
 
     #[test]
     fn advice_is_followed_unless_it_is_malformed_or_risks_the_expiry() {
         let id = CertificateIdentifier::new(vec![1].into(), vec![2].into());
-        let certificate = IssuedCertificate { id, valid_from: 0, valid_until: 6000 };
+        let certificate = IssuedCertificate { id, lifetime: ValidityPeriod { start: 0, end: 6000 } };
         for window in [-20..-10, 100..200, 4500..4900] {
             assert!(window.contains(&choose_time(&certificate, window.clone()).expect("a time")));
         }
