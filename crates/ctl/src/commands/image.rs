@@ -2,7 +2,6 @@
 
 mod push_records;
 
-use std::fs::File;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
@@ -10,6 +9,8 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Subcommand;
 use futures::{StreamExt as _, stream};
 use tempfile::NamedTempFile;
+use tokio::fs::File;
+use tokio::io::AsyncRead;
 use tonic::Code;
 use xebec_client::{ListParams, call_error};
 use xebec_model::image_push::ImagePush;
@@ -21,6 +22,7 @@ use xebec_rpc::v1::{ArchiveId, PushImageRequest};
 use crate::cli::selectors;
 use crate::output::Output;
 use crate::session::Session;
+use crate::signals::until_interrupted;
 
 const PARALLEL_NODES: usize = 4;
 const NO_ROOM: &str = "cannot copy the archive to a temporary file: point TMPDIR to a disk with room";
@@ -37,12 +39,15 @@ pub(crate) enum ImageCommand {
     },
 }
 
-/// A node that fails does not keep the others from their images.
 pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Output) -> Result<()> {
     let ImageCommand::Push { archive, selector } = command;
-    let selector = selector.unwrap_or_default();
-    let copy = copy_if_pipe(&archive)?;
-    let archive = copy.as_ref().map_or(archive.as_path(), NamedTempFile::path);
+    until_interrupted(Box::pin(push_to_nodes(session, &archive, selector.unwrap_or_default(), out))).await
+}
+
+/// A node that fails does not keep the others from their images.
+async fn push_to_nodes(session: &Session, archive: &Path, selector: String, out: &mut Output) -> Result<()> {
+    let copy = copy_if_pipe(archive).await?;
+    let archive = copy.as_ref().map_or(archive, NamedTempFile::path);
     let params = ListParams { label_selector: selector.clone(), ..ListParams::default() };
     let nodes = session.client.list(node::KIND, "", &params).await?.items;
     ensure!(!nodes.is_empty(), "no nodes found");
@@ -87,25 +92,26 @@ pub(crate) async fn run(session: &Session, command: ImageCommand, out: &mut Outp
 }
 
 /// Each node needs the size first, and reads the archive from its start.
-fn copy_if_pipe(archive: &Path) -> Result<Option<NamedTempFile>> {
+async fn copy_if_pipe(archive: &Path) -> Result<Option<NamedTempFile>> {
     let name = archive.display();
-    let mut pipe: Box<dyn io::Read> = if archive == "-" {
+    let mut pipe: Box<dyn AsyncRead + Send + Unpin> = if archive == "-" {
         ensure!(
             !io::stdin().is_terminal(),
             "standard input is a terminal: run `docker save NAME | xctl image push -`"
         );
-        Box::new(io::stdin())
+        Box::new(tokio::io::stdin())
     } else {
-        let file = File::open(archive).with_context(|| format!("cannot read {name}"))?;
-        let kind = file.metadata()?.file_type();
+        let file = File::open(archive).await.with_context(|| format!("cannot read {name}"))?;
+        let kind = file.metadata().await?.file_type();
         if kind.is_file() {
             return Ok(None);
         }
         ensure!(!kind.is_dir(), "{name} is not a file: write the archive with `docker save -o FILE`");
         Box::new(file)
     };
-    let mut copy = NamedTempFile::new().context(NO_ROOM)?;
-    let size_bytes = io::copy(&mut pipe, &mut copy).context(NO_ROOM)?;
+    let copy = NamedTempFile::new().context(NO_ROOM)?;
+    let mut writer = File::from_std(copy.as_file().try_clone()?);
+    let size_bytes = tokio::io::copy(&mut pipe, &mut writer).await.context(NO_ROOM)?;
     ensure!(size_bytes > 0, "the pipe is empty: check the command that writes the archive");
     Ok(Some(copy))
 }

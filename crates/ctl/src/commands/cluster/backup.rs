@@ -31,7 +31,7 @@ use super::passphrase::PassphraseArgs;
 use super::skip_outdated_master;
 use crate::output::{self, Output};
 use crate::session::Session;
-use crate::signals;
+use crate::signals::until_interrupted;
 
 /// How long a master may take to send the next part.
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
@@ -139,17 +139,6 @@ async fn save_to_target(
     match args.keep {
         Some(keep) => folder::prune(&target, &name, keep, out).await,
         None => Ok(()),
-    }
-}
-
-/// Drops the work on a signal, so that it removes its temporary file.
-async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
-    let mut interrupt = signals::interrupt()?;
-    let mut terminate = signals::terminate()?;
-    tokio::select! {
-        outcome = work => outcome,
-        _ = interrupt.recv() => bail!("interrupted"),
-        _ = terminate.recv() => bail!("terminated"),
     }
 }
 
