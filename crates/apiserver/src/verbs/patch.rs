@@ -18,6 +18,7 @@ use xebec_model::workload::spec::selector::MATCH_LABELS;
 use xebec_schema::{schema_table, strategic_merge, written_fields};
 
 use super::{read_converted, scale, stored_form, update};
+use crate::Warnings;
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{ReceivedBody, Selectors, WriteRequest};
@@ -66,15 +67,7 @@ impl ApiServer {
                     "scale" => scale::from_object(&target.row, &old),
                     _ => stored_form::decode(target, old.clone()),
                 };
-                if let Patch::Merge(patch) = patch
-                    && schema_table::for_kind(base.api_version(), base.kind()).is_some()
-                    && let Some(label) = find_pruned_label(patch, false)
-                {
-                    ctx.warnings.add(format!(
-                        "matchLabels: {label:?} is null and is left out, so the selector matches more"
-                    ));
-                }
-                let mut request = apply(base, patch, old.resource_version())?;
+                let mut request = apply(base, patch, old.resource_version(), &ctx.warnings)?;
                 if request.name().is_empty() {
                     return Err(bad_request("metadata.name: a patch may not remove the name of its object"));
                 }
@@ -90,7 +83,7 @@ impl ApiServer {
 
 /// Applies the patch to `base`. The result has a `resourceVersion` only if the patch sets one: the
 /// version of `base` is not a precondition.
-fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError> {
+fn apply(base: Object, patch: &Patch, current: &str, warnings: &Warnings) -> Result<Object, ApiError> {
     let facts = schema_table::for_kind(base.api_version(), base.kind());
     // The paths of a JSON patch refer to the object as clients see it.
     let mut value =
@@ -99,7 +92,7 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
         Patch::Merge(patch) if patch.is_object() && facts.is_none() => json_patch::merge(&mut value, patch),
         Patch::Merge(patch) if patch.is_object() => {
             let mut patch = patch.clone();
-            prune_nulls_in_lists(&mut patch, false);
+            prune_nulls_in_lists(&mut patch, false, warnings);
             json_patch::merge(&mut value, &patch);
         }
         Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object")),
@@ -134,28 +127,23 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
 }
 
 /// To Kubernetes, a null in a merge patch also leaves an entry out within a list. It would otherwise become a zero.
-fn prune_nulls_in_lists(patch: &mut Value, is_in_list: bool) {
+#[allow(clippy::disallowed_methods, reason = "a patch has any shape")]
+fn prune_nulls_in_lists(patch: &mut Value, is_in_list: bool, warnings: &Warnings) {
     match patch {
-        Value::Array(items) => items.iter_mut().for_each(|item| prune_nulls_in_lists(item, true)),
+        Value::Array(items) => items.iter_mut().for_each(|item| prune_nulls_in_lists(item, true, warnings)),
         Value::Object(map) => {
+            if is_in_list
+                && let Some(Value::Object(labels)) = map.get(MATCH_LABELS.name())
+                && let Some((label, _)) = labels.iter().find(|(_, value)| value.is_null())
+            {
+                warnings.add(format!(
+                    "matchLabels: {label:?} is null and is left out, so the selector matches more"
+                ));
+            }
             map.retain(|_, value| !(is_in_list && value.is_null()));
-            map.values_mut().for_each(|value| prune_nulls_in_lists(value, is_in_list));
+            map.values_mut().for_each(|value| prune_nulls_in_lists(value, is_in_list, warnings));
         }
         _ => {}
-    }
-}
-
-/// A label that [`prune_nulls_in_lists`] takes out of a selector, such as that of a NetworkPolicy's peer.
-fn find_pruned_label(patch: &Value, is_in_list: bool) -> Option<&str> {
-    match patch {
-        Value::Array(items) => items.iter().find_map(|item| find_pruned_label(item, true)),
-        Value::Object(map) => map.iter().find_map(|(key, value)| match value {
-            Value::Object(labels) if is_in_list && key == MATCH_LABELS.name() => {
-                labels.iter().find(|(_, value)| value.is_null()).map(|(label, _)| label.as_str())
-            }
-            _ => find_pruned_label(value, is_in_list),
-        }),
-        _ => None,
     }
 }
 
@@ -200,9 +188,9 @@ mod tests {
         #[test]
         fn merge_patches_follow_the_rfc_and_are_idempotent(base in map(), patch in map()) {
             let patch = Value::Object(patch);
-            let once = apply(Object::from_map(base.clone()), &Patch::Merge(patch.clone()), "7").expect("merges");
+            let once = apply(Object::from_map(base.clone()), &Patch::Merge(patch.clone()), "7", &Warnings::default()).expect("merges");
             prop_assert_eq!(&once.clone().into_value(), &merged(Value::Object(base), &patch));
-            let twice = apply(once.clone(), &Patch::Merge(patch), "7").expect("merges");
+            let twice = apply(once.clone(), &Patch::Merge(patch), "7", &Warnings::default()).expect("merges");
             prop_assert_eq!(once, twice);
         }
     }
@@ -221,7 +209,7 @@ mod tests {
             (Patch::Strategic(json!([1])), "a strategic merge patch must be a JSON object"),
             (Patch::Strategic(json!({})), "this kind supports only merge and JSON patches"),
         ] {
-            let error = apply(base(), &patch, "").expect_err("refused");
+            let error = apply(base(), &patch, "", &Warnings::default()).expect_err("refused");
             assert!(error.message.starts_with(expected), "{}", error.message);
         }
     }
@@ -232,13 +220,24 @@ mod tests {
         let patch = Patch::Strategic(
             serde_json::json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}}),
         );
-        assert_eq!(apply(Object::from_typed(&scale(1)), &patch, "1").map(Object::into_value), Ok(scale(3)));
+        assert_eq!(
+            apply(Object::from_typed(&scale(1)), &patch, "1", &Warnings::default()).map(Object::into_value),
+            Ok(scale(3))
+        );
     }
 
     #[test]
     fn only_a_null_label_within_a_list_is_reported() {
         let peer = json!({"podSelector": {"matchLabels": {"app": "web", "team": null}}});
-        assert_eq!(find_pruned_label(&json!({"spec": {"ingress": [{"from": [peer]}]}}), false), Some("team"));
-        assert_eq!(find_pruned_label(&json!({"spec": peer}), false), None);
+        let prune = |mut patch| {
+            let warnings = Warnings::default();
+            prune_nulls_in_lists(&mut patch, false, &warnings);
+            warnings.take()
+        };
+        assert_eq!(
+            prune(json!({"spec": {"ingress": [{"from": [peer]}]}})),
+            [r#"matchLabels: "team" is null and is left out, so the selector matches more"#]
+        );
+        assert!(prune(json!({"spec": peer})).is_empty());
     }
 }
