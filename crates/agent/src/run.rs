@@ -1,6 +1,8 @@
 //! Wires the parts of an agent together and runs them. Each part gets only the handles that it uses, and
 //! none imports this module. The pods keep running after the agent stops.
 
+mod container_specs;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,12 +17,12 @@ use xebec_model::{object, pod};
 use xebec_package::PackageInstaller;
 use xebec_runtime::Runtime;
 
+use self::container_specs::container_spec_builder;
 use crate::clock::Clock;
-use crate::cluster_caches::{watch_nodes, watch_own_node, watch_services};
+use crate::cluster_caches::{watch_nodes, watch_services};
 use crate::config::{AgentConfig, taints};
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
-use crate::device_plugins::DeviceAllocator;
 use crate::device_plugins::registration::DeviceRegistrar;
 use crate::devices::DeviceClaims;
 use crate::drain::logind::ShutdownInhibitor;
@@ -42,7 +44,6 @@ use crate::metrics::volume_stats::VolumeMeter;
 use crate::network_policy::PolicyEnforcer;
 use crate::network_policy::host_sockets::HostSocketPublisher;
 use crate::network_policy::start_gate::StartGate;
-use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
@@ -53,19 +54,14 @@ use crate::node::restart_notice::RestartNotice;
 use crate::node::wireguard_identity::{IdentityPublisher, new_key};
 use crate::node::{dns_upstreams, system_pods};
 use crate::plugins::PluginWatcher;
-use crate::pod::cpu_pinning::CpuPinning;
 use crate::pod::images::credential_providers::CredentialProviders;
 use crate::pod::images::garbage_collection;
 use crate::pod::images::pull_slots::pull_slots;
-use crate::pod::references::config_sources::SourceCache;
-use crate::pod::references::environment::EnvResolver;
 use crate::pod::resize::allocator::RequestAllocator;
-use crate::pod::runtime_spec::container::ContainerSpecBuilder;
-use crate::pod::runtime_spec::node_policy::NodePolicy;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::static_pods::runner::StaticPodRunner;
 use crate::pod::supervisor::PodSupervisor;
-use crate::pod::volumes::{ExternalVolumes, VolumeStore};
+use crate::pod::volumes::ExternalVolumes;
 use crate::pod::worker::factory::WorkerFactory;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
@@ -387,57 +383,6 @@ pub(crate) fn until_stopped<F: Future>(
 async fn when_synced([pods, services]: [Arc<Cache>; 2], task: impl Future<Output = ()>) {
     if pods.synced().await && services.synced().await {
         task.await;
-    }
-}
-
-fn container_spec_builder(
-    config: &AgentConfig,
-    client: &Client,
-    runtime: &Arc<dyn Runtime>,
-    clock: &Clock,
-    host: &HostMonitor,
-    services: &Arc<Cache>,
-    pods: &Arc<Cache>,
-) -> ContainerSpecBuilder {
-    let data_dir = DataDir::new(&config.data_dir);
-    let sources = Arc::new(SourceCache::new(client.clone()));
-    let resources = CapacityReader::new(config, host);
-    let node_policy = NodePolicy {
-        capacity: resources.clone(),
-        cpu_pinning: CpuPinning::open(config, host, runtime, pods),
-        log_rotation: config.container_logs.rotation(),
-    };
-    let volumes = VolumeStore::new(
-        config,
-        data_dir.clone(),
-        client.clone(),
-        runtime.clone(),
-        clock.clone(),
-        sources.clone(),
-        resources.clone(),
-    );
-    let environment = EnvResolver {
-        node_name: config.name.clone(),
-        node_addresses: NodeAddresses {
-            primary: config.address,
-            own_node: watch_own_node(client, &config.name),
-        },
-        data_dir: data_dir.clone(),
-        services: services.clone(),
-        resources,
-        records: volumes.restart_records.clone(),
-    };
-    let devices = Arc::new(DeviceClaims::new(&data_dir, client.clone(), runtime.clone(), pods.clone()));
-    ContainerSpecBuilder {
-        node_name: config.name.clone(),
-        plugin_devices: DeviceAllocator::new(data_dir.clone(), runtime.clone(), pods.clone()),
-        data_dir,
-        devices,
-        sources,
-        environment,
-        volumes: Arc::new(volumes),
-        labels_pods: config.labels_pods(),
-        node_policy,
     }
 }
 
