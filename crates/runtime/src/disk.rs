@@ -8,8 +8,8 @@ use std::path::Path;
 
 /// The kernel's unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
-/// The maximum number of files to count, which limits the duration of a scan.
-const MAX_FILES: usize = 1_000_000;
+/// How many files with several names a scan remembers. Further ones count once for each name.
+const MAX_LINKED_FILES: usize = 1_000_000;
 
 /// The end of a disk that logs, images and volumes leave free, for databases, a master and the starts of containers.
 /// On a small disk it is one part in [`HEADROOM_DIVISOR`].
@@ -80,7 +80,11 @@ pub fn disk_usage(root: &Path) -> DiskUsage {
                 }
                 folders.push(entry.path());
             }
-            if seen.len() < MAX_FILES && seen.insert((metadata.dev(), metadata.ino())) {
+            let inode = (metadata.dev(), metadata.ino());
+            if !seen.contains(&inode) {
+                if !metadata.is_dir() && metadata.nlink() > 1 && seen.len() < MAX_LINKED_FILES {
+                    seen.insert(inode);
+                }
                 used += DiskUsage { bytes: metadata.blocks() * BLOCK_BYTES, inodes: 1 };
             }
         }
