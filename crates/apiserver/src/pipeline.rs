@@ -46,9 +46,9 @@ pub use write_request::AdmissionControl;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
-    device_access, external_ips, ingress_class, limits, node_restriction, param_access, pod_certificates,
-    pod_security, pod_totals, policy_expressions, pull_secrets, requestor, resize, runtime_class,
-    signer_access, signing_request, storage_class,
+    device_access, earlier_claim, external_ips, ingress_class, limits, node_restriction, param_access,
+    pod_certificates, pod_security, pod_totals, policy_expressions, pull_secrets, requestor, resize,
+    runtime_class, signer_access, signing_request, storage_class,
 };
 use crate::authorizer::RBAC_GROUP;
 use crate::object_rules::metadata;
@@ -87,6 +87,7 @@ pub(crate) async fn admit(
     limits::check(admission, new, old)?;
     resize::admit(admission, new, old)?;
     storage_class::check_expansion(admission, new, old)?;
+    earlier_claim::check(admission, new, old).await?;
     pod_certificates::check(admission, new)?;
     param_access::check(admission, new, old)?;
     policy_expressions::check(admission, new, old)?;

@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
 use crate::field::Entries;
-use crate::{Volume, object, persistent_volume, persistent_volume_claim, pod, volume};
+use crate::{Volume, object, owner_reference, persistent_volume, persistent_volume_claim, pod, volume};
 
 /// The name of the built-in StorageClass.
 pub const LOCAL_PATH_CLASS: &str = "local-path";
@@ -17,6 +17,10 @@ pub const LOCAL_PATH_PROVISIONER: &str = "xebec.io/local-path";
 pub const RANCHER_PROVISIONER: &str = "rancher.io/local-path";
 /// The label of a local-path volume with its node, see [`local_path_node_label`].
 pub const LOCAL_PATH_NODE: &str = "xebec.io/local-path-node";
+/// The annotation of a claim, and then of its volume, with the uid of the deleted claim whose data it gets.
+pub const EARLIER_CLAIM: &str = "xebec.io/earlier-claim";
+/// The annotation of a local-path volume that says with `false` that its folder goes at once with its claim.
+pub const KEEP_AFTER_DELETION: &str = "xebec.io/keep-after-deletion";
 
 /// The annotation of the default StorageClass.
 pub const IS_DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
@@ -96,6 +100,16 @@ pub fn claim_name(pod: &Object, volume: &Volume) -> Option<String> {
         return Some(format!("{}-{}", pod.name(), volume::NAME.find(volume)?));
     }
     volume::persistent_volume_claim::CLAIM_NAME.find(volume).map(str::to_owned)
+}
+
+/// Whether a claim is that of a pod's ephemeral volume. A pod also owns the claims that its StatefulSet deletes with
+/// it, but their names end with the pod's.
+#[must_use]
+pub fn is_ephemeral_claim(claim: &Object) -> bool {
+    object::metadata::OWNER_REFERENCES.get(claim).any(|owner| {
+        let name = owner_reference::NAME.get(owner);
+        owner_reference::KIND.get(owner) == pod::KIND.name && claim.name().starts_with(&format!("{name}-"))
+    })
 }
 
 /// The names of all claims of a pod, including those of its ephemeral volumes.

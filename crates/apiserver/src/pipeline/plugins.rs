@@ -2,6 +2,7 @@
 
 pub(super) mod account_token;
 pub(super) mod device_access;
+pub(super) mod earlier_claim;
 pub(super) mod external_ips;
 pub(super) mod ingress_class;
 pub(super) mod limits;

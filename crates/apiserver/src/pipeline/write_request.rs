@@ -1,12 +1,13 @@
 //! What admission works with: [`AdmissionControl`] for all requests, [`WriteRequest`] for all attempts of
 //! one, [`AdmissionContext`] for one attempt.
 //!
-//! A plugin gets only the context, so it reads one state and cannot write, watch or reach a node.
+//! A plugin gets only the context, so it reads one state and its history, and cannot write, watch or reach a node.
 
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use jiff::Timestamp;
+use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_state::State;
 
 use super::dynamic_admission::{AdmissionRegistry, ResponseCache};
@@ -47,8 +48,10 @@ impl<'a> WriteRequest<'a> {
     /// The context for deciding the write on a state.
     pub(crate) fn on(&'a self, state: &'a Arc<State>) -> AdmissionContext<'a> {
         let Self { control, ctx, requested, stored, now, responses } = self;
-        let AdmissionControl { settings, authorizer, kinds, registry, measured, token_keys, .. } = *control;
+        let AdmissionControl { store, settings, authorizer, kinds, registry, measured, token_keys } =
+            *control;
         AdmissionContext {
+            history: HistoryAccess(store),
             settings,
             authorizer,
             kinds,
@@ -68,6 +71,7 @@ impl<'a> WriteRequest<'a> {
 /// One attempt to decide a write.
 #[derive(Clone, Copy)]
 pub(crate) struct AdmissionContext<'a> {
+    pub(super) history: HistoryAccess<'a>,
     pub(crate) settings: &'a ApiServerSettings,
     pub(crate) authorizer: &'a Authorizer,
     pub(crate) kinds: &'a ServedKinds,
@@ -82,4 +86,15 @@ pub(crate) struct AdmissionContext<'a> {
     pub(crate) state: &'a Arc<State>,
     pub(crate) now: Timestamp,
     pub(crate) responses: &'a ResponseCache,
+}
+
+/// The part of the store that a plugin may use.
+#[derive(Clone, Copy)]
+pub(super) struct HistoryAccess<'a>(&'a dyn Store);
+
+impl HistoryAccess<'_> {
+    /// As [`Store::read_history`].
+    pub(super) async fn read(self, query: HistoryQuery) -> std::io::Result<Option<HistoryPage>> {
+        self.0.read_history(query).await
+    }
 }

@@ -8,9 +8,11 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
-use xebec_model::storage::{BIND_COMPLETED, BOUND_BY_CONTROLLER, capacity_bytes, class_name, find_mismatch};
+use xebec_model::storage::{
+    BIND_COMPLETED, BOUND_BY_CONTROLLER, EARLIER_CLAIM, capacity_bytes, class_name, find_mismatch,
+};
 use xebec_model::{
-    ClaimPhase, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
+    ClaimPhase, ReclaimPolicy, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
     persistent_volume_claim as pvc, storage_class,
 };
 
@@ -129,7 +131,7 @@ fn smallest_fit(claim: &Object, volumes: impl Iterator<Item = Object>) -> Option
 
 fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &mut Plan) {
     let Some(volume) = view.get(VOLUMES, "", name) else { return };
-    if is_reserved_for(&volume, claim) {
+    if is_reserved_for(&volume, claim) || is_retained_for(&volume, claim) {
         return bind(claim, &volume, plan);
     }
     if !pv::spec::claim_ref::NAME.get(&volume).is_empty() {
@@ -146,6 +148,15 @@ fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &
     }
 }
 
+/// Whether an undo has brought back the claim of a retained volume. One with the policy `Delete` may be losing its
+/// data right now.
+fn is_retained_for(volume: &Object, claim: &Object) -> bool {
+    pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Retain)
+        && !volume.is_terminating()
+        && claim_key(volume) == ObjectKey::from_object(VOLUME_CLAIMS, claim)
+        && claim.annotation(EARLIER_CLAIM) == Some(pv::spec::claim_ref::UID.get(volume))
+}
+
 /// Of two claims that choose the same volume, the second fails at the volume's write and never names it.
 fn bind(claim: &Object, volume: &Object, plan: &mut Plan) {
     let named = pvc::spec::VOLUME_NAME.get(claim);
@@ -157,6 +168,8 @@ fn bind(claim: &Object, volume: &Object, plan: &mut Plan) {
         metadata::ANNOTATIONS.insert(&mut bound, BOUND_BY_CONTROLLER, "yes");
     }
     metadata::ANNOTATIONS.insert(&mut bound, BIND_COMPLETED, "yes");
+    // A copy of this claim must not wait for data that has found its place.
+    metadata::ANNOTATIONS.remove_key(&mut bound, EARLIER_CLAIM);
     plan.update(claim, bound);
 }
 

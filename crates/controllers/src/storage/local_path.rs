@@ -1,7 +1,7 @@
 //! The leader's half of the built-in provisioner: the class `local-path`, and a volume for each of its claims.
 //!
 //! Such a volume is a folder on one node. The node's agent creates it at the first mount. When the volume is
-//! released, the agent removes the folder and deletes the volume.
+//! released, the agent sets the folder aside and deletes the volume.
 
 use jiff::Timestamp;
 use serde_json::json;
@@ -11,8 +11,9 @@ use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_active, node_name};
 use xebec_model::storage::{
-    IS_DEFAULT_CLASS, LOCAL_PATH_CLASS, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY,
-    SELECTED_NODE, default_class, local_path_node_label,
+    EARLIER_CLAIM, IS_DEFAULT_CLASS, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_NODE,
+    LOCAL_PATH_PROVISIONER, PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim,
+    local_path_node_label,
 };
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{
@@ -126,6 +127,12 @@ fn new_volume(claim: &Object, class: &Object, node: &str, root: &str) -> Object 
             "local": {"path": format!("{}/{name}", root.trim_end_matches('/'))},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}}},
     }));
+    if let Some(uid) = claim.annotation(EARLIER_CLAIM) {
+        metadata::ANNOTATIONS.insert(&mut volume, EARLIER_CLAIM, uid);
+    }
+    if is_ephemeral_claim(claim) {
+        metadata::ANNOTATIONS.insert(&mut volume, KEEP_AFTER_DELETION, "false");
+    }
     pvc::spec::ACCESS_MODES.copy_to(claim, pv::spec::ACCESS_MODES, &mut volume);
     pv::spec::CAPACITY.insert(&mut volume, "storage", requested_size(claim));
     storage_class::RECLAIM_POLICY.copy_to(class, pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY, &mut volume);

@@ -1,5 +1,7 @@
 //! Volumes that are made for claims: local-path, external provisioners and ephemeral volumes.
 
+use xebec_model::storage::EARLIER_CLAIM;
+
 use super::*;
 use crate::resources::{PODS, STORAGE_CLASSES};
 
@@ -39,6 +41,35 @@ fn local_path_provisions_on_the_selected_node_expands_and_releases() {
     assert_eq!(stored_claim(&cluster, "data").text(&["status", "capacity", "storage"]), "5Gi");
     delete(&mut cluster, VOLUME_CLAIMS, "data");
     assert_eq!(phase(&cluster, &name), "Released");
+}
+
+#[test]
+fn the_uid_of_an_earlier_claim_passes_to_the_new_volume() {
+    let mut cluster = with_local_path(cluster());
+    put_claim(&mut cluster, "data", &json!({}));
+    edit_claim(&mut cluster, &["metadata", "annotations", EARLIER_CLAIM], "old");
+    edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+    assert_eq!(only_volume(&cluster).annotation(EARLIER_CLAIM), Some("old"));
+    assert_eq!(stored_claim(&cluster, "data").annotation(EARLIER_CLAIM), None);
+}
+
+#[test]
+fn only_a_retained_volume_returns_to_its_undone_claim() {
+    for (policy, expected) in [("Retain", "Bound"), ("Delete", "Released")] {
+        let mut cluster = with_local_path(cluster());
+        put_claim(&mut cluster, "data", &json!({}));
+        edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+        let earlier = stored_claim(&cluster, "data");
+        let volume = only_volume(&cluster);
+        cluster.edit(VOLUMES, "", volume.name(), |it| {
+            it.set(&["spec", "persistentVolumeReclaimPolicy"], policy)
+        });
+        delete(&mut cluster, VOLUME_CLAIMS, "data");
+        put_claim(&mut cluster, "data", &json!({"volumeName": volume.name()}));
+        assert_eq!(phase(&cluster, volume.name()), "Released");
+        edit_claim(&mut cluster, &["metadata", "annotations", EARLIER_CLAIM], earlier.uid());
+        assert_eq!(phase(&cluster, volume.name()), expected);
+    }
 }
 
 #[test]
