@@ -232,7 +232,7 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
         error: client_address = "TAKEN": Address already in use (os error 98): choose a free port on this host, or stop the process using it
         error: client_address = "192.0.2.1:6443": Cannot assign requested address (os error 99): set an address that this host has now
         error: this master has no data yet: set bootstrap = true on the master that creates the cluster, or join = ["host:port"] and token_file on all others
-        error: DIR/config.toml: line 5 (lables = {}): unknown field `lables`, expected one of `name`, `data_dir`, `address`, `external_address`, `masters`, `token_file`, `images_dir`, `registries`, `registries_file`, `image_credential_provider`, `network`, `labels`, `taints`, `system_reserved`, `eviction`, `pod_pids_limit`, `fencing`, `kubelet`, `static_pods_dir`, `allowed_unsafe_sysctls`, `container_logs`, `cpu_manager_policy`, `enable_selinux`, `allow_upgrades`
+        error: DIR/config.toml: line 5 (lables = {}): unknown field `lables`, expected one of `name`, `data_dir`, `address`, `external_address`, `masters`, `token_file`, `images_dir`, `registries`, `registries_file`, `image_credential_provider`, `network`, `labels`, `taints`, `system_reserved`, `eviction`, `deleted_volume_hours`, `pod_pids_limit`, `fencing`, `kubelet`, `static_pods_dir`, `allowed_unsafe_sysctls`, `container_logs`, `cpu_manager_policy`, `enable_selinux`, `allow_upgrades`
         error: DIR/config.toml: masters: list at least one, such as ["10.0.0.1:6443"]
         error: DIR/config.toml: line 3 (address = "here"): invalid IP address syntax
         error: join: token_file: specify a file with a node token (`xctl token create`)

@@ -71,6 +71,9 @@ pub struct AgentConfig {
     /// When the node is under pressure and evicts pods.
     #[serde(default)]
     pub eviction: EvictionConfig,
+    /// How long the folder of a deleted claim is kept for an undo; 0 removes it at once.
+    #[serde(default = "default_deleted_volume_hours")]
+    pub deleted_volume_hours: u16,
     /// The limit of processes and threads in each pod; -1 for none, as in the kubelet.
     #[serde(default = "default_pids_limit")]
     pub pod_pids_limit: i64,
@@ -98,6 +101,10 @@ pub struct AgentConfig {
     /// Whether `xctl cluster upgrade` may install packages on this host.
     #[serde(default)]
     pub allow_upgrades: bool,
+}
+
+fn default_deleted_volume_hours() -> u16 {
+    24
 }
 
 fn default_pids_limit() -> i64 {

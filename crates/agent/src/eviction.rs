@@ -25,18 +25,19 @@ use tokio::sync::{mpsc, watch};
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::pod::is_terminal;
-use xebec_runtime::Runtime;
+use xebec_runtime::{Runtime, check_disk_headroom};
 
 use self::limit_loop::StorageLimitLoop;
 use self::monitor::{PressureMonitor, ResourceShortage};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
-use crate::node::eviction_signal::StarvedResource;
+use crate::node::eviction_signal::{EvictionSignal, StarvedResource};
 use crate::node::eviction_thresholds::EvictionConfig;
-use crate::node::host_resources::HostMonitor;
+use crate::node::host_resources::{HostMonitor, disk_levels, is_on_other_disk};
 use crate::node::pressure::NodePressure;
 use crate::pod::container_run::has_running_containers;
 use crate::pod::model::{EvictionCause, EvictionVictim};
+use crate::volume_folders::VolumeFolders;
 
 /// How often the node is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -61,6 +62,7 @@ pub(crate) struct EvictionLoop {
     clock: Clock,
     /// The pods that are bound to this node.
     pods: Arc<Cache>,
+    folders: Arc<VolumeFolders>,
     monitor: PressureMonitor,
     /// The longest grace period after a soft threshold.
     max_grace_seconds: i64,
@@ -78,13 +80,14 @@ impl EvictionLoop {
         data_dir: DataDir,
         clock: Clock,
         pods: Arc<Cache>,
+        folders: Arc<VolumeFolders>,
     ) -> Self {
         let initial = PressureMonitor::new(config).observe(&host.measure(), clock.now());
         let pressure = watch::Sender::new(initial.pressure);
         let monitor = PressureMonitor::new(config);
         let max_grace_seconds = config.max_pod_grace_seconds();
         let ended = BTreeSet::new();
-        Self { host, runtime, data_dir, clock, pods, monitor, max_grace_seconds, pressure, ended }
+        Self { host, runtime, data_dir, clock, pods, folders, monitor, max_grace_seconds, pressure, ended }
     }
 
     /// Subscribes to the node's pressure.
@@ -147,8 +150,12 @@ impl EvictionLoop {
         }
     }
 
-    /// The shortage that is left after unused images are removed.
+    /// The shortage that is left after the folders of deleted claims and unused images are removed.
     async fn remaining_shortage(&mut self) -> Option<ResourceShortage> {
+        // Before the pressure is reported, which would keep new pods away for minutes.
+        if let Err(error) = Box::pin(self.folders.make_room(|| self.are_claims_short_of_room())).await {
+            tracing::warn!(%error, "failed to remove the folder of a deleted claim");
+        }
         let shortage = self.update_pressure()?;
         if !matches!(shortage.signal.resource(), StarvedResource::EphemeralStorage | StarvedResource::Inodes)
         {
@@ -162,6 +169,20 @@ impl EvictionLoop {
                 Some(shortage)
             }
         }
+    }
+
+    /// Claims on a disk of their own get the thresholds of the data folder's disk.
+    fn are_claims_short_of_room(&self) -> bool {
+        let root = self.folders.root();
+        if let Err(error) = check_disk_headroom(root, 0) {
+            return error.kind() == std::io::ErrorKind::StorageFull;
+        }
+        let levels = if is_on_other_disk(root, self.data_dir.root()) {
+            disk_levels(root, EvictionSignal::NodeFs, EvictionSignal::NodeFsInodes).into_iter().collect()
+        } else {
+            self.host.measure()
+        };
+        self.monitor.is_disk_short(&levels, self.clock.now())
     }
 
     /// Measures the node and updates its pressure.

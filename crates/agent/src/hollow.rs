@@ -66,10 +66,10 @@ impl HollowNode {
         let Self { config, runtime, client, host, .. } = &self;
         let network = PodNetworkView::without_policies(&watch_services(client));
         let stop = CancellationToken::new();
-        let PodTasks { mut tasks, mut health, volumes, .. } =
+        let PodTasks { mut tasks, mut health, volumes, folders, .. } =
             spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &network, &stop);
-        tasks.spawn(volumes.clone().report_to_node(health.own_node.clone()));
-        tasks.spawn(volumes.reclaim_local_paths());
+        tasks.spawn(volumes.report_to_node(health.own_node.clone()));
+        tasks.spawn(folders.run());
         health.lists.0.push(("Nodes", watch_nodes(client)));
         self.report(health).await;
     }

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
-//! point one way: `session`, `drain`, `eviction` and `fencing` use `pod`, and `pod` uses `node`, `plugins` and
-//! `events`.
+//! point one way: `session`, `drain`, `eviction`, `fencing` and `volume_folders` use `pod`, and `pod` uses `node`,
+//! `plugins` and `events`.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
@@ -38,6 +38,7 @@ mod registries;
 mod run;
 mod runtime;
 mod session;
+mod volume_folders;
 
 pub use cluster_caches::cluster_selections;
 pub use config::{AgentConfig, DEFAULT_POD_PIDS_LIMIT};

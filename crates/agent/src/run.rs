@@ -70,6 +70,7 @@ use crate::session::image_service::ImageService;
 use crate::session::node_service::NodeService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
+use crate::volume_folders::VolumeFolders;
 
 /// How long a stop may take.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -104,13 +105,13 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
 
     let (policy_gate, gate_requests) = StartGate::new(&client);
     let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
-    let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, metrics, pods, events } =
+    let PodTasks { mut tasks, mut health, drains, volumes, folders, devices, fencing, metrics, pods, events } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
     let (policies_found, has_policies) = watch::channel(None);
     let enforcer = PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events.clone());
     tasks.spawn(until_stopped(&stop, enforcer.run(policies_found)));
     tasks.spawn(until_stopped(&stop, reserve.keep_filled()));
-    spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health, &stop);
+    spawn_storage_tasks(&mut tasks, &config, &volumes, &folders, &devices, &health, &stop);
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
         let server = KubeletServer::new(&config, &client, &pki, &clock, metrics.clone());
@@ -209,6 +210,7 @@ pub(crate) struct PodTasks {
     pub(crate) health: NodeHealth,
     pub(crate) drains: DrainRequests,
     pub(crate) volumes: Arc<ExternalVolumes>,
+    pub(crate) folders: Arc<VolumeFolders>,
     pub(crate) devices: Arc<DeviceClaims>,
     pub(crate) fencing: SelfFencing,
     pub(crate) metrics: NodeMetrics,
@@ -243,15 +245,6 @@ pub(crate) fn spawn_pod_tasks(
         Cache::start_with(client.clone(), pods_on_node(&config.name), without_field_owners);
     let (events, queued_events) = EventRecorder::new(clock.clone());
     let event_sender = EventSender { node_name: config.name.clone(), client: client.clone() };
-    let eviction = EvictionLoop::new(
-        &config.eviction,
-        host.clone(),
-        runtime.clone(),
-        data_dir.clone(),
-        clock.clone(),
-        pods.clone(),
-    );
-    let pressure = eviction.pressure();
     let drains = DrainRequests::load(data_dir.drain_marker());
     let (orders, drain_orders) = watch::channel(drains.subscribe().borrow().first_order());
     let drain_loop = DrainLoop {
@@ -268,6 +261,17 @@ pub(crate) fn spawn_pod_tasks(
     let node_addresses = container_specs.environment.node_addresses.clone();
     let cpu_pinning = container_specs.node_policy.cpu_pinning.clone();
     let volumes = container_specs.volumes.external.clone();
+    let folders = Arc::new(VolumeFolders::new(config, client.clone(), clock.clone(), volumes.clone()));
+    let eviction = EvictionLoop::new(
+        &config.eviction,
+        host.clone(),
+        runtime.clone(),
+        data_dir.clone(),
+        clock.clone(),
+        pods.clone(),
+        folders.clone(),
+    );
+    let pressure = eviction.pressure();
     let sandbox_specs = SandboxSpecBuilder {
         data_dir: data_dir.clone(),
         services: services.clone(),
@@ -344,6 +348,7 @@ pub(crate) fn spawn_pod_tasks(
         },
         drains,
         volumes,
+        folders,
         devices,
         fencing,
         metrics,
@@ -352,11 +357,12 @@ pub(crate) fn spawn_pod_tasks(
     }
 }
 
-/// Starts the tasks that register plugins, report the CSI drivers and delete released local-path volumes.
+/// Starts the tasks that register plugins, report the CSI drivers and look after local-path volumes.
 pub(crate) fn spawn_storage_tasks(
     tasks: &mut JoinSet<()>,
     config: &AgentConfig,
     volumes: &Arc<ExternalVolumes>,
+    folders: &Arc<VolumeFolders>,
     devices: &DeviceClaims,
     health: &NodeHealth,
     stop: &CancellationToken,
@@ -368,7 +374,7 @@ pub(crate) fn spawn_storage_tasks(
     tasks.spawn(until_stopped(stop, plugins.run()));
     tasks.spawn(until_stopped(stop, volumes.clone().report_to_node(health.own_node.clone())));
     tasks.spawn(until_stopped(stop, volumes.clone().remember_volumes_in_use()));
-    tasks.spawn(until_stopped(stop, volumes.clone().reclaim_local_paths()));
+    tasks.spawn(until_stopped(stop, folders.clone().run()));
 }
 
 /// Drops a task when the agent stops. A task that must finish something first takes the token itself.

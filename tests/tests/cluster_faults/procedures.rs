@@ -175,6 +175,14 @@ impl DeletedClaim {
             ensure!(!folder.exists(), "its folder is still there");
             Ok(())
         })?;
+        // As if its time were over. Otherwise it would return with the backup.
+        let kept = folder.with_file_name(".kept").join(volume.trim());
+        repeat("the removal of the kept folder", || {
+            if kept.exists() {
+                fs::remove_dir_all(&kept)?;
+            }
+            Ok(())
+        })?;
         Ok(Self { folder, rows, _deleted: deleted })
     }
 

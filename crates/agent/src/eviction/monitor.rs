@@ -51,6 +51,14 @@ impl PressureMonitor {
         }
     }
 
+    /// Whether the disk of the data folder is below a threshold with these levels, whatever its grace period.
+    pub(crate) fn is_disk_short(&self, resources: &HostResources, now: Timestamp) -> bool {
+        let mut shortages =
+            self.thresholds.iter().filter_map(|watched| watched.find_shortage(resources, now));
+        shortages
+            .any(|shortage| matches!(shortage.signal, EvictionSignal::NodeFs | EvictionSignal::NodeFsInodes))
+    }
+
     /// Evaluates the current levels. A soft threshold sets its condition at once, as in the kubelet.
     pub(crate) fn observe(&mut self, resources: &HostResources, now: Timestamp) -> PressureReport {
         let mut first = None;

@@ -169,6 +169,7 @@ impl TestNode {
             allowed_unsafe_sysctls: Vec::new(),
             container_logs: Default::default(),
             cpu_manager_policy: Default::default(),
+            deleted_volume_hours: 24,
             enable_selinux: false,
             allow_upgrades: false,
             image_credential_provider: None,

@@ -74,13 +74,18 @@ fn measure_host(data_dir: &Path) -> HostResources {
     resources.extend(disk_levels(data_dir, EvictionSignal::NodeFs, EvictionSignal::NodeFsInodes));
     // Images on the disk of the data folder have no signal of their own.
     let images = data_dir.join("images");
-    let device = |path: &Path| fs::metadata(path).ok().map(|stat| stat.dev());
-    if device(&images).is_some_and(|images_device| Some(images_device) != device(data_dir)) {
+    if is_on_other_disk(&images, data_dir) {
         resources.extend(disk_levels(&images, EvictionSignal::ImageFs, EvictionSignal::ImageFsInodes));
     }
     let limits = [read("/proc/sys/kernel/pid_max"), read("/proc/sys/kernel/threads-max")];
     resources.extend(pid_level(&read("/proc/loadavg"), &limits).map(|level| (EvictionSignal::Pids, level)));
     resources
+}
+
+/// False for a folder that does not exist.
+pub(crate) fn is_on_other_disk(folder: &Path, data_dir: &Path) -> bool {
+    let device = |path: &Path| fs::metadata(path).ok().map(|stat| stat.dev());
+    device(folder).is_some_and(|own| Some(own) != device(data_dir))
 }
 
 fn memory_level(meminfo: &str) -> Option<ResourceLevel> {
@@ -89,7 +94,7 @@ fn memory_level(meminfo: &str) -> Option<ResourceLevel> {
 }
 
 /// The bytes and inodes of a disk. File systems without an inode limit report a capacity of 0.
-fn disk_levels(
+pub(crate) fn disk_levels(
     folder: &Path,
     bytes: EvictionSignal,
     inodes: EvictionSignal,

@@ -9,13 +9,14 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_model::storage::{LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_model::storage::{EARLIER_CLAIM, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_runtime::fake::Behavior;
 use xebec_tests::skips::root_or_skip;
 
 use super::test_cluster::TestCluster;
 use super::volumes::{mounts, run_pod, source, spec_with_volume};
 use crate::host_mounts;
+use crate::node::eviction_signal::EvictionSignal;
 
 /// Stores a claim and the PersistentVolume `pv-NAME` that is bound to it.
 pub(super) fn put_bound_claim(cluster: &TestCluster, name: &str, mut spec: Value) {
@@ -141,7 +142,7 @@ async fn container_restarts_without_a_master_also_after_a_restart_of_the_agent()
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_released_unused_folder_with_policy_delete_is_removed() {
+async fn only_a_released_unused_folder_with_policy_delete_is_set_aside() {
     let mut cluster = TestCluster::start().await;
     cluster.spawn_storage_tasks();
     let (_, folder) = run_with_local_path(&cluster).await;
@@ -166,8 +167,34 @@ async fn only_a_released_unused_folder_with_policy_delete_is_removed() {
     // A restored backup brings the claim and its volume back.
     put_local_path_claim(&cluster, "data", &folder);
     cluster.bind("b", spec_with_claim("data"));
-    until_refused(&cluster, "b", "of PersistentVolume \"pv-data\" is gone: restore it").await;
-    assert!(!folder.exists());
+    cluster.until_running("b").await;
+    assert!(folder.join("rows").exists());
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_short_disk_takes_the_kept_folder_and_no_pod_gets_an_empty_one_instead() {
+    let mut cluster = TestCluster::start().await;
+    cluster.spawn_storage_tasks();
+    let (_, folder) = run_with_local_path(&cluster).await;
+    delete_pod(&cluster, "a").await;
+    update(&cluster, "pv-data", |volume| volume.set(&["status", "phase"], "Released"));
+    let kept = folder.with_file_name(".kept/pv-data");
+    cluster.until("the volume is deleted", |it| it.api.store.list("persistentvolumes", "").is_empty()).await;
+    cluster.advance_seconds(70).await;
+    assert!(kept.join("rows").exists());
+    cluster.set_host_resource(EvictionSignal::NodeFs, 9, 100);
+    cluster.until("the removal", |_| !kept.exists()).await;
+    cluster.set_host_resource(EvictionSignal::NodeFs, 90, 100);
+    cluster.restart().await;
+
+    put_local_path_claim(&cluster, "data", &folder);
+    put_local_path_claim(&cluster, "undone", &folder.with_file_name("pv-undone"));
+    update(&cluster, "pv-undone", |volume| volume.set(&["metadata", "annotations", EARLIER_CLAIM], "1"));
+    for claim in ["data", "undone"] {
+        cluster.bind(claim, spec_with_claim(claim));
+        until_refused(&cluster, claim, "is gone: restore it").await;
+    }
     cluster.stop().await;
 }
 

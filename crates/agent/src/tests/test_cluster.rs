@@ -83,6 +83,7 @@ impl TestCluster {
             allowed_unsafe_sysctls: Vec::new(),
             container_logs: Default::default(),
             cpu_manager_policy: Default::default(),
+            deleted_volume_hours: 24,
             enable_selinux: false,
             allow_upgrades: false,
             image_credential_provider: None,
@@ -168,8 +169,8 @@ impl TestCluster {
 
     /// Starts the tasks for plugins and local-path volumes. They end with the agent.
     pub(super) fn spawn_storage_tasks(&mut self) {
-        let PodTasks { tasks, volumes, devices, health, .. } = &mut self.pod_tasks;
-        run::spawn_storage_tasks(tasks, &self.config, volumes, devices, health, &self.stop);
+        let PodTasks { tasks, volumes, folders, devices, health, .. } = &mut self.pod_tasks;
+        run::spawn_storage_tasks(tasks, &self.config, volumes, folders, devices, health, &self.stop);
     }
 
     pub(super) fn drains(&self) -> &DrainRequests {

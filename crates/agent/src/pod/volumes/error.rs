@@ -129,7 +129,7 @@ pub(crate) enum VolumeError {
 
 impl VolumeError {
     /// For `map_err`: adds the path to the error of a file operation.
-    pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+    pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
         |source| Self::Host { subject: path.display().to_string(), source }
     }
 }

@@ -8,7 +8,6 @@ mod cleanup;
 mod csi;
 mod host_volume;
 mod local_path;
-mod local_path_reclaim;
 mod mount_program;
 mod node_fields;
 pub(super) mod records;
@@ -48,9 +47,9 @@ pub(crate) struct ExternalVolumes {
     node_name: String,
     client: Client,
     kubelet_dir: KubeletDir,
-    local_path: LocalPathRoot,
+    pub(crate) local_path: LocalPathRoot,
     uses: UseMarks,
-    pub(super) records: Arc<VolumeRecords>,
+    pub(crate) records: Arc<VolumeRecords>,
     csi: CsiVolumes,
     /// Whether pods get SELinux labels.
     labels_pods: bool,

@@ -1,5 +1,5 @@
 //! The folders of the built-in provisioner. The leader creates their PersistentVolumes, and the node creates
-//! each folder at its first use. Only folders directly below the root are ever created or removed.
+//! each folder at its first use. [`crate::volume_folders`] looks after it from then on.
 
 use std::fs::{self, File};
 use std::io;
@@ -10,13 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
 use xebec_model::messages::missing_data::MissingDataCause;
-use xebec_model::persistent_volume::{spec, status};
-use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
-use xebec_model::{ReclaimPolicy, VolumePhase, object};
+use xebec_model::object;
+use xebec_model::persistent_volume::spec;
+use xebec_model::storage::{EARLIER_CLAIM, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 
 use super::use_marks::{UseMarks, missing_data};
 use crate::data_dir::DataDir;
-use crate::host_mounts;
 use crate::pod::volumes::error::VolumeError;
 
 /// The file whose time says since when no mark is missing. No volume's name starts with a dot.
@@ -26,9 +25,10 @@ const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The folder with this node's local-path volumes.
 #[derive(Clone)]
-pub(super) struct LocalPathRoot {
+pub(crate) struct LocalPathRoot {
     root: PathBuf,
     /// Has a file for each folder that was created. It is outside the root, which may be a disk that is missing.
+    /// A mark outlives its folder, because a restored backup can bring the volume back.
     marks: PathBuf,
 }
 
@@ -38,7 +38,7 @@ impl LocalPathRoot {
     }
 
     /// The folder of a volume, if the provisioner has put it below this root.
-    pub(super) fn folder(&self, volume: &Object) -> Option<PathBuf> {
+    pub(crate) fn folder(&self, volume: &Object) -> Option<PathBuf> {
         let path = Path::new(spec::local::PATH.get(volume));
         let is_own = volume.annotation(PROVISIONED_BY) == Some(LOCAL_PATH_PROVISIONER)
             && path.parent() == Some(&self.root)
@@ -52,14 +52,15 @@ impl LocalPathRoot {
         uses.check_disk(volume, &self.root, "root")?;
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
-        if !folder.exists() && (mark.exists() || self.is_older_than_marks(volume).map_err(&describe)?) {
+        let has_had_data = mark.exists() || volume.annotation(EARLIER_CLAIM).is_some();
+        if !folder.exists() && (has_had_data || self.is_older_than_marks(volume).map_err(&describe)?) {
             return Err(missing_data(volume, &folder, MissingDataCause::FolderGone));
         }
         if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
     }
 
     /// Since when every created folder has its mark. The first call records it.
-    pub(super) fn marks_complete_since(&self) -> io::Result<Timestamp> {
+    pub(crate) fn marks_complete_since(&self) -> io::Result<Timestamp> {
         let stamp = self.marks.join(COMPLETE_SINCE);
         if !stamp.exists() {
             fs::create_dir_all(&self.marks)?;
@@ -88,20 +89,4 @@ impl LocalPathRoot {
         create_folder(&self.marks)?;
         write_durably(mark, b"")
     }
-
-    /// Removes the folder of a volume with all its data. Its mark stays, because a restored backup can bring the
-    /// volume back.
-    pub(super) fn remove(&self, volume: &Object) -> io::Result<()> {
-        let Some(folder) = self.folder(volume) else { return Ok(()) };
-        assert!(is_to_be_deleted(volume), "only a released volume with the policy Delete loses its data");
-        assert_eq!(folder.parent(), Some(&*self.root), "only folders directly below the root are removed");
-        host_mounts::unmount_and_remove(&folder)
-    }
-}
-
-pub(super) fn is_to_be_deleted(volume: &Object) -> bool {
-    status::PHASE.is(volume, VolumePhase::Released)
-        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
-        // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
-        && !spec::claim_ref::UID.get(volume).is_empty()
 }

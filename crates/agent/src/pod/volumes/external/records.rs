@@ -33,6 +33,14 @@ pub(crate) struct VolumeRecord {
 }
 
 impl VolumeRecord {
+    /// Whether the volume is this folder of the host, or a part of it.
+    pub(crate) fn uses_folder(&self, folder: &Path) -> bool {
+        match &self.backend {
+            VolumeBackend::MountProgram { source } => Path::new(source).starts_with(folder),
+            VolumeBackend::HostPath | VolumeBackend::Csi(_) => self.path.starts_with(folder),
+        }
+    }
+
     /// Whether the path leads to the volume. In a bare mount point, a claim's data would end up on the node.
     pub(crate) fn is_in_place(&self) -> bool {
         // The mount table comes first, because a look at a share whose server is down would block the agent.
@@ -116,7 +124,7 @@ impl VolumeRecords {
     }
 
     /// Signals that a record was written or removed.
-    pub(super) fn subscribe(&self) -> watch::Receiver<()> {
+    pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
 

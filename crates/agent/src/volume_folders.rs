@@ -1,0 +1,200 @@
+//! Looks after the folders of this node's local-path volumes: records whose each is, keeps that of a deleted claim
+//! for a while, and brings it back for an undo. This is the only place where the agent removes the data of a claim.
+//!
+//! [`plan`] decides, and [`store`] changes the disk. Each step follows from the volumes and the folders as they are,
+//! so the agent may end anywhere.
+
+mod plan;
+pub(crate) mod store;
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use tokio::sync::{Mutex, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use xebec_api::object::Object;
+use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reason};
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
+
+use self::plan::{FolderInventory, FolderStep, LocalVolume};
+use self::store::{FolderStore, VolumeFolder, is_volume_name};
+use crate::clock::Clock;
+use crate::config::AgentConfig;
+use crate::data_dir::DataDir;
+use crate::pod::volumes::{ExternalVolumes, VolumeError};
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// How often the folders are checked while nothing changes.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+/// The pause between two passes, which gathers the changes of a busy node.
+const PAUSE: Duration = Duration::from_millis(100);
+
+pub(crate) struct VolumeFolders {
+    pub(crate) store: FolderStore,
+    pub(crate) retention: SignedDuration,
+    label_selector: String,
+    client: Client,
+    clock: Clock,
+    pod_volumes: Arc<ExternalVolumes>,
+    /// `None` until a master has listed them.
+    volumes: watch::Sender<Option<Vec<LocalVolume>>>,
+    /// Held from a look at the folders to the last change that follows from it.
+    turn: Mutex<()>,
+}
+
+impl VolumeFolders {
+    pub(crate) fn new(
+        config: &AgentConfig,
+        client: Client,
+        clock: Clock,
+        pod_volumes: Arc<ExternalVolumes>,
+    ) -> Self {
+        Self {
+            store: FolderStore { root: DataDir::new(&config.data_dir).local_path_root() },
+            retention: SignedDuration::from_hours(config.deleted_volume_hours.into()),
+            label_selector: format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&config.name)),
+            client,
+            clock,
+            pod_volumes,
+            volumes: watch::Sender::default(),
+            turn: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn root(&self) -> &Path {
+        &self.store.root
+    }
+
+    /// Never returns.
+    pub(crate) async fn run(self: Arc<Self>) {
+        if let Err(error) = self.pod_volumes.local_path.marks_complete_since() {
+            tracing::warn!(%error, "failed to date the marks of local-path volumes");
+        }
+        let selection =
+            CacheSelection { label_selector: self.label_selector.clone(), ..CacheSelection::all(VOLUMES) };
+        let (cache, mut changes) = Cache::start(self.client.clone(), selection);
+        let mut mounts = self.pod_volumes.records.subscribe();
+        while cache.synced().await {
+            changes = changes.resubscribe();
+            mounts.mark_unchanged();
+            self.volumes
+                .send_replace(Some(cache.list().iter().filter_map(|it| self.read_volume(it)).collect()));
+            let wait = match Box::pin(self.reconcile()).await {
+                Ok(0) => EXPIRY_INTERVAL,
+                Ok(_) => Duration::ZERO,
+                Err(error) => {
+                    tracing::warn!(%error, "failed to update the folders of volumes; retrying");
+                    RETRY_INTERVAL
+                }
+            };
+            tokio::select! {
+                _ = changes.recv() => {}
+                _ = mounts.changed() => {}
+                () = sleep(wait) => {}
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Removes kept folders, the oldest first, for as long as the disk `is_short`. Needs no master, since a full disk
+    /// may have stopped it.
+    pub(crate) async fn make_room(&self, is_short: impl Fn() -> bool) -> Result<(), VolumeError> {
+        if !is_short() || !self.list().await?.iter().any(|folder| folder.is_kept) {
+            return Ok(());
+        }
+        // An undo may have happened while the agent was down.
+        let _ = timeout(RETRY_INTERVAL, self.volumes.subscribe().wait_for(Option::is_some)).await;
+        let _turn = self.turn.lock().await;
+        let inventory = self.take_inventory(self.cached_volumes()).await?;
+        let mut outcome = Ok(());
+        for folder in inventory.dispensable() {
+            if !is_short() {
+                break;
+            }
+            tracing::warn!(?folder, "the disk is short, so the folder of a deleted claim goes early");
+            outcome = outcome.and(self.execute(FolderStep::Remove(folder.clone())).await);
+        }
+        outcome
+    }
+
+    pub(crate) async fn list(&self) -> Result<Vec<VolumeFolder>, VolumeError> {
+        self.on_disk(FolderStore::list).await
+    }
+
+    /// Returns the number of steps. One that fails does not hold up the others.
+    async fn reconcile(&self) -> Result<usize, VolumeError> {
+        let plan = |inventory: FolderInventory| inventory.plan(self.retention, self.clock.now());
+        if plan(self.take_inventory(self.cached_volumes()).await?).is_empty() {
+            return Ok(0);
+        }
+        let _turn = self.turn.lock().await;
+        let steps = plan(self.take_inventory(self.fetch_volumes().await?).await?);
+        let mut outcome = Ok(steps.len());
+        for step in steps {
+            tracing::info!(?step, "updating the folder of a volume");
+            outcome = self.execute(step).await.and(outcome);
+        }
+        outcome
+    }
+
+    async fn execute(&self, step: FolderStep) -> Result<(), VolumeError> {
+        match step {
+            FolderStep::Record(folder) => self.on_disk(move |store| store.write_record(&folder)).await,
+            FolderStep::Keep { from, to } => self.on_disk(move |store| store.keep(&from, &to)).await,
+            FolderStep::BringBack { from, to } => self.on_disk(move |store| store.rename(&from, &to)).await,
+            FolderStep::Remove(folder) => self.on_disk(move |store| store.remove(&folder)).await,
+            FolderStep::DeleteVolume { name, uid } => {
+                match self
+                    .client
+                    .delete(VOLUMES, "", &name, &DeleteParams { uid, ..DeleteParams::default() })
+                    .await
+                {
+                    Err(error) if error.reason != Reason::NotFound => Err(error.into()),
+                    _ => Ok(()),
+                }
+            }
+        }
+    }
+
+    /// `None` for a volume that has this node's label, but a path elsewhere.
+    fn read_volume(&self, volume: &Object) -> Option<LocalVolume> {
+        let is_own = is_volume_name(volume.name()) && self.pod_volumes.local_path.folder(volume).is_some();
+        is_own.then(|| LocalVolume::new(volume))
+    }
+
+    fn cached_volumes(&self) -> Vec<LocalVolume> {
+        self.volumes.borrow().clone().unwrap_or_default()
+    }
+
+    /// The cache may have missed an undo, or that a user has changed a policy to `Retain`.
+    async fn fetch_volumes(&self) -> Result<Vec<LocalVolume>, VolumeError> {
+        let params = ListParams { label_selector: self.label_selector.clone(), ..ListParams::default() };
+        let volumes = self.client.list(VOLUMES, "", &params).await?.items;
+        Ok(volumes.iter().filter_map(|volume| self.read_volume(volume)).collect())
+    }
+
+    async fn take_inventory(&self, volumes: Vec<LocalVolume>) -> Result<FolderInventory, VolumeError> {
+        let folders = self.list().await?;
+        let mounts = self.pod_volumes.records.list()?;
+        let is_mounted = |folder: &&VolumeFolder| {
+            let path = self.store.path(folder);
+            mounts.iter().any(|mount| mount.uses_folder(&path))
+        };
+        let in_use = folders.iter().filter(is_mounted).cloned().collect();
+        Ok(FolderInventory { volumes, folders, in_use })
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&FolderStore) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, VolumeError> {
+        let store = self.store.clone();
+        let outcome = spawn_blocking(move || work(&store)).await.map_err(io::Error::other).flatten();
+        outcome.map_err(VolumeError::at(self.root()))
+    }
+}

@@ -1,0 +1,183 @@
+//! Decides what happens to the folders of local-path volumes. Pure.
+//!
+//! ```text
+//!               released, with the policy Delete          expired, or the disk is short
+//!   in place ─────────────────────────────────► kept ──────────────────────────────► removed
+//!            ◄─────────────────────────────────
+//!               an undo, or a restored backup
+//! ```
+//!
+//! A folder without a volume stays in place: the masters may have lost the volume by a restore.
+
+use jiff::{SignedDuration, Timestamp};
+use xebec_api::object::Object;
+use xebec_model::persistent_volume::{spec, status};
+use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION};
+use xebec_model::{ReclaimPolicy, VolumePhase};
+
+use super::store::{FolderOwner, VolumeFolder};
+
+/// A PersistentVolume whose folder is on this node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct LocalVolume {
+    pub(super) name: String,
+    uid: String,
+    pub(super) owner: FolderOwner,
+    /// The uid of the deleted claim whose data it gets.
+    earlier_claim: Option<String>,
+    is_to_be_deleted: bool,
+    /// By the leader's clock.
+    phase_since: Timestamp,
+    is_terminating: bool,
+    is_never_kept: bool,
+}
+
+impl LocalVolume {
+    pub(super) fn new(volume: &Object) -> Self {
+        let claim_uid = spec::claim_ref::UID.get(volume);
+        Self {
+            name: volume.name().to_owned(),
+            uid: volume.uid().to_owned(),
+            owner: FolderOwner {
+                namespace: spec::claim_ref::NAMESPACE.get(volume).to_owned(),
+                claim: spec::claim_ref::NAME.get(volume).to_owned(),
+                claim_uid: claim_uid.to_owned(),
+                deleted_at: None,
+            },
+            earlier_claim: volume.annotation(EARLIER_CLAIM).map(str::to_owned),
+            is_to_be_deleted: status::PHASE.is(volume, VolumePhase::Released)
+                && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
+                // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
+                && !claim_uid.is_empty(),
+            phase_since: status::LAST_PHASE_TRANSITION_TIME.find(volume).unwrap_or_default(),
+            is_terminating: volume.is_terminating(),
+            is_never_kept: volume.annotation(KEEP_AFTER_DELETION) == Some("false"),
+        }
+    }
+
+    /// Its folder as it should be.
+    pub(super) fn folder(&self) -> VolumeFolder {
+        VolumeFolder { volume: self.name.clone(), is_kept: false, owner: Some(self.owner.clone()) }
+    }
+
+    fn succeeds(&self, earlier: &FolderOwner) -> bool {
+        self.earlier_claim.as_ref() == Some(&earlier.claim_uid)
+            && self.owner.namespace == earlier.namespace
+            && self.owner.claim == earlier.claim
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum FolderStep {
+    Record(VolumeFolder),
+    Keep {
+        from: VolumeFolder,
+        to: VolumeFolder,
+    },
+    BringBack {
+        from: VolumeFolder,
+        to: VolumeFolder,
+    },
+    Remove(VolumeFolder),
+    /// Reports that the folder of a released volume is gone.
+    DeleteVolume {
+        name: String,
+        uid: String,
+    },
+}
+
+/// What a node has at one moment.
+pub(super) struct FolderInventory {
+    pub(super) volumes: Vec<LocalVolume>,
+    pub(super) folders: Vec<VolumeFolder>,
+    /// Those of `folders` that pods have. A pod that was deleted by force may outlive its claim.
+    pub(super) in_use: Vec<VolumeFolder>,
+}
+
+impl FolderInventory {
+    /// At most one step for each volume and folder. The next plan has those that follow.
+    pub(super) fn plan(&self, retention: SignedDuration, now: Timestamp) -> Vec<FolderStep> {
+        let of_volumes = self.volumes.iter().filter_map(|volume| match self.find_folder(volume) {
+            Some(folder) => self.plan_with_folder(volume, folder, retention, now),
+            None => self.plan_without_folder(volume),
+        });
+        let is_over = |folder: &&VolumeFolder| {
+            let is_half_removed = folder.owner.is_none();
+            is_half_removed || folder.deleted_at().is_some_and(|time| now.duration_since(time) >= retention)
+        };
+        let mut steps = Vec::from_iter(of_volumes);
+        // Removals come last, because they take long.
+        for old in self.dispensable().into_iter().filter(is_over) {
+            let replaces =
+                |step: &FolderStep| matches!(step, FolderStep::Keep { to, .. } if to.volume == old.volume);
+            if !steps.iter().any(replaces) {
+                steps.push(FolderStep::Remove(old.clone()));
+            }
+        }
+        steps
+    }
+
+    /// The kept folders that nothing uses or waits for, the oldest first.
+    pub(super) fn dispensable(&self) -> Vec<&VolumeFolder> {
+        let waiting = self.volumes.iter().filter(|volume| self.find_folder(volume).is_none());
+        let needed =
+            Vec::from_iter(waiting.filter_map(|volume| self.find_source(volume)).chain(&self.in_use));
+        let mut folders = Vec::from_iter(self.folders.iter().filter(|it| it.is_kept && !needed.contains(it)));
+        folders.sort_by_key(|folder| folder.deleted_at());
+        folders
+    }
+
+    fn plan_with_folder(
+        &self,
+        volume: &LocalVolume,
+        folder: &VolumeFolder,
+        retention: SignedDuration,
+        now: Timestamp,
+    ) -> Option<FolderStep> {
+        if !volume.is_to_be_deleted || self.in_use.contains(folder) {
+            // A volume that is offered again still has the data of its last claim.
+            let has_new_owner = !volume.owner.claim_uid.is_empty() && *folder != volume.folder();
+            return has_new_owner.then(|| FolderStep::Record(volume.folder()));
+        }
+        let is_undone = self.volumes.iter().any(|other| other.succeeds(&volume.owner));
+        if (volume.is_never_kept || retention.is_zero()) && !is_undone {
+            return Some(FolderStep::Remove(folder.clone()));
+        }
+        // A host without a battery boots in the past, and its clock jumps later.
+        let owner = FolderOwner { deleted_at: Some(now.max(volume.phase_since)), ..volume.owner.clone() };
+        let to = VolumeFolder { volume: volume.name.clone(), is_kept: true, owner: Some(owner) };
+        Some(FolderStep::Keep { from: folder.clone(), to })
+    }
+
+    /// A released volume still takes the data that it was meant to get, so that it can be undone in turn.
+    fn plan_without_folder(&self, volume: &LocalVolume) -> Option<FolderStep> {
+        if let Some(source) = self.find_source(volume) {
+            let is_free = !self.in_use.contains(source);
+            return is_free.then(|| FolderStep::BringBack { from: source.clone(), to: volume.folder() });
+        }
+        let awaits_earlier =
+            || self.volumes.iter().any(|it| it.is_to_be_deleted && volume.succeeds(&it.owner));
+        // A terminating volume only waits for its finalizer, and a node may not delete a volume that is gone.
+        let is_done = volume.is_to_be_deleted && !volume.is_terminating && !awaits_earlier();
+        is_done.then(|| FolderStep::DeleteVolume { name: volume.name.clone(), uid: volume.uid.clone() })
+    }
+
+    fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
+        self.folders.iter().find(|folder| !folder.is_kept && folder.volume == volume.name)
+    }
+
+    /// The folder with the data of a volume that has none in place.
+    fn find_source(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
+        self.folders.iter().find(|folder| {
+            let Some(owner) = &folder.owner else { return false };
+            if folder.volume == volume.name {
+                return !volume.is_to_be_deleted;
+            }
+            volume.succeeds(owner)
+                && (folder.is_kept || self.volumes.iter().all(|it| it.name != folder.volume))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

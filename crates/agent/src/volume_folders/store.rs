@@ -1,0 +1,147 @@
+//! The folders of local-path volumes on the disk, each with a record of whose it is. All calls block.
+//!
+//! ```text
+//!   VOLUME/                the data
+//!   .owners/VOLUME         its record, as JSON
+//!   .kept/VOLUME/          the data of a deleted claim
+//!   .kept/.owners/VOLUME   its record, with the time of the deletion
+//! ```
+//!
+//! A record is outside its folder, because databases want an empty one. It is written before a folder arrives, and
+//! removed before its first file is. So a kept folder is whole exactly if it has a record.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use xebec_files::{create_folder, if_found, rename_durably, sync_folder, write_durably};
+
+use crate::host_mounts;
+
+const OWNERS: &str = ".owners";
+const KEPT: &str = ".kept";
+
+/// The claim whose data a folder has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FolderOwner {
+    pub(crate) namespace: String,
+    pub(crate) claim: String,
+    pub(crate) claim_uid: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) deleted_at: Option<Timestamp>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct VolumeFolder {
+    /// The name of the PersistentVolume that it has or had.
+    pub(crate) volume: String,
+    pub(crate) is_kept: bool,
+    /// Empty for a damaged record: that folder is nobody's, and does not expire.
+    pub(crate) owner: Option<FolderOwner>,
+}
+
+impl VolumeFolder {
+    pub(crate) fn deleted_at(&self) -> Option<Timestamp> {
+        self.owner.as_ref()?.deleted_at
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct FolderStore {
+    pub(super) root: PathBuf,
+}
+
+impl FolderStore {
+    pub(crate) fn path(&self, folder: &VolumeFolder) -> PathBuf {
+        assert!(is_volume_name(&folder.volume), "only the folders of volumes are touched");
+        self.parent(folder.is_kept).join(&folder.volume)
+    }
+
+    fn parent(&self, is_kept: bool) -> PathBuf {
+        if is_kept { self.root.join(KEPT) } else { self.root.clone() }
+    }
+
+    fn records(&self, is_kept: bool) -> PathBuf {
+        self.parent(is_kept).join(OWNERS)
+    }
+
+    /// The kept folders come last, so that one that is being set aside is not missed.
+    pub(super) fn list(&self) -> io::Result<Vec<VolumeFolder>> {
+        let mut folders = Vec::new();
+        for is_kept in [false, true] {
+            for entry in if_found(fs::read_dir(self.parent(is_kept)))?.into_iter().flatten() {
+                let entry = entry?;
+                if let Ok(volume) = entry.file_name().into_string()
+                    && is_volume_name(&volume)
+                    && !entry.file_type()?.is_file()
+                {
+                    let record = if_found(fs::read(self.records(is_kept).join(&volume)))?;
+                    let owner = record.map(|json| serde_json::from_slice(&json).unwrap_or_default());
+                    folders.push(VolumeFolder { volume, is_kept, owner });
+                }
+            }
+        }
+        Ok(folders)
+    }
+
+    pub(super) fn write_record(&self, folder: &VolumeFolder) -> io::Result<()> {
+        let owner = folder.owner.as_ref().expect("only a folder with an owner is recorded");
+        let records = self.records(folder.is_kept);
+        create_folder(&records)?;
+        write_durably(&records.join(&folder.volume), &serde_json::to_vec(owner)?)
+    }
+
+    fn remove_record(&self, folder: &VolumeFolder) -> io::Result<()> {
+        let records = self.records(folder.is_kept);
+        match if_found(fs::remove_file(records.join(&folder.volume)))? {
+            Some(()) => sync_folder(&records),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if `to` has files.
+    pub(super) fn rename(&self, from: &VolumeFolder, to: &VolumeFolder) -> io::Result<()> {
+        self.write_record(to)?;
+        rename_durably(&self.path(from), &self.path(to))?;
+        self.remove_record(from)
+    }
+
+    /// Sets the folder of a deleted claim aside. It is removed instead if the disk is too full even for that, or if its
+    /// files are on a disk of their own, where they stay.
+    pub(super) fn keep(&self, from: &VolumeFolder, to: &VolumeFolder) -> io::Result<()> {
+        assert!(!from.is_kept && to.is_kept);
+        if is_mount_point(&self.path(from))? {
+            return self.remove(from);
+        }
+        // After the restore of a backup, a volume can be deleted a second time.
+        self.remove(to)?;
+        match self.rename(from, to) {
+            Err(error)
+                if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) =>
+            {
+                tracing::warn!(
+                    volume = from.volume,
+                    "the disk is full, so the folder of a deleted claim is not kept"
+                );
+                self.remove(from)
+            }
+            outcome => outcome,
+        }
+    }
+
+    pub(super) fn remove(&self, folder: &VolumeFolder) -> io::Result<()> {
+        let path = self.path(folder);
+        self.remove_record(folder)?;
+        if path.is_symlink() { fs::remove_file(path) } else { host_mounts::unmount_and_remove(&path) }
+    }
+}
+
+/// False for the store's own folders, and for `lost+found`.
+pub(super) fn is_volume_name(name: &str) -> bool {
+    xebec_api::name::dns_subdomain(name).is_ok()
+}
+
+fn is_mount_point(path: &Path) -> io::Result<bool> {
+    Ok(!path.is_symlink() && host_mounts::is_mount_point(&fs::canonicalize(path)?)?)
+}
