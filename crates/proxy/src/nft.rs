@@ -131,9 +131,8 @@ pub(crate) fn install_table(
     let family = settings.family();
     let mut transaction = NftTransaction::new(proxy_table(family));
     transaction.replace_table(&rules::BASE_CHAINS);
-    transaction.add_chain(rules::SELECT);
     delivery::BASE_CHAINS.iter().for_each(|chain| transaction.add_base_chain(chain));
-    delivery::CHAINS.iter().for_each(|name| transaction.add_chain(name));
+    rules::CHAINS.iter().chain(&delivery::CHAINS).for_each(|name| transaction.add_chain(name));
     for (set, keys) in keys_only_in(elements, &SetElements::default()) {
         transaction.add_set(set, family);
         transaction.add_elements(set.name, &keys);

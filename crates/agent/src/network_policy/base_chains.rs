@@ -52,7 +52,7 @@ pub(super) fn base_chains(family: IpFamily, is_dual_stack: bool) -> [BaseChain; 
     let accept_established = || Expressions::default().established_or_related().accept();
     let judge_all = |direction| judge(Expressions::for_family(family), direction);
     let check_pickup = || tcp_pickup(family).jump(PICKUP_CHAIN);
-    let mut output_egress = vec![check_pickup(), query_for_tunnel(family).drop()];
+    let mut output_egress = vec![check_pickup()];
     output_egress.extend(judge_from_proxy(family, Egress));
     [
         BaseChain {
@@ -116,12 +116,16 @@ fn accept_for_proxy() -> Expressions {
 fn judge_from_proxy(family: IpFamily, direction: PolicyDirection) -> Vec<Expressions> {
     let for_client =
         |rule: Expressions| judge(rule.source_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes()), direction);
-    vec![
-        for_client(policy_query(family, TCP)),
-        for_client(policy_query(family, UDP)),
-        accept_for_proxy(),
-        for_client(tcp_syn(family)),
-    ]
+    let mut rules = vec![
+        for_client(tcp_syn(family).lacks_mark(PACKET_MARK)),
+        // Queries have the mark, so nearly all packets end here.
+        Expressions::default().lacks_mark(PACKET_MARK).accept(),
+    ];
+    if direction == PolicyDirection::Egress {
+        rules.push(query_for_tunnel(family).drop());
+    }
+    rules.extend([TCP, UDP].map(|protocol| for_client(policy_query(family, protocol))));
+    rules
 }
 
 /// Sends the packets that `rule` matches through the policies of a direction.

@@ -68,7 +68,16 @@ pub fn has_proxy_socket(rule: Expressions) -> Expressions {
 
 /// Matches the packets that this host has sent to itself.
 pub fn from_loopback(rule: Expressions) -> Expressions {
-    rule.meta(Meta::InputName, R0).equals(R0, format!("{:\0<16}", "lo").as_bytes())
+    rule.meta(Meta::InputName, R0).equals(R0, loopback_name().as_bytes())
+}
+
+/// Matches the packets that [`from_loopback`] does not.
+pub fn not_from_loopback(rule: Expressions) -> Expressions {
+    rule.meta(Meta::InputName, R0).differs(R0, loopback_name().as_bytes())
+}
+
+fn loopback_name() -> String {
+    format!("{:\0<16}", "lo")
 }
 
 /// Matches packets from a network.

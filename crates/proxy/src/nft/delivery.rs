@@ -20,8 +20,8 @@ use xebec_netlink::local_routes::stand_in_networks;
 use xebec_netlink::nftables::PacketField::Destination;
 use xebec_netlink::nftables::expression::{Expressions, Header, R0};
 use xebec_netlink::nftables::matches::{
-    RTN_LOCAL, TCP, UDP, destination, from_loopback, from_port, has_proxy_socket, leaves_network, tcp_syn,
-    transport,
+    RTN_LOCAL, TCP, UDP, destination, from_loopback, from_port, has_proxy_socket, leaves_network,
+    not_from_loopback, tcp_syn, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, PACKET_MARK};
 
@@ -44,8 +44,11 @@ pub(super) const MAKE_LOCAL: &str = "make-local";
 const ARRIVE_AGAIN: &str = "arrive-again";
 const HIDE: &str = "hide";
 const REVEAL: &str = "reveal";
+const MARK_RAW: &str = "mark-raw";
+const REROUTE_RAW: &str = "reroute-raw";
 
-pub(super) const CHAINS: [&str; 6] = [TAKE, TAKE_OPEN, MAKE_LOCAL, ARRIVE_AGAIN, HIDE, REVEAL];
+pub(super) const CHAINS: [&str; 8] =
+    [TAKE, TAKE_OPEN, MAKE_LOCAL, ARRIVE_AGAIN, HIDE, REVEAL, MARK_RAW, REROUTE_RAW];
 
 /// After the table `mangle` of iptables, and before the policy table.
 const BEFORE_POLICIES: i32 = -20;
@@ -98,15 +101,17 @@ fn routing_rules(settings: &TableSettings) -> Vec<ChainRule> {
     let take = || Expressions::default().notrack().add_mark(PACKET_MARK);
     let to_other_host = Expressions::default().destination_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes());
     let mut rules = vec![
+        (PREROUTING, not_from_loopback(any()).goto(SELECT)),
         // The kernel tracks one direction of the host's own connections to the proxy, and so takes them for invalid.
-        (PREROUTING, has_proxy_socket(from_loopback(any()).belongs_to_no_connection()).notrack()),
+        (PREROUTING, has_proxy_socket(any().belongs_to_no_connection()).notrack()),
         // The host's own packets are selected last. A reverse path filter spares them only while they have no socket.
-        (PREROUTING, from_loopback(any()).accept()),
         (BEFORE_ROUTING, from_loopback(any()).goto(SELECT)),
-        (PREROUTING, any().goto(SELECT)),
         (TAKE, take()),
         (TAKE_OPEN, take()),
         (TAKE_OPEN, leaves_network(any(), settings.pods).goto(MAKE_LOCAL)),
+        // The first two rules spare most packets the lookup of a route. A stand-in does no harm to a local address.
+        (MAKE_LOCAL, destination(any(), settings.services).accept()),
+        (MAKE_LOCAL, destination(any(), settings.pods).goto(HIDE)),
         (MAKE_LOCAL, to_other_host.goto(HIDE)),
         (BEFORE_ROUTING, any().has_mark(PACKET_MARK).is_untracked().goto(MAKE_LOCAL)),
     ];
@@ -125,13 +130,17 @@ fn routing_rules(settings: &TableSettings) -> Vec<ChainRule> {
 /// Keeps two kinds of packets on this host: the [raw ones](crate::raw_packets) that the proxy sends to itself, and the
 /// node's own for an address of the pool, whose announcements it cannot hear.
 fn output_rules(family: IpFamily) -> Vec<ChainRule> {
-    let mut rules =
-        vec![(REROUTE, Expressions::for_family(family).lookup(POOL).add_mark(PACKET_MARK).goto(HIDE))];
+    let from_raw_socket = || Expressions::default().has_socket_mark(PACKET_MARK);
+    let mut rules = vec![
+        (MARK_AGAIN, from_raw_socket().goto(MARK_RAW)),
+        (REROUTE, Expressions::for_family(family).lookup(POOL).add_mark(PACKET_MARK).goto(HIDE)),
+        (REROUTE, from_raw_socket().goto(REROUTE_RAW)),
+    ];
     for kind in [tcp_syn(family), from_port(transport(family, TCP), 0), from_port(transport(family, UDP), 0)]
     {
-        let raw_packet = kind.has_socket_mark(PACKET_MARK).add_mark(PACKET_MARK);
-        rules.push((MARK_AGAIN, raw_packet.clone()));
-        rules.push((REROUTE, raw_packet.goto(HIDE)));
+        let raw_packet = kind.add_mark(PACKET_MARK);
+        rules.push((MARK_RAW, raw_packet.clone()));
+        rules.push((REROUTE_RAW, raw_packet.goto(HIDE)));
     }
     rules
 }

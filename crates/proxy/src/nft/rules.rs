@@ -18,6 +18,7 @@
 //!   ip daddr @further meta l4proto tcp reject with tcp reset
 //!   ip daddr @further reject
 //!   udp dport 8472 @th,96,24 NETWORK_ID ip saddr != @nodes fib daddr type local drop
+//!   neither @external nor @nodeports nor a peer: go to the last rule
 //!   ip daddr . meta l4proto . th dport @external fib daddr type local socket transparent 0 accept
 //!   ip daddr . meta l4proto . th dport @innerexternal OUTSIDE drop
 //!   ip daddr . meta l4proto . th dport @external tproxy to LISTENER TAKE
@@ -35,6 +36,7 @@
 //! ```
 //!
 //! Why the rules are as they are:
+//! - **Every expression costs each packet time,** so rare cases stand behind one match that the others fail.
 //! - **Port 0** is the source of the proxy's queries to the policy table. A query that arrives here was allowed,
 //!   and is dropped so that it reaches no endpoint.
 //! - **Open connections.** `tproxy` finds them by itself. The rules on transparent sockets cover
@@ -64,7 +66,7 @@ use xebec_netlink::nftables::matches::{
     RTN_LOCAL, TCP, UDP, destination, has_host_socket, has_proxy_socket, leaves_network, outside,
     packet_too_big, pod_tunnel_packet, policy_query, source, tcp_syn, to_local_address, transport,
 };
-use xebec_netlink::nftables::{Chain, Hook, NftSet};
+use xebec_netlink::nftables::{Chain, Hook, NftSet, PACKET_MARK};
 
 use super::delivery::{TAKE, TAKE_OPEN};
 use super::{
@@ -75,6 +77,10 @@ use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, 
 pub(super) const SELECT: &str = "select";
 pub(super) const OUTPUT: &str = "output";
 const POSTROUTING: &str = "postrouting";
+const DROP_QUERY: &str = "drop-query";
+const SELECT_REPLY: &str = "select-reply";
+
+pub(super) const CHAINS: [&str; 3] = [SELECT, DROP_QUERY, SELECT_REPLY];
 
 /// The priority before connection tracking, and just before the table `raw` of iptables.
 pub(super) const RAW: i32 = -340;
@@ -97,13 +103,17 @@ pub(super) fn rules(settings: &TableSettings) -> Vec<ChainRule> {
     };
     let to_one_peer = |rule| source(rule, pods).lookup(PEER_ADDRESSES);
     let to_any_peer = |rule| source(rule, pods).lookup(PEERS).lookup(PEER_PORTS).lookup_absent(PEER_SOCKETS);
+    let to_no_published_port = [EXTERNAL, NODE_PORTS, PEER_ADDRESSES, PEERS]
+        .into_iter()
+        .fold(Expressions::for_family(family), Expressions::lookup_absent);
     let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
     vec![
-        (SELECT, policy_query(family, TCP).drop()),
-        (SELECT, policy_query(family, UDP).drop()),
+        (SELECT, Expressions::default().has_mark(PACKET_MARK).jump(DROP_QUERY)),
+        (DROP_QUERY, policy_query(family, TCP).drop()),
+        (DROP_QUERY, policy_query(family, UDP).drop()),
         (SELECT, redirect(in_set(SERVICES), TCP, settings)),
-        (SELECT, redirect(in_set(SERVICES), UDP, settings)),
         (SELECT, has_proxy_socket(transport(family, TCP)).goto(TAKE_OPEN)),
+        (SELECT, redirect(in_set(SERVICES), UDP, settings)),
         (SELECT, has_proxy_socket(transport(family, icmp)).goto(TAKE_OPEN)),
         (SELECT, packet_too_big().accept()),
         (SELECT, in_set(SERVICES).drop()),
@@ -112,6 +122,7 @@ pub(super) fn rules(settings: &TableSettings) -> Vec<ChainRule> {
         (SELECT, transport(family, TCP).lookup(FURTHER).reject_with_reset()),
         (SELECT, in_set(FURTHER).reject_with_icmp()),
         (SELECT, to_local_address(pod_tunnel_packet(family).lookup_absent(NODES)).drop()),
+        (SELECT, to_no_published_port.goto(SELECT_REPLY)),
         (SELECT, has_host_socket(to_local_address(in_set(EXTERNAL))).accept()),
         (SELECT, from_outside(in_set(INSIDE_ONLY_EXTERNAL), pods).drop()),
         (SELECT, redirect(in_set(EXTERNAL), TCP, settings)),
@@ -133,7 +144,8 @@ pub(super) fn rules(settings: &TableSettings) -> Vec<ChainRule> {
         (SELECT, to_other_node(tcp_syn(family)).drop()),
         (SELECT, tcp_syn(family).lookup(EXTERNAL).drop()),
         (SELECT, to_local_address(tcp_syn(family).lookup(NODE_PORTS)).drop()),
-        (SELECT, has_proxy_socket(transport(family, UDP)).goto(TAKE_OPEN)),
+        (SELECT, Expressions::default().goto(SELECT_REPLY)),
+        (SELECT_REPLY, has_proxy_socket(transport(family, UDP)).goto(TAKE_OPEN)),
         (OUTPUT, has_proxy_socket(Expressions::for_family(family)).notrack()),
         (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()),
     ]
