@@ -104,6 +104,7 @@ impl HollowNode {
             node,
             stats: StatsService { runtime, pods: None, metrics },
             images: ImageService::new(&config),
+            folders: None,
             csi: CsiRelayService(Arc::default()),
             packages: PackageInstaller { is_allowed: false },
         };

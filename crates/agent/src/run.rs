@@ -66,6 +66,7 @@ use crate::pod::worker::factory::WorkerFactory;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
+use crate::session::folder_service::FolderService;
 use crate::session::image_service::ImageService;
 use crate::session::node_service::NodeService;
 use crate::session::stats_service::StatsService;
@@ -121,6 +122,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         node: node_service(&config, &runtime, Some(pods.clone()), &clock, &stop),
         stats: StatsService { runtime: runtime.clone(), pods: Some(pods.clone()), metrics },
         images: ImageService::new(&config),
+        folders: Some(FolderService(folders)),
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
     };

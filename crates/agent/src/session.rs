@@ -1,6 +1,7 @@
 //! The agent's session with a master: it sends a heartbeat every second, and receives commands.
 
 pub(crate) mod csi_relay;
+pub(crate) mod folder_service;
 pub(crate) mod image_service;
 pub(crate) mod node_service;
 pub(crate) mod stats_service;

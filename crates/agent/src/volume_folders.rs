@@ -5,6 +5,7 @@
 //! so the agent may end anywhere.
 
 mod plan;
+mod sizes;
 pub(crate) mod store;
 
 use std::io;
@@ -22,6 +23,7 @@ use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
+use self::sizes::FolderSizes;
 use self::store::{FolderStore, VolumeFolder, is_volume_name};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
@@ -36,6 +38,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct VolumeFolders {
     pub(crate) store: FolderStore,
+    pub(crate) sizes: FolderSizes,
     pub(crate) retention: SignedDuration,
     label_selector: String,
     client: Client,
@@ -56,6 +59,7 @@ impl VolumeFolders {
     ) -> Self {
         Self {
             store: FolderStore { root: DataDir::new(&config.data_dir).local_path_root() },
+            sizes: FolderSizes::default(),
             retention: SignedDuration::from_hours(config.deleted_volume_hours.into()),
             label_selector: format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&config.name)),
             client,
@@ -124,6 +128,17 @@ impl VolumeFolders {
 
     pub(crate) async fn list(&self) -> Result<Vec<VolumeFolder>, VolumeError> {
         self.on_disk(FolderStore::list).await
+    }
+
+    /// Removes a folder for good. Returns `false` if none has this path, or if a pod or a volume needs it.
+    pub(crate) async fn purge(&self, path: &Path) -> Result<bool, VolumeError> {
+        let _turn = self.turn.lock().await;
+        let inventory = self.take_inventory(self.fetch_volumes().await?).await?;
+        let Some(folder) = inventory.unneeded().find(|folder| self.store.path(folder) == path) else {
+            return Ok(false);
+        };
+        tracing::info!(?folder, "purging the folder of a volume");
+        self.execute(FolderStep::Remove(folder.clone())).await.map(|()| true)
     }
 
     /// Returns the number of steps. One that fails does not hold up the others.

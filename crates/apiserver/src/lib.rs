@@ -52,6 +52,7 @@ mod settings;
 pub mod store;
 pub mod system_objects;
 mod verbs;
+mod volume_folders;
 mod watch_hub;
 
 pub use aggregation::{ApiAggregator, FrontProxy, maintain_api_services, query_metric};

@@ -95,6 +95,9 @@ pub(crate) enum Command {
     /// Put images on nodes without a registry
     #[command(subcommand)]
     Image(image::ImageCommand),
+    /// List and purge the folders of claims
+    #[command(subcommand)]
+    Volume(volume::VolumeCommand),
     /// Cordon nodes and evict their pods
     Drain(drain::DrainArgs),
     /// Set or remove taints on nodes

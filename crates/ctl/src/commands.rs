@@ -45,6 +45,7 @@ pub(crate) mod top;
 pub(crate) mod ui;
 pub(crate) mod undo;
 pub(crate) mod version;
+pub(crate) mod volume;
 pub(crate) mod wait;
 pub(crate) mod why;
 
@@ -110,6 +111,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Set(command) => Box::pin(set::run(session, &command, out)).await?,
         Command::Taint(args) => Box::pin(taint::run(session, &args, out)).await?,
         Command::Image(command) => Box::pin(image::run(session, command, out)).await?,
+        Command::Volume(command) => Box::pin(volume::run(session, &command, out)).await?,
         Command::Top(command) => Box::pin(top::run(session, &command, out)).await?,
         Command::Wait(args) => Box::pin(wait::run(session, &args, out)).await?,
         Command::Run(args) => return Box::pin(run::run(session, &args, out)).await,

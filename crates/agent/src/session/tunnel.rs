@@ -7,6 +7,7 @@ use tonic::Status;
 use xebec_client::Channel;
 use xebec_package::PackageInstaller;
 use xebec_rpc::node::v1::csi_relay_server::CsiRelayServer;
+use xebec_rpc::node::v1::folders_server::FoldersServer;
 use xebec_rpc::node::v1::images_server::ImagesServer;
 use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::node::v1::packages_server::PackagesServer;
@@ -15,6 +16,7 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
 use super::csi_relay::CsiRelayService;
+use super::folder_service::FolderService;
 use super::image_service::ImageService;
 use super::node_service::NodeService;
 use super::stats_service::StatsService;
@@ -28,6 +30,8 @@ pub(crate) struct TunnelServer {
     pub(crate) stats: StatsService,
     pub(crate) csi: CsiRelayService,
     pub(crate) images: ImageService,
+    /// A hollow node has none.
+    pub(crate) folders: Option<FolderService>,
     pub(crate) packages: PackageInstaller,
 }
 
@@ -51,6 +55,7 @@ impl TunnelServer {
             .add_service(CsiRelayServer::new(self.csi))
             .add_service(ImagesServer::new(self.images))
             .add_service(PackagesServer::new(self.packages))
+            .add_optional_service(self.folders.map(FoldersServer::new))
             .serve_with_incoming(connections);
         let pump = async move {
             while let Some(frame) = incoming.message().await? {

@@ -117,12 +117,17 @@ impl FolderInventory {
         steps
     }
 
-    /// The kept folders that nothing uses or waits for, the oldest first.
+    /// The folders that no pod uses, and that no volume has or waits for.
+    pub(super) fn unneeded(&self) -> impl Iterator<Item = &VolumeFolder> {
+        let of_volumes =
+            self.volumes.iter().filter_map(|it| self.find_folder(it).or_else(|| self.find_source(it)));
+        let needed = Vec::from_iter(of_volumes.chain(&self.in_use));
+        self.folders.iter().filter(move |folder| !needed.contains(folder))
+    }
+
+    /// Those of them that the node may remove by itself, the oldest first.
     pub(super) fn dispensable(&self) -> Vec<&VolumeFolder> {
-        let waiting = self.volumes.iter().filter(|volume| self.find_folder(volume).is_none());
-        let needed =
-            Vec::from_iter(waiting.filter_map(|volume| self.find_source(volume)).chain(&self.in_use));
-        let mut folders = Vec::from_iter(self.folders.iter().filter(|it| it.is_kept && !needed.contains(it)));
+        let mut folders = Vec::from_iter(self.unneeded().filter(|folder| folder.is_kept));
         folders.sort_by_key(|folder| folder.deleted_at());
         folders
     }

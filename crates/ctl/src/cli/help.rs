@@ -34,7 +34,7 @@ const COMMAND_GROUPS: &[(&str, &[&str])] = &[
     ),
     ("Manage rollouts", &["rollout"]),
     ("Work inside pods", &["exec", "attach", "debug", "port-forward", "cp"]),
-    ("Manage nodes", &["cordon", "uncordon", "drain", "taint", "image", "node"]),
+    ("Manage nodes", &["cordon", "uncordon", "drain", "taint", "image", "volume", "node"]),
     (
         "Manage the cluster",
         &[

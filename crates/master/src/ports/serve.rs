@@ -24,7 +24,7 @@ use crate::services::{ClusterService, HostService, MetricsService, NodesService,
 const PEER_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The services that gRPC reflection lists: only those on this port.
-const REFLECTED_SERVICES: [&str; 8] = [
+const REFLECTED_SERVICES: [&str; 9] = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
     "xebec.v1.Cluster",
@@ -33,6 +33,7 @@ const REFLECTED_SERVICES: [&str; 8] = [
     "xebec.v1.Nodes",
     "xebec.v1.Pods",
     "xebec.v1.Resources",
+    "xebec.v1.Volumes",
 ];
 
 /// Serves the client API until the master stops.

@@ -1,0 +1,34 @@
+//! The service `xebec.v1.Volumes`.
+
+use std::sync::Arc;
+
+use tonic::{Request, Response, Status};
+use xebec_rpc::error::to_status;
+use xebec_rpc::v1::volumes_server::Volumes;
+use xebec_rpc::v1::{ListVolumesRequest, ListVolumesResponse, PurgeVolumeRequest, PurgeVolumeResponse};
+
+use super::authenticate;
+use crate::ApiServer;
+
+pub(super) struct VolumesService(pub(super) Arc<ApiServer>);
+
+#[tonic::async_trait]
+impl Volumes for VolumesService {
+    async fn list(
+        &self,
+        request: Request<ListVolumesRequest>,
+    ) -> Result<Response<ListVolumesResponse>, Status> {
+        let ctx = authenticate(&self.0, &request).map_err(|error| to_status(&error))?;
+        let listed = self.0.list_volume_folders(&ctx, &request.get_ref().namespace).await;
+        listed.map(Response::new).map_err(|error| to_status(&error))
+    }
+
+    async fn purge(
+        &self,
+        request: Request<PurgeVolumeRequest>,
+    ) -> Result<Response<PurgeVolumeResponse>, Status> {
+        let ctx = authenticate(&self.0, &request).map_err(|error| to_status(&error))?;
+        self.0.purge_volume_folder(&ctx, request.into_inner()).await.map_err(|error| to_status(&error))?;
+        Ok(Response::new(PurgeVolumeResponse {}))
+    }
+}

@@ -1,0 +1,141 @@
+//! `volume`: lists the folders of local-path volumes, and purges those without a volume.
+
+use anyhow::{Result, bail, ensure};
+use clap::{Args, Subcommand};
+use indicatif::HumanBytes;
+use serde_json::{Value, json};
+use xebec_client::call_error;
+use xebec_rpc::v1::volume_folder::State;
+use xebec_rpc::v1::volumes_client::VolumesClient;
+use xebec_rpc::v1::{ListVolumesRequest, PurgeVolumeRequest, VolumeFolder};
+
+use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
+use crate::output::Output;
+use crate::session::Session;
+
+#[derive(Subcommand)]
+pub(crate) enum VolumeCommand {
+    /// List the folders of claims, also of deleted ones
+    #[command(visible_alias = "ls")]
+    List(ListVolumesArgs),
+    /// Remove a kept or orphaned folder for good
+    Purge(PurgeVolumeArgs),
+}
+
+#[derive(Args)]
+pub(crate) struct ListVolumesArgs {
+    /// Include all namespaces
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
+    #[command(flatten)]
+    format: FormatArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct PurgeVolumeArgs {
+    /// The volume's name, as `volume list` shows it
+    volume: String,
+    /// The folder's node, if several have one of this name
+    #[arg(long)]
+    node: Option<String>,
+}
+
+pub(crate) async fn run(session: &Session, command: &VolumeCommand, out: &mut Output) -> Result<()> {
+    match command {
+        VolumeCommand::List(args) => list(session, args, out).await,
+        VolumeCommand::Purge(args) => purge(session, args, out).await,
+    }
+}
+
+async fn fetch_folders(session: &Session, namespace: &str, out: &mut Output) -> Result<Vec<VolumeFolder>> {
+    let answer = session.client.call_service(true, |channel| async move {
+        let mut volumes = VolumesClient::new(channel).max_decoding_message_size(usize::MAX);
+        volumes.list(ListVolumesRequest { namespace: namespace.to_owned() }).await
+    });
+    let answer = answer.await?.into_inner();
+    for error in answer.errors {
+        out.note(format!("Warning: {error}"))?;
+    }
+    Ok(answer.folders)
+}
+
+async fn list(session: &Session, args: &ListVolumesArgs, out: &mut Output) -> Result<()> {
+    let namespace = if args.all_namespaces { "" } else { &session.namespace };
+    let folders = fetch_folders(session, namespace, out).await?;
+    match args.format.output {
+        format @ Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
+            // Unchecked keys: the output of this command.
+            print_value(&json!({"folders": folders.iter().map(to_json).collect::<Value>()}), format, out)
+        }
+        Some(StructuredFormat::Name) => Ok(out.lines(folders.iter().map(|folder| &folder.volume))?),
+        _ if folders.is_empty() && args.all_namespaces => Ok(out.note("No folders of claims found.")?),
+        _ if folders.is_empty() => {
+            Ok(out.note(format!("No folders of claims found in {namespace} namespace."))?)
+        }
+        format => {
+            let headers = ["NAMESPACE", "CLAIM", "STATE", "USED", "SIZE", "NODE", "VOLUME", "PATH"];
+            let first = if args.all_namespaces { 0 } else { 1 };
+            let end = if format.is_some() { headers.len() } else { headers.len() - 1 };
+            let rows = Vec::from_iter(folders.iter().map(|folder| table_row(folder)[first..end].to_vec()));
+            Ok(out.table(&headers[first..end], &rows)?)
+        }
+    }
+}
+
+async fn purge(session: &Session, args: &PurgeVolumeArgs, out: &mut Output) -> Result<()> {
+    let volume = &args.volume;
+    let mut folders = fetch_folders(session, "", out).await?;
+    folders.retain(|it| it.volume == *volume && args.node.as_ref().is_none_or(|node| it.node == *node));
+    ensure!(
+        !folders.is_empty(),
+        "no folder of the volume {volume:?} found: `xctl volume list -A` has the names"
+    );
+    folders.retain(|folder| matches!(folder.state(), State::Kept | State::Orphaned));
+    let Some(folder) = folders.pop() else {
+        bail!(
+            "the PersistentVolume {volume} still exists: delete its claim first, and then it, if it is retained"
+        );
+    };
+    ensure!(
+        folders.iter().all(|it| it.node == folder.node),
+        "several nodes have such a folder: name one with --node"
+    );
+    let request = PurgeVolumeRequest { node: folder.node.clone(), path: folder.path };
+    // Millions of files take minutes.
+    let channel = session.client.patient(None).channel().await?;
+    VolumesClient::new(channel).purge(request).await.map_err(|status| call_error(&status))?;
+    Ok(out.line(format!("{volume} purged from node {}", folder.node))?)
+}
+
+fn table_row(folder: &VolumeFolder) -> [String; 8] {
+    let size = |bytes: Option<u64>| bytes.map(|bytes| HumanBytes(bytes).to_string()).unwrap_or_default();
+    let state = match folder.state() {
+        State::Kept => format!("Kept until {}", folder.kept_until),
+        state => format!("{state:?}"),
+    };
+    let cells = [
+        folder.namespace.clone(),
+        folder.claim.clone(),
+        state,
+        size(folder.used_bytes),
+        size(capacity_bytes(folder)),
+        folder.node.clone(),
+        folder.volume.clone(),
+        folder.path.clone(),
+    ];
+    cells.map(|cell| if cell.is_empty() { "-".to_owned() } else { cell })
+}
+
+fn capacity_bytes(folder: &VolumeFolder) -> Option<u64> {
+    (folder.capacity_bytes > 0).then_some(folder.capacity_bytes)
+}
+
+fn to_json(folder: &VolumeFolder) -> Value {
+    // Unchecked keys: the output of this command.
+    json!({
+        "namespace": folder.namespace, "claim": folder.claim, "claimUid": folder.claim_uid,
+        "state": format!("{:?}", folder.state()), "keptUntil": folder.kept_until,
+        "usedBytes": folder.used_bytes, "capacityBytes": capacity_bytes(folder),
+        "node": folder.node, "volume": folder.volume, "path": folder.path,
+    })
+}
