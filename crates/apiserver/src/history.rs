@@ -5,6 +5,7 @@
 
 pub(crate) mod author;
 mod changes;
+mod claim_folders;
 mod past_objects;
 mod reader;
 mod undo_plan;

@@ -87,6 +87,11 @@ impl HostVolumes {
         below.map(|volume| &volume.row).filter(move |row| row.node.is_empty() || row.node == label)
     }
 
+    /// The label of a volume's node.
+    pub(crate) fn node_label(&self, volume: &str) -> Option<&str> {
+        self.provisioned().find(|row| row.volume == volume).map(|row| row.node.as_str())
+    }
+
     fn provisioned(&self) -> impl Iterator<Item = &VolumeFolder> {
         self.0.iter().map(|volume| &volume.row).filter(|row| !row.node.is_empty())
     }

@@ -30,6 +30,7 @@ pub use capture::{AppliedChange, namespace_uid, remembered_form};
 pub use index::{HistoryIndex, IndexEntry};
 pub use query::{HistoryPage, HistoryQuery, Moment, RecordSelection};
 pub use record::{HistoryRecord, NAMESPACES, RecordScope, SECRETS};
+pub use recreate::{ClaimFolder, data_owner_uid, is_replaced_by_controller};
 pub use references::{KindStorage, ReferenceTargets};
 pub use retention::{EvictionPlan, PlannedGap};
 pub use server_fields::without_server_fields;

@@ -1,7 +1,8 @@
-//! Prepares a deleted object for being created again, and says what that does not bring back.
+//! Prepares a deleted object for being created again, and says what that does or does not bring back.
 
 use xebec_api::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
+use xebec_model::storage::{EARLIER_CLAIM, SELECTED_NODE, is_ephemeral_claim};
 use xebec_model::{persistent_volume, persistent_volume_claim, pod};
 use xebec_state::State;
 
@@ -16,11 +17,39 @@ pub(crate) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinit
 const BINDING_PREFIXES: [&str; 3] =
     ["pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/storage-provisioner"];
 
+/// Where the folder of a deleted claim is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClaimFolder {
+    /// The node's name.
+    pub node: String,
+    /// False if the node does not answer, and only should have it.
+    pub is_confirmed: bool,
+}
+
+/// Whether a controller makes up for the deletion of this object. It can create a claim again, but not its data.
+#[must_use]
+pub fn is_replaced_by_controller(deleted: &Object) -> bool {
+    let has_data = deleted.kind() == persistent_volume_claim::KIND.name && !is_ephemeral_claim(deleted);
+    deleted.controller_uid().is_some() && !has_data
+}
+
+/// The uid under which the data of a deleted claim is kept. One from an undo may have been deleted before it got that.
+#[must_use]
+pub fn data_owner_uid(claim: &Object) -> Option<&str> {
+    let was_bound = persistent_volume_claim::spec::VOLUME_NAME.non_empty(claim).is_some();
+    claim.annotation(EARLIER_CLAIM).or(was_bound.then(|| claim.uid()))
+}
+
 /// The body of the create request, and the warnings.
-pub(crate) fn prepare(state: &State, resource: &str, deleted: &Object) -> (Object, Vec<String>) {
+pub(crate) fn prepare(
+    state: &State,
+    resource: &str,
+    deleted: &Object,
+    folder: Option<&ClaimFolder>,
+) -> (Object, Vec<String>) {
     let mut object = without_server_fields(deleted);
     let warning = match resource {
-        CLAIMS => unbind_claim(state, &mut object),
+        CLAIMS => rebind_claim(state, &mut object, data_owner_uid(deleted), folder),
         "pods" => {
             pod::spec::NODE_NAME.remove(&mut object);
             pod::spec::EPHEMERAL_CONTAINERS.remove(&mut object);
@@ -38,7 +67,7 @@ pub(crate) fn prepare(state: &State, resource: &str, deleted: &Object) -> (Objec
         }
         "serviceaccounts" => Some("its earlier tokens stay invalid".to_owned()),
         "batch/jobs" => Some("it runs again".to_owned()),
-        "apps/statefulsets" => Some("its pods find their data only if their claims still exist".to_owned()),
+        "apps/statefulsets" => Some("its pods find their data only if their claims exist".to_owned()),
         _ => None,
     };
     // Remove its owners. If one is gone, the garbage collector would delete the object again.
@@ -46,21 +75,40 @@ pub(crate) fn prepare(state: &State, resource: &str, deleted: &Object) -> (Objec
     (object, warning.into_iter().chain(ownerless).collect())
 }
 
-fn unbind_claim(state: &State, claim: &mut Object) -> Option<String> {
+fn rebind_claim(
+    state: &State,
+    claim: &mut Object,
+    data_owner: Option<&str>,
+    folder: Option<&ClaimFolder>,
+) -> Option<String> {
     let keys: Vec<String> = claim.annotations().map(|(key, _)| key.to_owned()).collect();
     for key in keys.iter().filter(|key| BINDING_PREFIXES.iter().any(|prefix| key.starts_with(prefix))) {
         ANNOTATIONS.remove_key(claim, key);
     }
-    let volume = persistent_volume_claim::spec::VOLUME_NAME.non_empty(claim)?.to_owned();
-    let stored =
-        state.find(VOLUMES, ("", &volume)).and_then(|(.., entry)| Object::from_json(&entry.value).ok());
-    if stored
-        .is_some_and(|it| persistent_volume::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(&it) == "Retain")
+    let data_owner = data_owner?;
+    ANNOTATIONS.insert(claim, EARLIER_CLAIM, data_owner);
+    let volume = persistent_volume_claim::spec::VOLUME_NAME.get(claim).to_owned();
+    if let Some((.., entry)) = state.find(VOLUMES, ("", &volume))
+        && let Ok(stored) = Object::from_json(&entry.value)
+        && persistent_volume::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(&stored) == "Retain"
     {
-        return Some(format!(
-            "its volume {volume} was kept: it binds once spec.claimRef.uid is removed from that"
-        ));
+        return Some(if persistent_volume::spec::claim_ref::UID.get(&stored) == data_owner {
+            format!("its data comes back: its volume {volume} was retained")
+        } else {
+            format!("its volume {volume} was retained: it binds unless that is reserved for another claim")
+        });
     }
     persistent_volume_claim::spec::VOLUME_NAME.remove(claim);
-    Some(format!("its data does not come back: it gets a new volume in place of {volume}"))
+    let Some(ClaimFolder { node, is_confirmed }) = folder else {
+        ANNOTATIONS.remove_key(claim, EARLIER_CLAIM);
+        return Some("its data does not come back: it gets a new, empty volume".to_owned());
+    };
+    ANNOTATIONS.insert(claim, SELECTED_NODE, node.as_str());
+    Some(if *is_confirmed {
+        format!("its data comes back: node {node} has kept it")
+    } else {
+        format!(
+            "node {node} does not answer: its data comes back if that has kept it, and its pods wait until then"
+        )
+    })
 }

@@ -20,13 +20,13 @@ use crate::answers::{ObjectDiff, ObjectName, UndoStep, WriteAction, embed};
 use crate::diff::compare;
 use crate::protections::describe_loosening;
 use crate::record::{HistoryRecord, NAMESPACES, SECRETS};
-use crate::recreate::{self, CLAIMS, DEFINITIONS, VOLUMES};
+use crate::recreate::{self, CLAIMS, ClaimFolder, DEFINITIONS, VOLUMES, is_replaced_by_controller};
 use crate::references::ReferenceTargets;
 
 /// The resources that an undo never deletes, because the history could not bring their content back.
 const NEVER_DELETED: [&str; 5] = [NAMESPACES, CLAIMS, VOLUMES, DEFINITIONS, "nodes"];
 /// The resources whose spec is immutable. No update turns such an object into an earlier one of the same name.
-const IMMUTABLE: [&str; 4] = ["pods", "batch/jobs", CLAIMS, VOLUMES];
+const IMMUTABLE: [&str; 3] = ["pods", "batch/jobs", VOLUMES];
 /// The resources that an undo writes first, in this order. Workloads need them, or must not run without them.
 const FIRST_RESOURCES: [&str; 10] = [
     NAMESPACES,
@@ -96,6 +96,7 @@ pub fn decide(
     key: &Key,
     present: Option<Object>,
     wanted: Option<Object>,
+    folder: Option<&ClaimFolder>,
 ) -> UndoDecision {
     let security_warning =
         describe_loosening(&key.resource, present.as_ref(), wanted.as_ref()).map(str::to_owned);
@@ -117,7 +118,7 @@ pub fn decide(
         _ if *key.resource == *SECRETS => {
             UndoDecision::Refused("is not taken back: the history keeps no values of Secrets")
         }
-        (None, Some(object)) | (Some(object), None) if object.controller_uid().is_some() => {
+        (None, Some(object)) | (Some(object), None) if is_replaced_by_controller(&object) => {
             UndoDecision::Refused("belongs to a controller: take the change of its owner back")
         }
         _ if is_terminating => UndoDecision::Refused("is still being deleted: try again when it is gone"),
@@ -125,7 +126,7 @@ pub fn decide(
             UndoDecision::Refused("comes back when its host joins again")
         }
         (None, Some(wanted)) => {
-            let (mut object, mut warnings) = recreate::prepare(targets.state, &key.resource, &wanted);
+            let (mut object, mut warnings) = recreate::prepare(targets.state, &key.resource, &wanted, folder);
             warnings.extend(targets.remove_dangling(&Object::default(), &mut object));
             write(WriteAction::Create, object, ObjectDiff::default(), warnings)
         }
@@ -136,6 +137,11 @@ pub fn decide(
             let may_own = key.resource.contains('/');
             let warning = may_own.then(|| "what it owns is deleted with it".to_owned());
             write(WriteAction::Delete, present, ObjectDiff::default(), Vec::from_iter(warning))
+        }
+        (Some(present), Some(wanted)) if present.uid() != wanted.uid() && *key.resource == *CLAIMS => {
+            UndoDecision::Refused(
+                "was made anew: if it lacks the earlier one's data, delete it, and repeat this",
+            )
         }
         (Some(present), Some(wanted))
             if present.uid() != wanted.uid() && IMMUTABLE.contains(&&*key.resource) =>

@@ -26,6 +26,8 @@ pub const KEEP_AFTER_DELETION: &str = "xebec.io/keep-after-deletion";
 pub const IS_DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 /// The annotation of a claim with the node on which the scheduler wants its volume.
 pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+/// The annotation of a claim with the provisioner that it was handed to, unless that is the built-in one.
+pub const EXTERNAL_PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 /// The annotation of a volume with the provisioner that made it, and that deletes it.
 pub const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 /// The annotation of a claim whose binding is complete.

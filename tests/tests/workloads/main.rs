@@ -56,6 +56,7 @@ fn main() -> ExitCode {
             service_account::pod_calls_the_api_with_its_own_permissions,
             csi::driver_without_sidecars_provisions_attaches_expands_and_deletes,
             volumes::stateful_set_says_why_its_claim_is_pending,
+            volumes::undo_brings_a_database_back_with_its_rows,
             volumes::database_keeps_its_data_until_its_claim_is_deleted
         ],
     )

@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Once;
 
 use anyhow::ensure;
+use serde_json::Value;
 use xebec_model::{persistent_volume_claim, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::programs;
@@ -34,6 +36,11 @@ fn xctl(demo: &Demo, line: &str) -> String {
 }
 
 fn import_postgres(demo: &Demo) {
+    static IMPORT: Once = Once::new();
+    IMPORT.call_once(|| pack_and_import_postgres(demo));
+}
+
+fn pack_and_import_postgres(demo: &Demo) {
     let archive = demo.dir().join("postgres.tar");
     let mut pack = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres-image.sh"));
     pack.arg(&archive).env("XEBEC_BIN", programs::xebec());
@@ -114,4 +121,48 @@ pub(crate) fn database_keeps_its_data_until_its_claim_is_deleted(demo: &Demo) {
         ensure!(!folder.exists() && !demo.xctl(&["get", "pv", "-o", "name"])?.contains(volume));
         Ok(())
     });
+}
+
+/// The folders of the namespace `books`, once they have these states.
+fn wait_for_folders(demo: &Demo, expected: &[&str]) -> Vec<Value> {
+    eventually("the folders", TIMEOUT, || {
+        let list: Value =
+            serde_json::from_str(&demo.xctl(&["volume", "list", "-n", "books", "-o", "json"])?)?;
+        let folders = list["folders"].as_array().cloned().unwrap_or_default();
+        ensure!(Vec::from_iter(folders.iter().map(|folder| folder["state"].clone())) == expected, "{list}");
+        Ok(folders)
+    })
+}
+
+pub(crate) fn undo_brings_a_database_back_with_its_rows(demo: &Demo) {
+    import_postgres(demo);
+    let query = |sql: &str| {
+        let command = ["exec", "-n", "books", "pg-0", "--", "psql", "-U", "postgres", "-qAtc", sql];
+        eventually(sql, TIMEOUT, || demo.xctl(&command)).trim().to_owned()
+    };
+    // The set owns its claim.
+    let database = DATABASE.replace("{name: pg}", "{name: pg, namespace: books}")
+        + "  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}\n";
+    xctl(demo, "create namespace books");
+    demo.apply(&database);
+    query("create table if not exists books as select 'Kidnapped' as title");
+    assert!(wait_for_folders(demo, &["Bound"])[0]["usedBytes"].as_u64() > Some(10 << 20));
+    let revision = xctl(demo, "get -n books pod/pg-0 -o jsonpath={.metadata.resourceVersion}");
+
+    xctl(demo, "delete namespace books");
+    let plan = xctl(demo, &format!("undo -n books --yes --to {}", revision.trim()));
+    assert!(plan.contains("its data comes back: node n1 has kept it"), "{plan}");
+    assert_eq!(query("select title from books"), "Kidnapped");
+    wait_for_folders(demo, &["Bound"]);
+
+    xctl(demo, "delete -n books sts/pg");
+    let kept = wait_for_folders(demo, &["Kept"]).remove(0);
+    demo.apply(&database);
+    assert_eq!(query("select count(*) from pg_tables where tablename = 'books'"), "0");
+    let bound = wait_for_folders(demo, &["Bound", "Kept"]).remove(0);
+    let purge = |folder: &Value| demo.xctl(&["volume", "purge", folder["volume"].as_str().expect("a name")]);
+    assert!(format!("{:#}", purge(&bound).expect_err("refused")).contains("still exists"));
+    purge(&kept).expect("purged");
+    assert!(!Path::new(kept["path"].as_str().expect("a path")).exists());
+    xctl(demo, "delete namespace books");
 }

@@ -2,6 +2,7 @@
 
 use xebec_api::excerpt::shorten;
 use xebec_api::object::Object;
+use xebec_history::is_replaced_by_controller;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::{condition, pod};
 use xebec_state::ChangeAuthor;
@@ -28,7 +29,7 @@ pub(crate) fn of_write(
     // can bring back the content of a deleted namespace.
     let is_loss = || {
         is_deletion
-            && object.controller_uid().is_none()
+            && !is_replaced_by_controller(object)
             && !has_ended(kind, object)
             && !TRANSIENT_KINDS.contains(&kind)
             && (kind, object.name()) != ("ConfigMap", "kube-root-ca.crt")

@@ -7,11 +7,14 @@ use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_history::answers::UndoPlan;
 use xebec_history::undo::{self, UndoDecision};
-use xebec_history::{HistoryQuery, KindStorage, Moment, NAMESPACES, RecordSelection, ReferenceTargets};
+use xebec_history::{
+    ClaimFolder, HistoryQuery, KindStorage, Moment, NAMESPACES, RecordSelection, ReferenceTargets,
+    is_replaced_by_controller,
+};
 use xebec_state::Key;
 
-use super::check_size;
 use super::reader::{HistoryReader, describe_key};
+use super::{check_size, claim_folders};
 use crate::object_rules::allocation;
 use crate::store::codec;
 
@@ -37,9 +40,10 @@ pub(super) async fn plan(mut reader: HistoryReader<'_>) -> Result<UndoPlan, ApiE
     let older = past.known.iter().filter(|(_, wanted)| wanted.is_some()).map(|(key, _)| key);
     let namespace = reader.query.namespace.as_deref().unwrap_or_default();
     let indispensable = undo::indispensable_owners(&reader.state, namespace, older);
+    let folders = Box::pin(claim_folders::find(&reader, &past)).await;
     for (key, wanted) in past.known {
         tokio::task::consume_budget().await;
-        match decide(&reader, &key, wanted, &indispensable).await {
+        match decide(&reader, &key, wanted, &indispensable, folders.get(&key)).await {
             Ok(UndoDecision::Unchanged) => {}
             Ok(UndoDecision::Refused(why)) => plan.notes.push(format!("{} {why}", describe_key(&key))),
             // The conversion webhook of one kind must not keep the others from coming back.
@@ -92,12 +96,14 @@ async fn decide(
     key: &Key,
     wanted: Option<Bytes>,
     indispensable: &BTreeSet<String>,
+    folder: Option<&ClaimFolder>,
 ) -> Result<UndoDecision, ApiError> {
     let mut present = reader.state.get(key).map(codec::decode).transpose()?;
     let mut wanted = wanted.map(|json| codec::decode_at(&json, 0)).transpose()?;
     // An undo of a namespace skips controlled objects: their controllers adjust them once the owners are back.
     let is_controlled = |object: &Object| reader.target.is_none() && object.controller_uid().is_some();
-    if present.iter().chain(&wanted).all(is_controlled) {
+    let is_lost = present.is_none() && wanted.as_ref().is_some_and(|it| !is_replaced_by_controller(it));
+    if !is_lost && present.iter().chain(&wanted).all(is_controlled) {
         return Ok(UndoDecision::Unchanged);
     }
     if wanted.is_none() && present.as_ref().is_some_and(|it| indispensable.contains(it.uid())) {
@@ -123,7 +129,7 @@ async fn decide(
         Some(KindStorage { resource: row.storage_name(), is_namespaced: row.namespaced })
     };
     let targets = ReferenceTargets { state: &reader.state, find_kind: &find_kind };
-    let mut decision = undo::decide(&targets, key, present, wanted);
+    let mut decision = undo::decide(&targets, key, present, wanted, folder);
     if is_moved && let UndoDecision::Write(step) = &mut decision {
         step.warnings
             .push("another Service has its address or a node port now, so it gets a new one".to_owned());

@@ -4,7 +4,8 @@
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::storage::{
-    LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE, class_name, default_class,
+    EXTERNAL_PROVISIONER, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
+    class_name, default_class,
 };
 use xebec_model::{persistent_volume_claim as pvc, storage_class};
 
@@ -17,7 +18,7 @@ use crate::view::ClusterView;
 
 /// Older provisioners know only the second.
 pub(super) const PROVISIONER_ANNOTATIONS: [&str; 2] =
-    ["volume.kubernetes.io/storage-provisioner", "volume.beta.kubernetes.io/storage-provisioner"];
+    [EXTERNAL_PROVISIONER, "volume.beta.kubernetes.io/storage-provisioner"];
 
 /// `class` is the claim's StorageClass, if that exists.
 pub(super) fn request_volume(

@@ -1,5 +1,6 @@
 //! `history`, `undo` and `get --at`, on the real API server.
 
+mod claims;
 mod protections;
 mod references;
 
@@ -355,7 +356,7 @@ async fn an_undo_says_what_does_not_come_back() {
         boat.sea.io/dory changed
         $ xctl undo pvc --to 1009 --yes
         create persistentvolumeclaim/old
-            ! its data does not come back: it gets a new volume in place of pv-1
+            ! its data does not come back: it gets a new, empty volume
         ! persistentvolumeclaims/new is newer, but stays: its content could not be brought back
         persistentvolumeclaim/old created
     "#]]

@@ -1,0 +1,95 @@
+//! Asks the nodes which deleted claims still have their folders, so that the plan of an undo tells the truth.
+//!
+//! A silent node counts as having the folder. The claim's pods then wait, and never start on an empty volume.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use xebec_api::object::Object;
+use xebec_history::{ClaimFolder, data_owner_uid};
+use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
+use xebec_model::storage::{EARLIER_CLAIM, EXTERNAL_PROVISIONER, SELECTED_NODE, local_path_node_label};
+use xebec_rpc::node::v1::ListFoldersRequest;
+use xebec_rpc::v1::VolumeFolder;
+use xebec_state::{Key, State};
+
+use super::reader::{HistoryReader, RewoundObjects};
+use crate::volume_folders::{FolderListings, HostVolumes, ListingError, node_names};
+
+struct DeletedClaim {
+    data_owner: String,
+    /// `None` if any node may have its folder.
+    node: Option<String>,
+    /// Whether it seems to have had a local-path volume.
+    is_local: bool,
+}
+
+pub(super) async fn find(reader: &HistoryReader<'_>, past: &RewoundObjects) -> BTreeMap<Key, ClaimFolder> {
+    let state = &*reader.state;
+    let is_deleted_claim = |key: &Key| *key.resource == *CLAIMS.plural && state.get(key).is_none();
+    if !past.known.keys().any(is_deleted_claim) {
+        return BTreeMap::new();
+    }
+    let volumes = HostVolumes::read(state);
+    let mut claims = Vec::new();
+    for (key, json) in &past.known {
+        if is_deleted_claim(key)
+            && let Some(json) = json
+            && let Some(claim) = DeletedClaim::new(&Object::from_json_lossy(json), state, &volumes)
+        {
+            claims.push((key, claim));
+        }
+    }
+    let asked = BTreeSet::from_iter(claims.iter().map(|(_, claim)| claim.node.as_deref()));
+    let nodes =
+        Vec::from_iter(node_names(state).filter(|it| asked.contains(&None) || asked.contains(&Some(it))));
+    let namespace = reader.query.namespace.clone().unwrap_or_default();
+    let listings =
+        reader.server.ask_for_folders(nodes, &ListFoldersRequest { namespace, with_sizes: false }).await;
+    claims
+        .into_iter()
+        .filter_map(|(key, claim)| Some((key.clone(), claim.locate(&listings, &volumes)?)))
+        .collect()
+}
+
+impl DeletedClaim {
+    fn new(claim: &Object, state: &State, volumes: &HostVolumes) -> Option<Self> {
+        let data_owner = data_owner_uid(claim)?.to_owned();
+        let volume = spec::VOLUME_NAME.get(claim);
+        // The volume stays for as long as its node is away.
+        if let Some(label) = volumes.node_label(volume) {
+            let node = node_names(state).find(|node| local_path_node_label(node) == label)?;
+            return Some(Self { data_owner, node: Some(node), is_local: true });
+        }
+        let is_provisioned = volume.ends_with(claim.uid()) || claim.annotation(EARLIER_CLAIM).is_some();
+        Some(Self {
+            data_owner,
+            node: claim.annotation(SELECTED_NODE).map(str::to_owned),
+            is_local: is_provisioned && claim.annotation(EXTERNAL_PROVISIONER).is_none(),
+        })
+    }
+
+    fn locate(&self, listings: &FolderListings, volumes: &HostVolumes) -> Option<ClaimFolder> {
+        let mut unconfirmed = None;
+        for (node, listing) in
+            listings.iter().filter(|(node, _)| self.node.as_ref().is_none_or(|own| own == *node))
+        {
+            let is_own = |folder: &VolumeFolder| {
+                // An administrator may have given the folder to another claim since.
+                let mut users = volumes.within(node, &folder.path).peekable();
+                let has_owner = folder.claim_uid == self.data_owner || users.peek().is_some();
+                has_owner
+                    && users.all(|volume| volume.claim_uid == self.data_owner && !volume.node.is_empty())
+            };
+            match listing {
+                Ok(folders) if folders.iter().any(is_own) => {
+                    return Some(ClaimFolder { node: node.clone(), is_confirmed: true });
+                }
+                Err(ListingError::NoAnswer(_)) if self.is_local => {
+                    unconfirmed = Some(ClaimFolder { node: node.clone(), is_confirmed: false });
+                }
+                _ => {}
+            }
+        }
+        unconfirmed
+    }
+}
