@@ -24,6 +24,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, check_disk_headroom};
 
@@ -67,6 +68,8 @@ pub(crate) struct EvictionLoop {
     /// The longest grace period after a soft threshold.
     max_grace_seconds: i64,
     pressure: watch::Sender<NodePressure>,
+    /// Set while the disk of the data folder is short.
+    oversized: watch::Sender<Option<OversizedClaim>>,
     /// Evicted pods that have ended, until the API shows it.
     ended: BTreeSet<String>,
 }
@@ -87,12 +90,28 @@ impl EvictionLoop {
         let monitor = PressureMonitor::new(config);
         let max_grace_seconds = config.max_pod_grace_seconds();
         let ended = BTreeSet::new();
-        Self { host, runtime, data_dir, clock, pods, folders, monitor, max_grace_seconds, pressure, ended }
+        Self {
+            host,
+            runtime,
+            data_dir,
+            clock,
+            pods,
+            folders,
+            monitor,
+            max_grace_seconds,
+            pressure,
+            oversized: watch::Sender::default(),
+            ended,
+        }
     }
 
     /// Subscribes to the node's pressure.
     pub(crate) fn pressure(&self) -> watch::Receiver<NodePressure> {
         self.pressure.subscribe()
+    }
+
+    pub(crate) fn oversized_claim(&self) -> watch::Receiver<Option<OversizedClaim>> {
+        self.oversized.subscribe()
     }
 
     /// Monitors the node, and sends the pods to evict to `victims`, one at a time.
@@ -116,7 +135,13 @@ impl EvictionLoop {
 
     /// Checks the node once, and evicts at most one pod.
     async fn evict_on_shortage(&mut self, victims: &mpsc::Sender<EvictionVictim>) {
-        let Some(shortage) = self.remaining_shortage().await else { return };
+        let shortage = self.remaining_shortage().await;
+        let oversized = match shortage.map(|shortage| shortage.signal) {
+            Some(EvictionSignal::NodeFs) => self.folders.find_oversized(self.data_dir.root()).await,
+            _ => None,
+        };
+        self.oversized.send_if_modified(|known| std::mem::replace(known, oversized.clone()) != oversized);
+        let Some(shortage) = shortage else { return };
         let resource = shortage.signal.resource();
         let pods = self.running_pods().await;
         let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &pods).await;
@@ -126,9 +151,10 @@ impl EvictionLoop {
         });
         let candidates =
             pods.iter().map(|pod| victim::eviction_candidate(pod, resource, usage.get(pod.uid())));
+        let candidates = candidates.filter(|pod| victim::frees_room(&shortage, oversized.as_ref(), pod));
         let Some(victim) = victim::choose_victim(&shortage, candidates.collect(), self.max_grace_seconds)
         else {
-            tracing::warn!(?shortage, "node is low on resources, but no pod can be evicted");
+            tracing::warn!(?shortage, ?oversized, "node is low on resources, but no eviction would help");
             return;
         };
         tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");

@@ -82,6 +82,7 @@ impl HollowNode {
         self.report(NodeHealth {
             own_node,
             pressure,
+            oversized_claim: watch::channel(None).1,
             drain_orders,
             lists: RequiredLists(Vec::new()),
             devices: Default::default(),

@@ -274,6 +274,7 @@ pub(crate) fn spawn_pod_tasks(
         folders.clone(),
     );
     let pressure = eviction.pressure();
+    let oversized_claim = eviction.oversized_claim();
     let sandbox_specs = SandboxSpecBuilder {
         data_dir: data_dir.clone(),
         services: services.clone(),
@@ -342,6 +343,7 @@ pub(crate) fn spawn_pod_tasks(
         tasks,
         health: NodeHealth {
             pressure,
+            oversized_claim,
             drain_orders,
             lists,
             own_node: node_addresses.own_node,

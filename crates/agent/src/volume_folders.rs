@@ -18,7 +18,9 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
 use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reason};
+use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
@@ -28,6 +30,7 @@ use self::store::{FolderStore, VolumeFolder, is_volume_name};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
+use crate::node::host_resources::is_on_other_disk;
 use crate::pod::volumes::{ExternalVolumes, VolumeError};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -35,6 +38,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause between two passes, which gathers the changes of a busy node.
 const PAUSE: Duration = Duration::from_millis(100);
+const MEBIBYTE: u64 = 1 << 20;
 
 pub(crate) struct VolumeFolders {
     pub(crate) store: FolderStore,
@@ -124,6 +128,23 @@ impl VolumeFolders {
             outcome = outcome.and(self.execute(FolderStep::Remove(folder.clone())).await);
         }
         outcome
+    }
+
+    /// The claim that exceeds its request the most, among those on the disk that has `disk`.
+    pub(crate) async fn find_oversized(&self, disk: &Path) -> Option<OversizedClaim> {
+        let path = |volume: &LocalVolume| self.store.path(&volume.folder());
+        let mut volumes = self.cached_volumes();
+        volumes.retain(|volume| !is_on_other_disk(&path(volume), disk));
+        self.sizes.refresh(volumes.iter().map(path).collect()).await;
+        let claims = volumes.iter().filter_map(|volume| {
+            let used_bytes = self.sizes.used_bytes(&path(volume))? / MEBIBYTE * MEBIBYTE;
+            Some(OversizedClaim {
+                claim: format!("{}/{}", volume.owner.namespace, volume.owner.claim),
+                used: Quantity::from_bytes(used_bytes.try_into().ok()?),
+                requested: Quantity::from_bytes(volume.capacity_bytes.try_into().ok()?),
+            })
+        });
+        claims.max_by_key(OversizedClaim::excess_bytes).filter(|claim| claim.excess_bytes() > 0)
     }
 
     pub(crate) async fn list(&self) -> Result<Vec<VolumeFolder>, VolumeError> {

@@ -10,6 +10,7 @@ pub mod eviction;
 pub mod failure_policy;
 pub mod image_pull;
 pub mod missing_data;
+pub mod oversized_claim;
 pub mod pod_rejection;
 pub mod port_conflict;
 pub mod preemption;

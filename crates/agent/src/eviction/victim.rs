@@ -6,13 +6,20 @@ use std::fmt::Write as _;
 
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::{Container, container, pod, resources};
 
 use super::monitor::ResourceShortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
-use crate::node::eviction_signal::StarvedResource;
+use crate::node::eviction_signal::{EvictionSignal, StarvedResource};
 use crate::pod::model::{EvictionCause, EvictionVictim};
 use crate::pod::priority::{is_critical, priority};
+
+/// Any pod has up to this much in its logs and writable layers.
+const TRIVIAL_BYTES: i128 = 1 << 20;
+const TRIVIAL_INODES: i128 = 100;
+/// Beside an oversized claim, a pod matters if it uses one part in so many of the threshold.
+const THRESHOLD_PARTS: i128 = 10;
 
 /// The usage of one resource by a pod, in total and by container.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,6 +43,23 @@ pub(crate) fn choose_victim(
         false => EvictionCause::HardThreshold,
     };
     Some(EvictionVictim { uid: chosen.uid, name: chosen.name, message, cause })
+}
+
+/// Whether the eviction of a pod would free enough of the disk to be worth it. It never frees the files of a claim.
+pub(crate) fn frees_room(
+    shortage: &ResourceShortage,
+    oversized: Option<&OversizedClaim>,
+    pod: &EvictionCandidate,
+) -> bool {
+    let least = match shortage.signal {
+        EvictionSignal::NodeFs => {
+            let excess = oversized.map_or(0, OversizedClaim::excess_bytes);
+            excess.min(shortage.threshold.value() / THRESHOLD_PARTS).max(TRIVIAL_BYTES)
+        }
+        EvictionSignal::NodeFsInodes => TRIVIAL_INODES,
+        _ => 0,
+    };
+    pod.usage.is_none_or(|usage| usage >= least)
 }
 
 /// A pod with its request and usage.

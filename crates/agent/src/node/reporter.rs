@@ -13,6 +13,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Cache, Client, Patch, Reason};
 use xebec_files::boot_id;
+use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::taint::taints;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
@@ -62,6 +63,7 @@ pub(crate) struct NodeReporter {
 pub(crate) struct NodeHealth {
     /// The node pressure that the eviction task measures.
     pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) oversized_claim: watch::Receiver<Option<OversizedClaim>>,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) lists: RequiredLists,
     pub(crate) own_node: Arc<Cache>,
@@ -84,11 +86,13 @@ impl NodeReporter {
         }
         self.warn_of_missing_taints().await;
         let mut pressure = self.health.pressure.clone();
+        let mut oversized_claim = self.health.oversized_claim.clone();
         let mut drain_orders = self.health.drain_orders.clone();
         let mut devices = self.health.devices.changes();
         let mut network = self.health.network.subscribe();
         loop {
             pressure.mark_unchanged();
+            oversized_claim.mark_unchanged();
             devices.mark_unchanged();
             network.mark_unchanged();
             drain_orders.mark_unchanged();
@@ -107,6 +111,7 @@ impl NodeReporter {
                 () = due => {}
                 // Pressure is reported at once: the scheduler may be about to send more pods.
                 Ok(()) = pressure.changed() => {}
+                Ok(()) = oversized_claim.changed() => {}
                 Ok(()) = drain_orders.changed() => {}
                 Ok(()) = devices.changed() => {}
                 Ok(()) = network.changed() => {}
@@ -246,10 +251,14 @@ impl NodeReporter {
             message: cause,
         };
         let unready = drain.or(missing_list.as_deref().map(not_ready));
+        let oversized = self.health.oversized_claim.borrow().as_ref().map(OversizedClaim::to_string);
         let network = self.health.network.borrow();
         let mut own_conditions = Vec::from_iter(network.as_ref().map(NetworkFinding::condition));
         own_conditions.extend(self.health.pressure.borrow().conditions().map(|condition| match unready {
             Some(unready) if condition.kind == unready.kind => unready,
+            _ if condition.kind == "DiskPressure" && condition.status == ConditionStatus::True => {
+                NodeCondition { message: oversized.as_deref().unwrap_or(condition.message), ..condition }
+            }
             _ => condition,
         }));
         let addresses = std::iter::once(self.address).chain(find_secondary(self.address, stored));

@@ -84,7 +84,7 @@ fn put_local_path_claim(cluster: &TestCluster, name: &str, path: &Path) {
 }
 
 /// Runs the pod `a` with the local-path claim `data`, and writes a file. Returns the UID and the folder.
-async fn run_with_local_path(cluster: &TestCluster) -> (String, PathBuf) {
+pub(super) async fn run_with_local_path(cluster: &TestCluster) -> (String, PathBuf) {
     let folder = cluster.config.data_dir.join("local-path/pv-data");
     put_local_path_claim(cluster, "data", &folder);
     let uid = run_pod(cluster, spec_with_claim("data")).await;

@@ -2,9 +2,11 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_model::condition;
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;
 
+use super::claims::{run_with_local_path, update};
 use super::test_cluster::{TestCluster, single_container};
 use crate::data_dir::DataDir;
 use crate::node::eviction_signal::EvictionSignal;
@@ -149,7 +151,7 @@ async fn node_under_pressure_rejects_new_pods() {
     // An admitted pod is not new to the next agent, even if it does not run yet.
     cluster.bind("waits", single_container("absent", "Always"));
     cluster.until_state("waits", "waiting", "ErrImagePull").await;
-    cluster.set_host_resource(EvictionSignal::NodeFs, 9, 100);
+    cluster.set_host_resource(EvictionSignal::ImageFs, 9, 100);
     cluster.restart().await;
     cluster.until("evicted", |cluster| cluster.status("waits")["phase"] == "Failed").await;
     let message = cluster.status("waits")["message"].as_str().expect("a message").to_owned();
@@ -249,13 +251,40 @@ async fn empty_dirs_and_logs_count_for_the_storage_limit() {
     let pods = [("volume", spec.clone(), 1), ("log", spec.clone(), 1), ("modest", spec, 1)];
     let uids = run_pods_with_memory(&cluster, &pods).await;
     let data_dir = DataDir::new(&cluster.config.data_dir);
-    // Some file systems compress what repeats.
-    let noise: Vec<u8> = (0..MIB / 4).flat_map(|_| rand::random::<u64>().to_le_bytes()).collect();
     for folder in [data_dir.volume(&uids[0], "scratch"), data_dir.container_logs(&uids[1], "web")] {
         std::fs::create_dir_all(&folder).expect("a folder");
-        std::fs::write(folder.join("0.log.1"), &noise).expect("written");
+        std::fs::write(folder.join("0.log.1"), noise(2)).expect("written");
     }
     let expected = ["Failed", "Failed", "Running"];
     cluster.until("evicted", |cluster| phases(cluster, &["volume", "log", "modest"]) == expected).await;
     cluster.stop().await;
+}
+
+/// Some file systems compress what repeats.
+fn noise(mebibytes: u64) -> Vec<u8> {
+    (0..mebibytes * MIB / 8).flat_map(|_| rand::random::<u64>().to_le_bytes()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn disk_pressure_names_an_oversized_claim_and_spares_its_neighbours() {
+    let mut cluster = TestCluster::start().await;
+    cluster.spawn_storage_tasks();
+    let reporter = cluster.spawn_node_reporter();
+    let (_, folder) = run_with_local_path(&cluster).await;
+    update(&cluster, "pv-data", |volume| volume.set(&["spec", "capacity", "storage"], "1Mi"));
+    std::fs::write(folder.join("rows"), noise(5)).expect("written");
+    let uids = run_pods_with_memory(&cluster, &[("modest", spec(""), 1), ("greedy", spec(""), 1)]).await;
+    cluster.runtime.set_layer_bytes(&uids[0], "web.0", 2 * MIB);
+    cluster.runtime.set_layer_bytes(&uids[1], "web.0", 50 * MIB);
+    cluster.advance_seconds(2).await;
+    cluster.set_host_resource(EvictionSignal::NodeFs, 90 * MIB, 1000 * MIB);
+    cluster.advance_seconds(120).await;
+    assert_eq!(phases(&cluster, &["a", "modest", "greedy"]), ["Running", "Running", "Failed"]);
+    let node = cluster.api.store.get("nodes", "", "n1").expect("a node");
+    assert_eq!(
+        condition::MESSAGE.get(condition::get(&node, "DiskPressure")),
+        "kubelet has disk pressure: the claim default/data uses 5Mi, but requests 1Mi"
+    );
+    cluster.stop().await;
+    reporter.await.expect("it ends with the agent");
 }

@@ -12,7 +12,7 @@
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_model::persistent_volume::{spec, status};
-use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION};
+use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, capacity_bytes};
 use xebec_model::{ReclaimPolicy, VolumePhase};
 
 use super::store::{FolderOwner, VolumeFolder};
@@ -23,6 +23,7 @@ pub(super) struct LocalVolume {
     pub(super) name: String,
     uid: String,
     pub(super) owner: FolderOwner,
+    pub(super) capacity_bytes: i128,
     /// The uid of the deleted claim whose data it gets.
     earlier_claim: Option<String>,
     is_to_be_deleted: bool,
@@ -44,6 +45,7 @@ impl LocalVolume {
                 claim_uid: claim_uid.to_owned(),
                 deleted_at: None,
             },
+            capacity_bytes: capacity_bytes(volume),
             earlier_claim: volume.annotation(EARLIER_CLAIM).map(str::to_owned),
             is_to_be_deleted: status::PHASE.is(volume, VolumePhase::Released)
                 && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)

@@ -1,6 +1,7 @@
 //! Explains a node: whether its agent is connected, and whether it accepts pods.
 
 use xebec_api::object::Object;
+use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::pod::is_active;
 use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::taints;
@@ -101,7 +102,15 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
         active_pressures.map(|(_, pressure, fix)| (pressure, fix)).unzip();
     if !pressures.is_empty() {
         let summary = format!("is ready but has {}, so it accepts no new pods.", list(&pressures));
-        return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
+        let mut explanation = Explanation::unhealthy(node, summary);
+        let disk_message = condition::MESSAGE.get(condition::get(node, "DiskPressure"));
+        if let Some(OversizedClaim { claim, used, requested }) = OversizedClaim::parse(disk_message) {
+            let claim = inline_message(&claim);
+            explanation = explanation.fix(format!(
+                "Remove files from the claim {claim}, which uses {used} but requests {requested}."
+            ));
+        }
+        return fixes.into_iter().fold(explanation, Explanation::fix);
     }
     if condition::is_true(node, NETWORK_TEST_FAILED) {
         let cause = inline_message(condition::MESSAGE.get(condition::get(node, NETWORK_TEST_FAILED)));

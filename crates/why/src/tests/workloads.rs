@@ -116,10 +116,11 @@ fn nodes() {
     short["status"]["conditions"]
         .as_array_mut()
         .expect("conditions are a list")
-        .push(json!({"type": "DiskPressure", "status": "True"}));
+        .push(json!({"type": "DiskPressure", "status": "True",
+            "message": "kubelet has disk pressure: the claim shop/data uses 900Mi, but requests 10Mi"}));
     Situation::default().with(short).check(
         "Node/n1",
-        &expect!["Node n1 is ready but has disk pressure, so it accepts no new pods; free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec image rm`."],
+        &expect!["Node n1 is ready but has disk pressure, so it accepts no new pods; remove files from the claim shop/data, which uses 900Mi but requests 10Mi. Free up space on the disk of its data_dir: delete old logs, and remove unused images with `xebec image rm`."],
     );
 }
 
