@@ -26,6 +26,8 @@ use crate::side_by_side::{default_cluster_count, run_side_by_side};
 
 const DEFAULT_JOBS: u32 = 3;
 const DEFAULT_MINUTES: u32 = 60;
+/// The tests of resources give a container a hundredth of a core. Under emulation, its start then takes a minute.
+const GUEST_MINUTES: u32 = 240;
 
 /// Arguments of `conformance`.
 #[derive(Args)]
@@ -50,9 +52,9 @@ pub(crate) struct ConformanceArgs {
     /// The number of tests that run at the same time on one cluster.
     #[arg(long, default_value_t = DEFAULT_JOBS)]
     jobs: u32,
-    /// The time limit for the tests of one cluster.
-    #[arg(long, default_value_t = DEFAULT_MINUTES)]
-    minutes: u32,
+    /// The time limit for the tests of one cluster. By default 60, and 240 in guests.
+    #[arg(long)]
+    minutes: Option<u32>,
 }
 
 impl ConformanceArgs {
@@ -85,7 +87,7 @@ impl ConformanceArgs {
             binary,
             clusters: default_cluster_count(),
             jobs: DEFAULT_JOBS,
-            minutes: DEFAULT_MINUTES,
+            minutes: None,
         }
     }
 }
@@ -126,7 +128,7 @@ pub(crate) fn run(args: &ConformanceArgs, journal: &ResultJournal) -> Result<()>
         programs: suite.programs,
         images,
         jobs: args.jobs,
-        minutes: args.minutes,
+        minutes: args.minutes.unwrap_or(if args.guests { GUEST_MINUTES } else { DEFAULT_MINUTES }),
     };
 
     let (passed_before, open): (Vec<&str>, Vec<&str>) =
