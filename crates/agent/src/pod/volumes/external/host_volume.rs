@@ -37,6 +37,7 @@ impl ExternalVolumes {
         let name = request.name.as_str();
         let volume = &request.volume;
         let is_local = spec::LOCAL.is_set(volume);
+        self.local_path.wait_for_undone_folder(volume).await;
         let source = self.find_source(request)?;
         let (path, backend) = match &source {
             HostSource::Path(path) => (path.into(), VolumeBackend::HostPath),

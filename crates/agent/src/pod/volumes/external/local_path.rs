@@ -5,8 +5,10 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
+use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
 use xebec_model::messages::missing_data::MissingDataCause;
@@ -22,6 +24,9 @@ use crate::pod::volumes::error::VolumeError;
 const COMPLETE_SINCE: &str = ".complete-since";
 /// How far the node's clock may be ahead of the leader's.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
+/// How long a pod waits for a kept folder before it reports the data as missing.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(3);
+const RETURN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The folder with this node's local-path volumes.
 #[derive(Clone)]
@@ -44,6 +49,19 @@ impl LocalPathRoot {
             && path.parent() == Some(&self.root)
             && path.file_name().is_some_and(|name| name == volume.name());
         is_own.then(|| self.root.join(volume.name()))
+    }
+
+    /// After an undo, the pod often arrives a moment before the kept folder is back in place.
+    pub(super) async fn wait_for_undone_folder(&self, volume: &Object) {
+        let (Some(folder), Some(_)) = (self.folder(volume), volume.annotation(EARLIER_CLAIM)) else { return };
+        let arrival = async {
+            while !folder.exists() {
+                sleep(RETURN_POLL_INTERVAL).await;
+            }
+        };
+        if timeout(RETURN_TIMEOUT, arrival).await.is_err() {
+            tracing::debug!(volume = volume.name(), "the folder of an undone claim has not come back");
+        }
     }
 
     /// Creates the folder of a local-path volume, but only once: a database must not take a loss for a first start.
