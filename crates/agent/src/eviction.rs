@@ -142,6 +142,22 @@ impl EvictionLoop {
         };
         self.oversized.send_if_modified(|known| std::mem::replace(known, oversized.clone()) != oversized);
         let Some(shortage) = shortage else { return };
+        // A disk that no eviction relieves must not hide another shortage.
+        let others = self.monitor.other_shortages(shortage.signal, &self.host.measure(), self.clock.now());
+        for shortage in std::iter::once(shortage).chain(others) {
+            if let Some(victim) = self.find_victim(&shortage, oversized.as_ref()).await {
+                tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");
+                return self.evict(victim, victims).await;
+            }
+            tracing::warn!(?shortage, ?oversized, "node is low on resources, but no eviction would help");
+        }
+    }
+
+    async fn find_victim(
+        &mut self,
+        shortage: &ResourceShortage,
+        oversized: Option<&OversizedClaim>,
+    ) -> Option<EvictionVictim> {
         let resource = shortage.signal.resource();
         let pods = self.running_pods().await;
         let usage = pod_usage::measure_pods(&*self.runtime, &self.data_dir, resource, &pods).await;
@@ -151,14 +167,8 @@ impl EvictionLoop {
         });
         let candidates =
             pods.iter().map(|pod| victim::eviction_candidate(pod, resource, usage.get(pod.uid())));
-        let candidates = candidates.filter(|pod| victim::frees_room(&shortage, oversized.as_ref(), pod));
-        let Some(victim) = victim::choose_victim(&shortage, candidates.collect(), self.max_grace_seconds)
-        else {
-            tracing::warn!(?shortage, ?oversized, "node is low on resources, but no eviction would help");
-            return;
-        };
-        tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");
-        self.evict(victim, victims).await;
+        let candidates = candidates.filter(|pod| victim::frees_room(shortage, oversized, pod));
+        victim::choose_victim(shortage, candidates.collect(), self.max_grace_seconds)
     }
 
     /// Has a pod stopped and waits for it. A hard threshold cuts its grace period short: the pod still holds

@@ -59,6 +59,17 @@ impl PressureMonitor {
             .any(|shortage| matches!(shortage.signal, EvictionSignal::NodeFs | EvictionSignal::NodeFsInodes))
     }
 
+    /// The shortages of other signals than `first` that have outlasted their grace period.
+    pub(crate) fn other_shortages(
+        &self,
+        first: EvictionSignal,
+        resources: &HostResources,
+        now: Timestamp,
+    ) -> Vec<ResourceShortage> {
+        let due = self.thresholds.iter().filter(|it| it.threshold.signal != first && it.is_grace_over(now));
+        due.filter_map(|watched| watched.find_shortage(resources, now)).collect()
+    }
+
     /// Evaluates the current levels. A soft threshold sets its condition at once, as in the kubelet.
     pub(crate) fn observe(&mut self, resources: &HostResources, now: Timestamp) -> PressureReport {
         let mut first = None;

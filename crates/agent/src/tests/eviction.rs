@@ -285,6 +285,8 @@ async fn disk_pressure_names_an_oversized_claim_and_spares_its_neighbours() {
         condition::MESSAGE.get(condition::get(&node, "DiskPressure")),
         "kubelet has disk pressure: the claim default/data uses 5Mi, but requests 1Mi"
     );
+    cluster.set_host_resource(EvictionSignal::Pids, 1, 1000);
+    cluster.until("an eviction for process IDs", |it| phases(it, &["a", "modest"]) != ["Running"; 2]).await;
     cluster.stop().await;
     reporter.await.expect("it ends with the agent");
 }
