@@ -182,7 +182,8 @@ network_policy_closes_and_opens_the_pods() {
 
 # The second guest cannot load the module, so the two implementations meet.
 kernel_wireguard_carries_the_pods() {
-    on 2 'echo "install wireguard /bin/false" >/etc/modprobe.d/no-wireguard.conf'
+    # wg-quick has loaded the module.
+    on 2 'modprobe -r wireguard; echo "install wireguard /bin/false" >/etc/modprobe.d/no-wireguard.conf'
     on 1 'sed -i "s/^#encrypt_pod_traffic.*/encrypt_pod_traffic = true/" /etc/xebec/xebec.toml; systemctl restart xebec'
     await "guest 1 uses the kernel" on 1 'grep wireguard <(ip -d link show xebec.wg) && ! ip link show xebec.vxlan'
     await "guest 2 uses a TUN device" on 2 'grep -w tun <(ip -d link show xebec.wg) && ! ip link show xebec.vxlan'
