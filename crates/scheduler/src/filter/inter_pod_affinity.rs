@@ -18,6 +18,8 @@ pub(super) struct InterPodAffinity<'a> {
     namespaces: &'a NamespaceLabels,
     /// Domains with a pod that matches all of the pod's affinity terms.
     affinity: DomainCounts<'a>,
+    /// The same for pods that are only nominated.
+    nominated_affinity: DomainCounts<'a>,
     /// Whether the pod matches its own affinity terms. The first pod of such a group may go anywhere.
     matches_itself: bool,
     /// Domains with a pod that matches the pod's anti-affinity.
@@ -34,6 +36,7 @@ impl<'a> InterPodAffinity<'a> {
             pod,
             namespaces,
             affinity: Default::default(),
+            nominated_affinity: Default::default(),
             matches_itself,
             anti_affinity: Default::default(),
             existing_anti_affinity: Default::default(),
@@ -56,9 +59,10 @@ impl<'a> InterPodAffinity<'a> {
                 counts.remove(&domain);
             }
         };
-        // A nominated pod may still go elsewhere, so no pod follows it.
-        if !other.is_placeholder && matches_affinity(pod, other, namespaces) {
-            pod.required_affinity.iter().for_each(|term| count(&mut self.affinity, term));
+        if matches_affinity(pod, other, namespaces) {
+            // A nominated pod may still go elsewhere, so it satisfies no affinity.
+            let counts = if other.is_placeholder { &mut self.nominated_affinity } else { &mut self.affinity };
+            pod.required_affinity.iter().for_each(|term| count(counts, term));
         }
         for term in pod.required_anti_affinity.iter().filter(|term| term.selects(other, namespaces)) {
             count(&mut self.anti_affinity, term);
@@ -70,9 +74,13 @@ impl<'a> InterPodAffinity<'a> {
 
     pub(super) fn check(&self, node: &NodeInfo) -> Option<FilterFailure> {
         let is_first = self.matches_itself && self.affinity.is_empty();
+        // The first pods of a group wait together. Volumes in different domains would part them for good.
+        let may_begin_in = |domain: &Domain<'_>| {
+            is_first && (self.nominated_affinity.is_empty() || self.nominated_affinity.contains_key(domain))
+        };
         let satisfied = |term: &PodAffinityTerm| {
             let domain = domain(term, node);
-            domain.is_some_and(|domain| is_first || self.affinity.contains_key(&domain))
+            domain.is_some_and(|domain| may_begin_in(&domain) || self.affinity.contains_key(&domain))
         };
         let is_in = |domains: &DomainCounts<'_>| {
             let mut labels = node.labels.iter();

@@ -119,6 +119,25 @@ fn a_pod_keeps_its_room_until_its_volume_is_provisioned() {
 }
 
 #[test]
+fn the_first_pods_of_an_affine_group_get_their_volumes_on_one_node() {
+    let mut scheduler = cluster(class("csi"));
+    let terms = json!([{"topologyKey": "host", "labelSelector": {"matchLabels": {"app": "db"}}}]);
+    for (name, favorite) in [("a", "n1"), ("b", "n2")] {
+        let member = with(user(name, "500m", &[name]), "metadata.labels.app", "db");
+        let on_favorite =
+            json!({"matchExpressions": [{"key": "host", "operator": "In", "values": [favorite]}]});
+        let path = "spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution";
+        let member = with(member, path, json!([{"weight": 100, "preference": on_favorite}]));
+        let path = "spec.affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution";
+        scheduler.put(CLAIMS, claim(name, "1Gi")).put("pods", with(member, path, terms.clone()));
+    }
+    expect![[r#"
+        a waits on n1, writes ["a"]
+        b waits on n1, writes ["b"]"#]]
+    .assert_eq(&scheduler.pass());
+}
+
+#[test]
 fn a_new_leader_finds_the_reservation_in_the_objects() {
     let mut scheduler = cluster(class("csi"));
     scheduler
