@@ -263,7 +263,14 @@ pub(crate) fn spawn_pod_tasks(
     let node_addresses = container_specs.environment.node_addresses.clone();
     let cpu_pinning = container_specs.node_policy.cpu_pinning.clone();
     let volumes = container_specs.volumes.external.clone();
-    let folders = Arc::new(VolumeFolders::new(config, client.clone(), clock.clone(), volumes.clone()));
+    let folders = Arc::new(VolumeFolders::new(
+        config,
+        client.clone(),
+        clock.clone(),
+        events.clone(),
+        node_addresses.own_node.clone(),
+        volumes.clone(),
+    ));
     let eviction = EvictionLoop::new(
         &config.eviction,
         host.clone(),

@@ -8,13 +8,14 @@ mod plan;
 mod sizes;
 pub(crate) mod store;
 
+use std::collections::HashSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
@@ -26,10 +27,11 @@ use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
 use self::sizes::FolderSizes;
-use self::store::{FolderStore, VolumeFolder, is_volume_name};
+use self::store::{FolderOwner, FolderStore, VolumeFolder, is_volume_name};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
+use crate::events::EventRecorder;
 use crate::node::host_resources::is_on_other_disk;
 use crate::pod::volumes::{ExternalVolumes, VolumeError};
 
@@ -47,9 +49,11 @@ pub(crate) struct VolumeFolders {
     label_selector: String,
     client: Client,
     clock: Clock,
+    events: EventRecorder,
+    node_name: String,
+    own_node: Arc<Cache>,
     pod_volumes: Arc<ExternalVolumes>,
-    /// `None` until a master has listed them.
-    volumes: watch::Sender<Option<Vec<LocalVolume>>>,
+    volumes: Arc<Cache>,
     /// Held from a look at the folders to the last change that follows from it.
     turn: Mutex<()>,
 }
@@ -59,17 +63,25 @@ impl VolumeFolders {
         config: &AgentConfig,
         client: Client,
         clock: Clock,
+        events: EventRecorder,
+        own_node: Arc<Cache>,
         pod_volumes: Arc<ExternalVolumes>,
     ) -> Self {
+        let label_selector = format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&config.name));
+        let selection = CacheSelection { label_selector: label_selector.clone(), ..CacheSelection::all(VOLUMES) };
+        let (volumes, _) = Cache::start(client.clone(), selection);
         Self {
             store: FolderStore { root: DataDir::new(&config.data_dir).local_path_root() },
             sizes: FolderSizes::default(),
             retention: SignedDuration::from_hours(config.deleted_volume_hours.into()),
-            label_selector: format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&config.name)),
+            label_selector,
             client,
             clock,
+            events,
+            node_name: config.name.clone(),
+            own_node,
             pod_volumes,
-            volumes: watch::Sender::default(),
+            volumes,
             turn: Mutex::default(),
         }
     }
@@ -83,15 +95,10 @@ impl VolumeFolders {
         if let Err(error) = self.pod_volumes.local_path.marks_complete_since() {
             tracing::warn!(%error, "failed to date the marks of local-path volumes");
         }
-        let selection =
-            CacheSelection { label_selector: self.label_selector.clone(), ..CacheSelection::all(VOLUMES) };
-        let (cache, mut changes) = Cache::start(self.client.clone(), selection);
         let mut mounts = self.pod_volumes.records.subscribe();
-        while cache.synced().await {
-            changes = changes.resubscribe();
+        while self.volumes.synced().await {
+            let mut changes = self.volumes.changes();
             mounts.mark_unchanged();
-            self.volumes
-                .send_replace(Some(cache.list().iter().filter_map(|it| self.read_volume(it)).collect()));
             let wait = match Box::pin(self.reconcile()).await {
                 Ok(0) => EXPIRY_INTERVAL,
                 Ok(_) => Duration::ZERO,
@@ -116,18 +123,33 @@ impl VolumeFolders {
             return Ok(());
         }
         // An undo may have happened while the agent was down.
-        let _ = timeout(RETRY_INTERVAL, self.volumes.subscribe().wait_for(Option::is_some)).await;
-        let _turn = self.turn.lock().await;
-        let inventory = self.take_inventory(self.cached_volumes()).await?;
+        let _ = timeout(RETRY_INTERVAL, self.volumes.synced()).await;
+        let mut tried = HashSet::new();
         let mut outcome = Ok(());
-        for folder in inventory.dispensable() {
+        loop {
+            // A removal can take minutes, in which an undo may ask for the next folder.
+            let _turn = self.turn.lock().await;
+            let inventory = self.take_inventory(self.cached_volumes()).await?;
+            let oldest = inventory.dispensable().into_iter().find(|it| !tried.contains(&it.volume));
+            let Some(folder) = oldest else { return outcome };
             if !is_short() {
-                break;
+                return outcome;
             }
-            tracing::warn!(?folder, "the disk is short, so the folder of a deleted claim goes early");
+            tried.insert(folder.volume.clone());
+            self.report_early_removal(folder);
             outcome = outcome.and(self.execute(FolderStep::Remove(folder.clone())).await);
         }
-        outcome
+    }
+
+    fn report_early_removal(&self, folder: &VolumeFolder) {
+        tracing::warn!(?folder, "the disk is short, so the folder of a deleted claim goes early");
+        if let Some(FolderOwner { namespace, claim, .. }) = &folder.owner
+            && let Some(node) = self.own_node.get("", &self.node_name)
+        {
+            let message =
+                format!("The disk is short, so the data of the deleted claim {namespace}/{claim} is removed early");
+            self.events.warning(&node, "", "DeletedVolumeRemoved", message);
+        }
     }
 
     /// The claim that exceeds its request the most, among those on the disk that has `disk`.
@@ -171,7 +193,14 @@ impl VolumeFolders {
         let _turn = self.turn.lock().await;
         let steps = plan(self.take_inventory(self.fetch_volumes().await?).await?);
         let mut outcome = Ok(steps.len());
-        for step in steps {
+        for (index, step) in steps.into_iter().enumerate() {
+            // The steps before it may have taken minutes, in which an undo has asked for this folder.
+            if index > 0
+                && matches!(step, FolderStep::Remove(_))
+                && !plan(self.take_inventory(self.fetch_volumes().await?).await?).contains(&step)
+            {
+                break;
+            }
             tracing::info!(?step, "updating the folder of a volume");
             outcome = self.execute(step).await.and(outcome);
         }
@@ -204,7 +233,7 @@ impl VolumeFolders {
     }
 
     fn cached_volumes(&self) -> Vec<LocalVolume> {
-        self.volumes.borrow().clone().unwrap_or_default()
+        self.volumes.list().iter().filter_map(|volume| self.read_volume(volume)).collect()
     }
 
     /// The cache may have missed an undo, or that a user has changed a policy to `Retain`.
@@ -215,14 +244,18 @@ impl VolumeFolders {
     }
 
     async fn take_inventory(&self, volumes: Vec<LocalVolume>) -> Result<FolderInventory, VolumeError> {
-        let folders = self.list().await?;
-        let mounts = self.pod_volumes.records.list()?;
-        let is_mounted = |folder: &&VolumeFolder| {
-            let path = self.store.path(folder);
-            mounts.iter().any(|mount| mount.uses_folder(&path))
-        };
-        let in_use = folders.iter().filter(is_mounted).cloned().collect();
-        Ok(FolderInventory { volumes, folders, in_use })
+        let records = self.pod_volumes.records.clone();
+        self.on_disk(move |store| {
+            let folders = store.list()?;
+            let mounts = if folders.is_empty() { Vec::new() } else { records.list().map_err(io::Error::other)? };
+            let is_mounted = |folder: &&VolumeFolder| {
+                let path = store.path(folder);
+                mounts.iter().any(|mount| mount.uses_folder(&path))
+            };
+            let in_use = folders.iter().filter(is_mounted).cloned().collect();
+            Ok(FolderInventory::new(volumes, folders, in_use))
+        })
+        .await
     }
 
     async fn on_disk<T: Send + 'static>(

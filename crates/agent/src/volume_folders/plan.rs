@@ -9,6 +9,8 @@
 //!
 //! A folder without a volume stays in place: the masters may have lost the volume by a restore.
 
+use std::collections::HashSet;
+
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_model::persistent_volume::{spec, status};
@@ -91,12 +93,22 @@ pub(super) enum FolderStep {
 /// What a node has at one moment.
 pub(super) struct FolderInventory {
     pub(super) volumes: Vec<LocalVolume>,
+    /// Those in place first, each group sorted by name.
     pub(super) folders: Vec<VolumeFolder>,
     /// Those of `folders` that pods have. A pod that was deleted by force may outlive its claim.
-    pub(super) in_use: Vec<VolumeFolder>,
+    in_use: HashSet<VolumeFolder>,
 }
 
 impl FolderInventory {
+    pub(super) fn new(
+        volumes: Vec<LocalVolume>,
+        mut folders: Vec<VolumeFolder>,
+        in_use: HashSet<VolumeFolder>,
+    ) -> Self {
+        folders.sort_by(|one, other| (one.is_kept, &one.volume).cmp(&(other.is_kept, &other.volume)));
+        Self { volumes, folders, in_use }
+    }
+
     /// At most one step for each volume and folder. The next plan has those that follow.
     pub(super) fn plan(&self, retention: SignedDuration, now: Timestamp) -> Vec<FolderStep> {
         let of_volumes = self.volumes.iter().filter_map(|volume| match self.find_folder(volume) {
@@ -123,7 +135,7 @@ impl FolderInventory {
     pub(super) fn unneeded(&self) -> impl Iterator<Item = &VolumeFolder> {
         let of_volumes =
             self.volumes.iter().filter_map(|it| self.find_folder(it).or_else(|| self.find_source(it)));
-        let needed = Vec::from_iter(of_volumes.chain(&self.in_use));
+        let needed: HashSet<&VolumeFolder> = of_volumes.chain(&self.in_use).collect();
         self.folders.iter().filter(move |folder| !needed.contains(folder))
     }
 
@@ -170,7 +182,8 @@ impl FolderInventory {
     }
 
     fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
-        self.folders.iter().find(|folder| !folder.is_kept && folder.volume == volume.name)
+        let found = self.folders.binary_search_by(|it| (it.is_kept, &it.volume).cmp(&(false, &volume.name)));
+        found.ok().map(|index| &self.folders[index])
     }
 
     /// The folder with the data of a volume that has none in place.

@@ -23,7 +23,7 @@ const OWNERS: &str = ".owners";
 const KEPT: &str = ".kept";
 
 /// The claim whose data a folder has.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct FolderOwner {
     pub(crate) namespace: String,
     pub(crate) claim: String,
@@ -32,7 +32,7 @@ pub(crate) struct FolderOwner {
     pub(crate) deleted_at: Option<Timestamp>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct VolumeFolder {
     /// The name of the PersistentVolume that it has or had.
     pub(crate) volume: String,

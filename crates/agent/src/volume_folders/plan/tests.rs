@@ -58,7 +58,7 @@ impl TestNode {
         let store = FolderStore { root: self.disk.path().to_owned() };
         for _ in 0..20 {
             let folders = store.list().expect("listed");
-            let inventory = FolderInventory { volumes: self.volumes.clone(), folders, in_use: Vec::new() };
+            let inventory = FolderInventory::new(self.volumes.clone(), folders, HashSet::new());
             let steps = inventory.plan(DAY, Timestamp::UNIX_EPOCH + SignedDuration::from_hours(hour));
             if steps.is_empty() {
                 let paths =
