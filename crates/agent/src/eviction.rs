@@ -10,6 +10,7 @@
 //! The pressure is forgotten when the agent ends, as in the kubelet. A pod that exceeds its own
 //! `ephemeral-storage` limit is evicted without any pressure.
 
+mod claim_disk;
 mod limit_loop;
 mod monitor;
 mod pod_usage;
@@ -22,19 +23,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
+use tokio_util::task::AbortOnDropHandle;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::pod::is_terminal;
-use xebec_runtime::{Runtime, check_disk_headroom};
+use xebec_runtime::Runtime;
 
+use self::claim_disk::ClaimDisk;
 use self::limit_loop::StorageLimitLoop;
 use self::monitor::{PressureMonitor, ResourceShortage};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::node::eviction_signal::{EvictionSignal, StarvedResource};
 use crate::node::eviction_thresholds::EvictionConfig;
-use crate::node::host_resources::{HostMonitor, disk_levels, is_on_other_disk};
+use crate::node::host_resources::HostMonitor;
 use crate::node::pressure::NodePressure;
 use crate::pod::container_run::has_running_containers;
 use crate::pod::model::{EvictionCause, EvictionVictim};
@@ -46,6 +49,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const EVICTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often an evicted pod is checked.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a check waits for the removal of kept folders. A longer one goes on beside the next checks.
+const REMOVAL_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Why the wait for an evicted pod is over.
 enum EvictionProgress {
@@ -64,6 +70,8 @@ pub(crate) struct EvictionLoop {
     /// The pods that are bound to this node.
     pods: Arc<Cache>,
     folders: Arc<VolumeFolders>,
+    /// Runs while the folders of deleted claims are being removed.
+    removal: Option<AbortOnDropHandle<()>>,
     monitor: PressureMonitor,
     /// The longest grace period after a soft threshold.
     max_grace_seconds: i64,
@@ -97,6 +105,7 @@ impl EvictionLoop {
             clock,
             pods,
             folders,
+            removal: None,
             monitor,
             max_grace_seconds,
             pressure,
@@ -135,16 +144,15 @@ impl EvictionLoop {
 
     /// Checks the node once, and evicts at most one pod.
     async fn evict_on_shortage(&mut self, victims: &mpsc::Sender<EvictionVictim>) {
-        let shortage = self.remaining_shortage().await;
-        let oversized = match shortage.map(|shortage| shortage.signal) {
-            Some(EvictionSignal::NodeFs) => self.folders.find_oversized(self.data_dir.root()).await,
-            _ => None,
+        let shortages = self.remaining_shortages().await;
+        let oversized = if shortages.iter().any(|shortage| shortage.signal == EvictionSignal::NodeFs) {
+            self.folders.find_oversized(self.data_dir.root()).await
+        } else {
+            None
         };
         self.oversized.send_if_modified(|known| std::mem::replace(known, oversized.clone()) != oversized);
-        let Some(shortage) = shortage else { return };
         // A disk that no eviction relieves must not hide another shortage.
-        let others = self.monitor.other_shortages(shortage.signal, &self.host.measure(), self.clock.now());
-        for shortage in std::iter::once(shortage).chain(others) {
+        for shortage in shortages {
             if let Some(victim) = self.find_victim(&shortage, oversized.as_ref()).await {
                 tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");
                 return self.evict(victim, victims).await;
@@ -186,49 +194,52 @@ impl EvictionLoop {
         }
     }
 
-    /// The shortage that is left after the folders of deleted claims and unused images are removed.
-    async fn remaining_shortage(&mut self) -> Option<ResourceShortage> {
+    /// The shortages that are left after the folders of deleted claims and unused images are removed.
+    async fn remaining_shortages(&mut self) -> Vec<ResourceShortage> {
         // Before the pressure is reported, which would keep new pods away for minutes.
-        if let Err(error) = Box::pin(self.folders.make_room(|| self.are_claims_short_of_room())).await {
-            tracing::warn!(%error, "failed to remove the folder of a deleted claim");
+        self.remove_kept_folders().await;
+        let mut shortages = self.update_pressure();
+        if self.removal.is_some() {
+            shortages.retain(|shortage| !is_of_disk(shortage));
         }
-        let shortage = self.update_pressure()?;
-        if !matches!(shortage.signal.resource(), StarvedResource::EphemeralStorage | StarvedResource::Inodes)
-        {
-            return Some(shortage);
+        if !shortages.first().is_some_and(is_of_disk) {
+            return shortages;
         }
         match self.runtime.reclaim_images().await {
             Ok(true) => self.update_pressure(),
-            Ok(false) => Some(shortage),
+            Ok(false) => shortages,
             Err(error) => {
                 tracing::warn!(%error, "failed to remove unused images");
-                Some(shortage)
+                shortages
             }
         }
     }
 
-    /// Claims on a disk of their own get the thresholds of the data folder's disk.
-    fn are_claims_short_of_room(&self) -> bool {
-        let root = self.folders.root();
-        if let Err(error) = check_disk_headroom(root, 0) {
-            return error.kind() == std::io::ErrorKind::StorageFull;
+    /// Millions of files take minutes to remove, and a shortage of memory cannot wait for that.
+    async fn remove_kept_folders(&mut self) {
+        let mut removal = self.removal.take().unwrap_or_else(|| {
+            let disk = ClaimDisk {
+                folders: self.folders.clone(),
+                data_dir: self.data_dir.clone(),
+                host: self.host.clone(),
+                monitor: self.monitor.clone(),
+                clock: self.clock.clone(),
+            };
+            AbortOnDropHandle::new(tokio::spawn(disk.make_room()))
+        });
+        if tokio::time::timeout(REMOVAL_PATIENCE, &mut removal).await.is_err() {
+            self.removal = Some(removal);
         }
-        let levels = if is_on_other_disk(root, self.data_dir.root()) {
-            disk_levels(root, EvictionSignal::NodeFs, EvictionSignal::NodeFsInodes).into_iter().collect()
-        } else {
-            self.host.measure()
-        };
-        self.monitor.is_disk_short(&levels, self.clock.now())
     }
 
     /// Measures the node and updates its pressure.
-    fn update_pressure(&mut self) -> Option<ResourceShortage> {
+    fn update_pressure(&mut self) -> Vec<ResourceShortage> {
         let report = self.monitor.observe(&self.host.measure(), self.clock.now());
         self.pressure.send_if_modified(|pressure| {
             let before = std::mem::replace(pressure, report.pressure);
             before != report.pressure
         });
-        report.shortage
+        report.shortages
     }
 
     /// The pods that use resources of this node.
@@ -247,7 +258,7 @@ impl EvictionLoop {
         let ended = async {
             loop {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;
-                if grace > 0 && self.update_pressure().is_some_and(|shortage| !shortage.is_soft) {
+                if grace > 0 && self.update_pressure().iter().any(|shortage| !shortage.is_soft) {
                     return EvictionProgress::HardShortage;
                 }
                 if !self.runtime.sandbox(uid).is_some_and(|sandbox| has_running_containers(&sandbox)) {
@@ -258,4 +269,8 @@ impl EvictionLoop {
         let limit = Duration::from_secs(grace) + EVICTION_TIMEOUT;
         tokio::time::timeout(limit, ended).await.unwrap_or(EvictionProgress::TimedOut)
     }
+}
+
+fn is_of_disk(shortage: &ResourceShortage) -> bool {
+    matches!(shortage.signal.resource(), StarvedResource::EphemeralStorage | StarvedResource::Inodes)
 }

@@ -24,16 +24,16 @@ pub(crate) struct ResourceShortage {
 }
 
 /// The result of one observation.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct PressureReport {
     /// The node's conditions.
     pub(crate) pressure: NodePressure,
-    /// The shortage to resolve first, among those that have outlasted their grace period.
-    pub(crate) shortage: Option<ResourceShortage>,
+    /// Those that have outlasted their grace period, the most urgent first. A signal has at most one.
+    pub(crate) shortages: Vec<ResourceShortage>,
 }
 
 /// The thresholds, and the state of earlier observations.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PressureMonitor {
     thresholds: Vec<WatchedThreshold>,
     transition_period: Duration,
@@ -59,36 +59,25 @@ impl PressureMonitor {
             .any(|shortage| matches!(shortage.signal, EvictionSignal::NodeFs | EvictionSignal::NodeFsInodes))
     }
 
-    /// The shortages of other signals than `first` that have outlasted their grace period.
-    pub(crate) fn other_shortages(
-        &self,
-        first: EvictionSignal,
-        resources: &HostResources,
-        now: Timestamp,
-    ) -> Vec<ResourceShortage> {
-        let due = self.thresholds.iter().filter(|it| it.threshold.signal != first && it.is_grace_over(now));
-        due.filter_map(|watched| watched.find_shortage(resources, now)).collect()
-    }
-
     /// Evaluates the current levels. A soft threshold sets its condition at once, as in the kubelet.
     pub(crate) fn observe(&mut self, resources: &HostResources, now: Timestamp) -> PressureReport {
-        let mut first = None;
+        let mut shortages: Vec<ResourceShortage> = Vec::new();
         for watched in &mut self.thresholds {
             let Some(shortage) = watched.observe(resources, now) else { continue };
             self.last_short.insert(shortage.signal.kind(), now);
-            if watched.is_grace_over(now) {
-                first.get_or_insert(shortage);
+            if watched.is_grace_over(now) && shortages.iter().all(|it| it.signal != shortage.signal) {
+                shortages.push(shortage);
             }
         }
         // If the clock is set back, the pressure ends.
         self.last_short.retain(|_, last_short| {
             *last_short == now || now.duration_since(*last_short).unsigned_abs() < self.transition_period
         });
-        PressureReport { pressure: self.last_short.keys().copied().collect(), shortage: first }
+        PressureReport { pressure: self.last_short.keys().copied().collect(), shortages }
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct WatchedThreshold {
     threshold: EvictionThreshold,
     /// When the current shortage began. After the grace period, it needs the minimum reclaim on top of the
@@ -154,7 +143,7 @@ mod tests {
     }
 
     fn format_report(report: &PressureReport) -> String {
-        let short = report.shortage.map(|shortage| {
+        let short = report.shortages.first().map(|shortage| {
             format!(": {:?} {} < {}", shortage.signal, shortage.available, shortage.threshold)
         });
         format!("{:?}{}\n", report.pressure.names(), short.unwrap_or_default())
@@ -203,7 +192,7 @@ mod tests {
     #[test]
     fn unknown_levels_are_never_short() {
         let report = PressureMonitor::new(&EvictionConfig::default()).observe(&HostResources::new(), at(0));
-        assert_eq!(report, PressureReport { pressure: NodePressure::default(), shortage: None });
+        assert_eq!(report, PressureReport { pressure: NodePressure::default(), shortages: Vec::new() });
     }
 
     #[test]
@@ -264,7 +253,7 @@ mod tests {
         ));
         for (second, remaining) in [(0, 290), (10, 400), (70, 400)] {
             let report = monitor.observe(&resources(&[(EvictionSignal::Memory, remaining)]), at(second));
-            assert_eq!(report.shortage, None, "{second} s");
+            assert_eq!(report.shortages, [], "{second} s");
         }
     }
 
