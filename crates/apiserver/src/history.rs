@@ -17,6 +17,7 @@ use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::HistoryRequest;
 
 use self::reader::HistoryReader;
+pub(crate) use self::reader::visit_records;
 use crate::{AccessRequest, ApiServer, RequestContext, long_work};
 
 /// The group in paths, the audit log and flow schemas. No role needs to name it.

@@ -61,11 +61,13 @@ impl DeletedClaim {
             return Some(Self { data_owner, node: Some(node), is_local: true });
         }
         let is_provisioned = volume.ends_with(claim.uid()) || claim.annotation(EARLIER_CLAIM).is_some();
-        Some(Self {
-            data_owner,
-            node: claim.annotation(SELECTED_NODE).map(str::to_owned),
-            is_local: is_provisioned && claim.annotation(EXTERNAL_PROVISIONER).is_none(),
-        })
+        let node = claim.annotation(SELECTED_NODE).map(str::to_owned);
+        let is_external = claim.annotation(EXTERNAL_PROVISIONER).is_some();
+        // The claim of a CSI driver is not worth a question to every node.
+        if is_external && node.is_none() {
+            return None;
+        }
+        Some(Self { data_owner, node, is_local: is_provisioned && !is_external })
     }
 
     fn locate(&self, listings: &FolderListings, volumes: &HostVolumes) -> Option<ClaimFolder> {

@@ -22,7 +22,7 @@ use xebec_state::{Key, State};
 use super::check_size;
 use crate::pipeline::{Selectors, attributes, refused};
 use crate::request::option_parsing::invalid;
-use crate::{AccessRequest, ApiServer, RequestContext, Target};
+use crate::{AccessRequest, ApiServer, RequestContext, Store, Target};
 
 pub(super) const INCOMPLETE: &str =
     "this master lacks a part of the history, and is asking the others for it";
@@ -87,28 +87,14 @@ impl<'a> HistoryReader<'a> {
     pub(super) async fn visit(
         &self,
         selection: RecordSelection,
-        mut visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
+        visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
     ) -> Result<bool, ApiError> {
         let mut query = HistoryQuery { selection, ..self.query.clone() };
         if selection == RecordSelection::Gaps {
             // Read gaps up to the newest revision: a change that was just forgotten may have left a later gap.
             query.revisions.end = self.server.state().revision() + 1;
         }
-        let mut next = Some(query);
-        let mut is_incomplete = false;
-        while let Some(query) = next {
-            let page = self.read_page(query).await?;
-            is_incomplete |= page.is_incomplete;
-            let mut visible = page.records.into_iter().filter(|record| {
-                record.scope() == RecordScope::Cluster
-                    || self.only_namespace.as_ref().is_none_or(|uid| *uid == record.namespace_uid)
-            });
-            if visible.try_for_each(&mut visit).is_break() {
-                break;
-            }
-            next = page.next;
-        }
-        Ok(is_incomplete)
+        visit_records(self.server.store(), query, self.only_namespace.as_deref(), visit).await
     }
 
     pub(super) async fn newest(&self, selection: RecordSelection) -> Result<Option<HistoryRecord>, ApiError> {
@@ -171,20 +157,45 @@ impl<'a> HistoryReader<'a> {
         }
     }
 
-    pub(super) async fn read_page(&self, mut query: HistoryQuery) -> Result<HistoryPage, ApiError> {
-        if let Some(Moment::Revision(revision)) = query.after {
-            query.revisions.start = revision;
+    pub(super) async fn read_page(&self, query: HistoryQuery) -> Result<HistoryPage, ApiError> {
+        read_page(self.server.store(), query).await
+    }
+}
+
+/// Visits the records of a query, the newest first. With `only_namespace`, those of a namespace with another uid are
+/// left out. Returns whether this master may lack some.
+pub(crate) async fn visit_records(
+    store: &dyn Store,
+    query: HistoryQuery,
+    only_namespace: Option<&str>,
+    mut visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
+) -> Result<bool, ApiError> {
+    let mut next = Some(query);
+    let mut is_incomplete = false;
+    while let Some(query) = next {
+        let page = read_page(store, query).await?;
+        is_incomplete |= page.is_incomplete;
+        let mut visible = page.records.into_iter().filter(|record| {
+            record.scope() == RecordScope::Cluster || only_namespace.is_none_or(|uid| uid == record.namespace_uid)
+        });
+        if visible.try_for_each(&mut visit).is_break() {
+            break;
         }
-        match self.server.store().read_history(query).await {
-            Ok(Some(page)) => Ok(page),
-            Ok(None) => Err(ApiError::new(
-                Reason::MethodNotAllowed,
-                "the history is switched off by cluster.history_days = 0",
-            )),
-            Err(error) => {
-                Err(ApiError::new(Reason::ServiceUnavailable, format!("cannot read the history: {error}")))
-            }
+        next = page.next;
+    }
+    Ok(is_incomplete)
+}
+
+async fn read_page(store: &dyn Store, mut query: HistoryQuery) -> Result<HistoryPage, ApiError> {
+    if let Some(Moment::Revision(revision)) = query.after {
+        query.revisions.start = revision;
+    }
+    match store.read_history(query).await {
+        Ok(Some(page)) => Ok(page),
+        Ok(None) => {
+            Err(ApiError::new(Reason::MethodNotAllowed, "the history is switched off by cluster.history_days = 0"))
         }
+        Err(error) => Err(ApiError::new(Reason::ServiceUnavailable, format!("cannot read the history: {error}"))),
     }
 }
 

@@ -3,16 +3,19 @@
 //!
 //! A plugin gets only the context, so it reads one state and its history, and cannot write, watch or reach a node.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use jiff::Timestamp;
-use xebec_history::{HistoryPage, HistoryQuery};
+use xebec_api::error::ApiError;
+use xebec_history::{HistoryQuery, HistoryRecord};
 use xebec_state::State;
 
 use super::dynamic_admission::{AdmissionRegistry, ResponseCache};
 use super::quota::MeasuredObjects;
 use crate::authentication::service_account::TokenKeys;
+use crate::history::visit_records;
 use crate::{ApiServerSettings, Authorizer, RequestContext, ServedKinds, Store, Target};
 
 /// The parts of a server that admission uses.
@@ -93,8 +96,13 @@ pub(crate) struct AdmissionContext<'a> {
 pub(super) struct HistoryAccess<'a>(&'a dyn Store);
 
 impl HistoryAccess<'_> {
-    /// As [`Store::read_history`].
-    pub(super) async fn read(self, query: HistoryQuery) -> std::io::Result<Option<HistoryPage>> {
-        self.0.read_history(query).await
+    /// As [`visit_records`], for the namespace with this uid.
+    pub(super) async fn visit(
+        self,
+        query: HistoryQuery,
+        namespace_uid: &str,
+        visit: impl FnMut(HistoryRecord) -> ControlFlow<()>,
+    ) -> Result<(), ApiError> {
+        visit_records(self.0, query, Some(namespace_uid), visit).await.map(drop)
     }
 }

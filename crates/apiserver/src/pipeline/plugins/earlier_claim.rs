@@ -3,6 +3,8 @@
 //! Nodes and controllers compare the namespace's name. But an earlier namespace of that name may have been another
 //! tenant's, and the uid of a claim is no secret: it is in the name of its volume.
 
+use std::ops::ControlFlow;
+
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_history::{HistoryQuery, HistoryRecord, RecordSelection, namespace_uid};
@@ -46,28 +48,23 @@ async fn was_in_namespace(
     claim: &Object,
     uid: &str,
 ) -> Result<bool, ApiError> {
-    let present_namespace = namespace_uid(admission.state, claim.namespace());
-    let is_of_claim = |record: &HistoryRecord| {
-        Some(record.namespace_uid.as_str()) == present_namespace
-            && record.before.as_ref().is_some_and(|json| Object::from_json_lossy(json).uid() == uid)
-    };
-    let unreadable =
-        |error| ApiError::new(Reason::ServiceUnavailable, format!("cannot read the history: {error}"));
-    let mut next = Some(HistoryQuery {
+    let Some(namespace) = namespace_uid(admission.state, claim.namespace()) else { return Ok(false) };
+    let query = HistoryQuery {
         selection: RecordSelection::Changes,
         revisions: 0..admission.state.revision() + 1,
         after: None,
         resources: Some(vec![CLAIMS.plural.to_owned()]),
         namespace: Some(claim.namespace().to_owned()),
         name: Some(claim.name().to_owned()),
-    });
-    while let Some(query) = next
-        && let Some(page) = admission.history.read(query).await.map_err(unreadable)?
-    {
-        if page.records.iter().any(is_of_claim) {
-            return Ok(true);
-        }
-        next = page.next;
+    };
+    let mut is_found = false;
+    let search = |record: HistoryRecord| {
+        is_found = record.before.is_some_and(|json| Object::from_json_lossy(&json).uid() == uid);
+        if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+    match admission.history.visit(query, namespace, search).await {
+        // The history is switched off.
+        Err(error) if error.reason == Reason::MethodNotAllowed => Ok(false),
+        outcome => outcome.map(|()| is_found),
     }
-    Ok(false)
 }
