@@ -10,6 +10,7 @@
 //!   volume-records/POD_UID/                      the claims and CSI volumes that are set up for a pod
 //!   kubelet/                                     the sockets and mounts of plugins, and mounted shares
 //!   local-path/VOLUME                            the data of a claim; only its reclaim policy removes it
+//!   local-path/VOLUME/disk.img                   the image of a local disk
 //!   local-path/.owners/, local-path/.kept/       whose each folder is, and the folders of deleted claims
 //!   local-path-created/VOLUME                    the mark that this folder has existed
 //!   device-claims/CLAIM_UID.json                 a ResourceClaim that a driver may have prepared

@@ -83,6 +83,7 @@ impl HollowNode {
             own_node,
             pressure,
             oversized_claim: watch::channel(None).1,
+            disk_room: watch::channel(Default::default()).1,
             drain_orders,
             lists: RequiredLists(Vec::new()),
             devices: Default::default(),

@@ -335,6 +335,7 @@ pub(crate) fn spawn_pod_tasks(
     let mut tasks = JoinSet::new();
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(volume_upkeep))));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(devices.clone().maintain()))));
+    tasks.spawn(until_stopped(stop, volumes.clone().grow_local_disks(pods.clone(), folders.volumes.clone())));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), image_collection)));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), upgrade)));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), dns_upkeep)));
@@ -351,6 +352,7 @@ pub(crate) fn spawn_pod_tasks(
         health: NodeHealth {
             pressure,
             oversized_claim,
+            disk_room: folders.disk_room.subscribe(),
             drain_orders,
             lists,
             own_node: node_addresses.own_node,

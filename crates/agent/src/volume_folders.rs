@@ -4,6 +4,7 @@
 //! [`plan`] decides, and [`store`] changes the disk. Each step follows from the volumes and the folders as they are,
 //! so the agent may end anywhere.
 
+pub(crate) mod disk_room;
 mod plan;
 mod sizes;
 pub(crate) mod store;
@@ -15,16 +16,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reason};
+use xebec_model::local_disk::FolderContent;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
+use self::disk_room::DiskRoom;
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
 use self::sizes::FolderSizes;
 use self::store::{FolderOwner, FolderStore, VolumeFolder, is_volume_name};
@@ -32,6 +35,7 @@ use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
+use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::is_on_other_disk;
 use crate::pod::volumes::{ExternalVolumes, VolumeError};
 
@@ -46,6 +50,8 @@ pub(crate) struct VolumeFolders {
     pub(crate) store: FolderStore,
     pub(crate) sizes: FolderSizes,
     pub(crate) retention: SignedDuration,
+    pub(crate) disk_room: watch::Sender<DiskRoom>,
+    eviction: EvictionConfig,
     label_selector: String,
     client: Client,
     clock: Clock,
@@ -53,7 +59,8 @@ pub(crate) struct VolumeFolders {
     node_name: String,
     own_node: Arc<Cache>,
     pod_volumes: Arc<ExternalVolumes>,
-    volumes: Arc<Cache>,
+    /// The built-in volumes of this node.
+    pub(crate) volumes: Arc<Cache>,
     /// Held from a look at the folders to the last change that follows from it.
     turn: Mutex<()>,
 }
@@ -68,12 +75,15 @@ impl VolumeFolders {
         pod_volumes: Arc<ExternalVolumes>,
     ) -> Self {
         let label_selector = format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&config.name));
-        let selection = CacheSelection { label_selector: label_selector.clone(), ..CacheSelection::all(VOLUMES) };
+        let selection =
+            CacheSelection { label_selector: label_selector.clone(), ..CacheSelection::all(VOLUMES) };
         let (volumes, _) = Cache::start(client.clone(), selection);
         Self {
             store: FolderStore { root: DataDir::new(&config.data_dir).local_path_root() },
             sizes: FolderSizes::default(),
             retention: SignedDuration::from_hours(config.deleted_volume_hours.into()),
+            disk_room: watch::Sender::default(),
+            eviction: config.eviction.clone(),
             label_selector,
             client,
             clock,
@@ -107,6 +117,9 @@ impl VolumeFolders {
                     RETRY_INTERVAL
                 }
             };
+            if let Err(error) = Box::pin(self.update_disk_room()).await {
+                tracing::warn!(%error, "failed to measure the room for local disks");
+            }
             tokio::select! {
                 _ = changes.recv() => {}
                 _ = mounts.changed() => {}
@@ -146,8 +159,9 @@ impl VolumeFolders {
         if let Some(FolderOwner { namespace, claim, .. }) = &folder.owner
             && let Some(node) = self.own_node.get("", &self.node_name)
         {
-            let message =
-                format!("The disk is short, so the data of the deleted claim {namespace}/{claim} is removed early");
+            let message = format!(
+                "The disk is short, so the data of the deleted claim {namespace}/{claim} is removed early"
+            );
             self.events.warning(&node, "", "DeletedVolumeRemoved", message);
         }
     }
@@ -156,7 +170,9 @@ impl VolumeFolders {
     pub(crate) async fn find_oversized(&self, disk: &Path) -> Option<OversizedClaim> {
         let path = |volume: &LocalVolume| self.store.path(&volume.folder());
         let mut volumes = self.cached_volumes();
-        volumes.retain(|volume| !is_on_other_disk(&path(volume), disk));
+        volumes.retain(|volume| {
+            volume.owner.content == FolderContent::Files && !is_on_other_disk(&path(volume), disk)
+        });
         self.sizes.refresh(volumes.iter().map(path).collect()).await;
         let claims = volumes.iter().filter_map(|volume| {
             let used_bytes = self.sizes.used_bytes(&path(volume))? / MEBIBYTE * MEBIBYTE;
@@ -247,7 +263,8 @@ impl VolumeFolders {
         let records = self.pod_volumes.records.clone();
         self.on_disk(move |store| {
             let folders = store.list()?;
-            let mounts = if folders.is_empty() { Vec::new() } else { records.list().map_err(io::Error::other)? };
+            let mounts =
+                if folders.is_empty() { Vec::new() } else { records.list().map_err(io::Error::other)? };
             let is_mounted = |folder: &&VolumeFolder| {
                 let path = store.path(folder);
                 mounts.iter().any(|mount| mount.uses_folder(&path))

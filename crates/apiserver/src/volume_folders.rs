@@ -10,9 +10,8 @@ use tokio::time::timeout;
 use tonic::Code;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_model::object::metadata::LABELS;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
-use xebec_model::storage::{LOCAL_PATH_NODE, capacity_bytes, local_path_node_label};
+use xebec_model::storage::{capacity_bytes, local_path_node_label, node_label};
 use xebec_model::{VolumePhase, node, persistent_volume_claim};
 use xebec_rpc::node::v1::ListFoldersRequest;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
@@ -43,7 +42,7 @@ pub(crate) type FolderListings = BTreeMap<String, Result<Vec<VolumeFolder>, List
 pub(crate) struct HostVolumes(Vec<HostVolume>);
 
 struct HostVolume {
-    /// Its `node` is the value of [`LOCAL_PATH_NODE`], and empty for a volume that was made by hand.
+    /// Its `node` is the [`node_label`], and empty for a volume that was made by hand.
     row: VolumeFolder,
     path: PathBuf,
 }
@@ -59,7 +58,7 @@ impl HostVolumes {
             let is_bound = status::PHASE.is(&volume, VolumePhase::Bound);
             let row = VolumeFolder {
                 volume: volume.name().to_owned(),
-                node: LABELS.get(&volume).text(LOCAL_PATH_NODE).to_owned(),
+                node: node_label(&volume).to_owned(),
                 path: path.to_owned(),
                 state: if is_bound { FolderState::Bound } else { FolderState::Released }.into(),
                 namespace: spec::claim_ref::NAMESPACE.get(&volume).to_owned(),
@@ -233,6 +232,7 @@ impl ApiServer {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use xebec_model::storage::LOCAL_PATH_NODE;
 
     use super::*;
 

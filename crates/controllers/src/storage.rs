@@ -13,6 +13,7 @@ mod claim_events;
 pub mod csi;
 mod ephemeral_claims;
 mod expansion;
+mod local_disk;
 mod local_path;
 mod protection;
 mod provisioning;

@@ -1,6 +1,7 @@
-//! What the built-in provisioner cannot give. Its volumes are plain folders on one node.
+//! What the built-in provisioners cannot give. Their volumes are folders or disk images on one node.
 
 use xebec_api::object::Object;
+use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
 use xebec_model::{
     VolumeBindingMode, VolumeMode, persistent_volume_claim, persistent_volume_claim_spec as spec,
     storage_class,
@@ -17,14 +18,16 @@ pub struct UnmetDemand {
     pub fix: String,
 }
 
-/// The first demand of a claim or its class that a folder cannot meet.
+/// The first demand of a claim or its class that a built-in provisioner cannot meet.
 #[must_use]
 pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> {
     let spec = FieldRef::in_object(claim, persistent_volume_claim::SPEC);
+    let is_disk = storage_class::PROVISIONER.get(class) == LOCAL_DISK_PROVISIONER;
+    let noun = if is_disk { "disk" } else { "folder" };
     let unmet = |what: &str, object: &str, change: &str| {
         Some(UnmetDemand {
             cause: format!(
-                "a volume of the class {} is a folder on one node and cannot have {what}",
+                "a volume of the class {} is a {noun} on one node and cannot have {what}",
                 class.name()
             ),
             fix: format!("create the {object} again {change}, or use the class of a CSI driver"),
@@ -33,8 +36,8 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
     if let Some(mode) = spec.items(spec::ACCESS_MODES).iter().find(|mode| mode.text().ends_with("Many")) {
         return unmet(&format!("the access mode {}", mode.text()), "claim", "with ReadWriteOnce");
     }
-    if spec::VOLUME_MODE.is(spec.part(), VolumeMode::Block) {
-        return unmet("the volumeMode Block", "claim", "with Filesystem");
+    if !is_disk && spec::VOLUME_MODE.is(spec.part(), VolumeMode::Block) {
+        return unmet("the volumeMode Block", "claim", "with Filesystem or the class local-disk");
     }
     if storage_class::VOLUME_BINDING_MODE.is(class, VolumeBindingMode::Immediate) {
         return unmet("the volumeBindingMode Immediate", "class", "with WaitForFirstConsumer");

@@ -12,7 +12,7 @@ pub enum BuiltInPart {
     /// Addresses for Services of type LoadBalancer.
     #[serde(alias = "servicelb")]
     LoadBalancer,
-    /// The StorageClass `local-path`.
+    /// The StorageClasses `local-path` and `local-disk`.
     #[serde(alias = "local-storage")]
     LocalPath,
     /// The DNS servers.

@@ -7,7 +7,10 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
 use crate::field::Entries;
-use crate::{Volume, object, owner_reference, persistent_volume, persistent_volume_claim, pod, volume};
+use crate::{
+    Volume, node_selector, node_selector_requirement, node_selector_term, object, owner_reference,
+    persistent_volume, persistent_volume_claim, pod, volume,
+};
 
 /// The name of the built-in StorageClass.
 pub const LOCAL_PATH_CLASS: &str = "local-path";
@@ -61,6 +64,22 @@ pub fn local_path_node_label(node: &str) -> String {
         (hash ^ u128::from(byte)).wrapping_mul(0x0100_0000_0000_0000_0000_013b)
     });
     format!("{}_{hash:032x}", node.chars().take(30).collect::<String>())
+}
+
+/// The [`LOCAL_PATH_NODE`] of a volume; empty unless a built-in provisioner has made it.
+#[must_use]
+pub fn node_label(volume: &Object) -> &str {
+    object::metadata::LABELS.get(volume).text(LOCAL_PATH_NODE)
+}
+
+/// The node that has the folder of a built-in volume.
+#[must_use]
+pub fn folder_node(volume: &Object) -> Option<&str> {
+    let selector = persistent_volume::spec::node_affinity::REQUIRED.find(volume)?;
+    let term = node_selector::NODE_SELECTOR_TERMS.get(selector).next()?;
+    let requirement = node_selector_term::MATCH_FIELDS.get(term).next()?;
+    let node = node_selector_requirement::VALUES.get(requirement).next()?;
+    (local_path_node_label(node) == node_label(volume)).then_some(node)
 }
 
 /// The name of a CSI volume in a Node's `volumesInUse` and `volumesAttached`.

@@ -8,7 +8,7 @@ use xebec_model::host_port::HostPort;
 use xebec_model::resources::Resources;
 use xebec_model::taint::{Taint, taints};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
-use xebec_model::{node, object};
+use xebec_model::{local_disk, node, object};
 
 use crate::pod_info::PodInfo;
 
@@ -21,6 +21,8 @@ pub(crate) struct NodeInfo {
     pub(crate) zone: String,
     /// Whether the agent can hold volumes of the `local-path` provisioner.
     pub(crate) has_local_path: bool,
+    /// The size that its local-disk volumes may have together. `None` if it can have none.
+    pub(crate) disk_room_bytes: Option<i128>,
     pub(crate) taints: Vec<Taint>,
     pub(crate) unschedulable: bool,
     pub(crate) allocatable: Resources,
@@ -49,6 +51,7 @@ impl NodeInfo {
             labels: node.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             zone: object::metadata::LABELS.get(node).text("topology.kubernetes.io/zone").to_owned(),
             has_local_path: node.annotation(LOCAL_PATH_ROOT).is_some(),
+            disk_room_bytes: local_disk::room_bytes(node),
             taints: taints(node),
             unschedulable: node::spec::UNSCHEDULABLE.get(node),
             allocatable: Resources::from_quantities(node::status::ALLOCATABLE.get(node)),
@@ -60,6 +63,7 @@ impl NodeInfo {
     pub(crate) fn has_properties_of(&self, other: &Self) -> bool {
         (&self.labels, &self.taints, &self.allocatable) == (&other.labels, &other.taints, &other.allocatable)
             && (self.unschedulable, self.has_local_path) == (other.unschedulable, other.has_local_path)
+            && self.disk_room_bytes == other.disk_room_bytes
     }
 
     pub(crate) fn pod_count(&self) -> i128 {
@@ -102,15 +106,22 @@ impl NodeInfo {
 
     /// The node without some of its pods.
     pub(crate) fn without_pods(&self, is_removed: impl Fn(&PodInfo) -> bool) -> Self {
+        // Every field is named, so that a new property of the node cannot be lost here.
         let mut node = Self {
             name: self.name.clone(),
             labels: self.labels.clone(),
             zone: self.zone.clone(),
             has_local_path: self.has_local_path,
+            disk_room_bytes: self.disk_room_bytes,
             taints: self.taints.clone(),
             unschedulable: self.unschedulable,
             allocatable: self.allocatable.clone(),
-            ..Self::default()
+            requested: Resources::default(),
+            estimated: EstimatedRequests::default(),
+            ports: Vec::new(),
+            pods_per_owner: BTreeMap::new(),
+            pods: Vec::new(),
+            lowest_priority: None,
         };
         self.pods.iter().filter(|pod| !is_removed(pod)).for_each(|pod| node.add(pod));
         node

@@ -6,6 +6,7 @@
 
 mod attach_limits;
 mod claim_info;
+mod disk_room;
 mod inventory;
 mod storage_class;
 mod volume_conflict;

@@ -1,8 +1,11 @@
 //! Eviction thresholds: the `[eviction]` section of the configuration. The defaults are those of the kubelet.
 
 use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
+use nix::sys::statvfs::statvfs;
 use serde::Deserialize;
 use xebec_api::quantity::Quantity;
 
@@ -119,6 +122,14 @@ impl EvictionConfig {
         self.highest_threshold(capacity, |it| {
             matches!(it.signal, EvictionSignal::NodeFs | EvictionSignal::ImageFs)
         })
+    }
+
+    /// What may be written to the disk of `path` before any of its thresholds is crossed.
+    pub(crate) fn usable_disk_bytes(&self, path: &Path) -> io::Result<u64> {
+        let disk = statvfs(path)?;
+        let free = disk.blocks_available().saturating_mul(disk.fragment_size());
+        let capacity = disk.blocks().saturating_mul(disk.fragment_size());
+        Ok(free.saturating_sub(self.min_free_disk(capacity)))
     }
 
     fn highest_threshold(&self, capacity: u64, counts: impl Fn(&EvictionThreshold) -> bool) -> u64 {

@@ -13,6 +13,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Cache, Client, Patch, Reason};
 use xebec_files::boot_id;
+use xebec_model::local_disk::LOCAL_DISK_ROOM;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::taint::taints;
@@ -34,6 +35,7 @@ use super::required_lists::RequiredLists;
 use crate::clock::Clock;
 use crate::device_plugins::inventory::DeviceInventory;
 use crate::pod::runtime_spec::dns;
+use crate::volume_folders::disk_room::DiskRoom;
 
 /// How often the status is checked without a change.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -64,6 +66,7 @@ pub(crate) struct NodeHealth {
     /// The node pressure that the eviction task measures.
     pub(crate) pressure: watch::Receiver<NodePressure>,
     pub(crate) oversized_claim: watch::Receiver<Option<OversizedClaim>>,
+    pub(crate) disk_room: watch::Receiver<DiskRoom>,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) lists: RequiredLists,
     pub(crate) own_node: Arc<Cache>,
@@ -87,12 +90,14 @@ impl NodeReporter {
         self.warn_of_missing_taints().await;
         let mut pressure = self.health.pressure.clone();
         let mut oversized_claim = self.health.oversized_claim.clone();
+        let mut disk_room = self.health.disk_room.clone();
         let mut drain_orders = self.health.drain_orders.clone();
         let mut devices = self.health.devices.changes();
         let mut network = self.health.network.subscribe();
         loop {
             pressure.mark_unchanged();
             oversized_claim.mark_unchanged();
+            disk_room.mark_unchanged();
             devices.mark_unchanged();
             network.mark_unchanged();
             drain_orders.mark_unchanged();
@@ -112,6 +117,7 @@ impl NodeReporter {
                 // Pressure is reported at once: the scheduler may be about to send more pods.
                 Ok(()) = pressure.changed() => {}
                 Ok(()) = oversized_claim.changed() => {}
+                Ok(()) = disk_room.changed() => {}
                 Ok(()) = drain_orders.changed() => {}
                 Ok(()) = devices.changed() => {}
                 Ok(()) = network.changed() => {}
@@ -214,14 +220,20 @@ impl NodeReporter {
 
     /// A merge patch: one that the node does not have is null.
     fn annotations(&self) -> Value {
-        json!({
+        let mut annotations = json!({
             ABILITIES_ANNOTATION: abilities::declaration(),
             ROUTING_ANNOTATION: self.network.routing.as_str(),
             PUBLISHES_IPV6: self.network.publish_ipv6.then_some("true"),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
             LINK_NETWORKS: describe_link_networks(),
             HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),
-        })
+        });
+        if let (Value::Object(all), Some(room)) =
+            (&mut annotations, self.health.disk_room.borrow().annotation())
+        {
+            all.insert(LOCAL_DISK_ROOM.to_owned(), room);
+        }
+        annotations
     }
 
     fn new_node(&self) -> Object {

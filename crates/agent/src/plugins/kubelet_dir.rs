@@ -40,6 +40,11 @@ impl KubeletDir {
         self.0.join("plugins/kubernetes.io/csi").join(driver).join(handle_hash).join("globalmount")
     }
 
+    /// Where the file system of a local disk is mounted for all its pods.
+    pub(crate) fn local_disk(&self, volume: &str) -> PathBuf {
+        self.0.join("plugins/xebec.io/local-disk/mounts").join(volume)
+    }
+
     /// The place of a path from a manifest or a plugin, if that differs from the path.
     pub(crate) fn to_host(&self, path: &Path) -> Option<PathBuf> {
         let below = path.strip_prefix(PLUGIN_VIEW).ok()?;
@@ -69,7 +74,7 @@ impl KubeletDir {
         if fs::symlink_metadata(mount_point).is_ok_and(|found| found.is_symlink() || found.len() == 0) {
             let _ = fs::remove_file(mount_point);
         }
-        // `pods/UID/…` goes up to the pod, `plugins/kubernetes.io/csi/DRIVER/…` up to the volume.
+        // `pods/UID/…` goes up to the pod, `plugins/kubernetes.io/csi/DRIVER/…` and its like up to the volume.
         let kept = if below.starts_with("pods") { 1 } else { 4 };
         for folder in below.ancestors().take_while(|folder| folder.components().count() > kept) {
             let _ = fs::remove_dir(self.0.join(folder));

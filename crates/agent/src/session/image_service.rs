@@ -158,10 +158,7 @@ impl ImageService {
 
     /// An import must not make the node evict pods.
     fn usable_bytes(&self) -> Result<u64, Status> {
-        let disk = nix::sys::statvfs::statvfs(&self.folder()).map_err(super::unavailable)?;
-        let [free, capacity] =
-            [disk.blocks_available(), disk.blocks()].map(|blocks| blocks * disk.fragment_size());
-        Ok(free.saturating_sub(self.eviction.min_free_disk(capacity)))
+        self.eviction.usable_disk_bytes(&self.folder()).map_err(super::unavailable)
     }
 
     /// It may be a disk of its own.

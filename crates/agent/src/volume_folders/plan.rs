@@ -13,6 +13,7 @@ use std::collections::HashSet;
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
+use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, capacity_bytes};
 use xebec_model::{ReclaimPolicy, VolumePhase};
@@ -26,9 +27,10 @@ pub(super) struct LocalVolume {
     uid: String,
     pub(super) owner: FolderOwner,
     pub(super) capacity_bytes: i128,
+    pub(super) awaits_format: bool,
     /// The uid of the deleted claim whose data it gets.
     earlier_claim: Option<String>,
-    is_to_be_deleted: bool,
+    pub(super) is_to_be_deleted: bool,
     /// By the leader's clock.
     phase_since: Timestamp,
     is_terminating: bool,
@@ -45,9 +47,11 @@ impl LocalVolume {
                 namespace: spec::claim_ref::NAMESPACE.get(volume).to_owned(),
                 claim: spec::claim_ref::NAME.get(volume).to_owned(),
                 claim_uid: claim_uid.to_owned(),
+                content: FolderContent::from_volume(volume).unwrap_or_default(),
                 deleted_at: None,
             },
             capacity_bytes: capacity_bytes(volume),
+            awaits_format: awaits_format(volume),
             earlier_claim: volume.annotation(EARLIER_CLAIM).map(str::to_owned),
             is_to_be_deleted: status::PHASE.is(volume, VolumePhase::Released)
                 && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
@@ -68,6 +72,7 @@ impl LocalVolume {
         self.earlier_claim.as_ref() == Some(&earlier.claim_uid)
             && self.owner.namespace == earlier.namespace
             && self.owner.claim == earlier.claim
+            && self.owner.content == earlier.content
     }
 }
 

@@ -16,6 +16,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use xebec_files::{create_folder, if_found, rename_durably, sync_folder, write_durably};
+use xebec_model::local_disk::FolderContent;
 
 use crate::host_mounts;
 
@@ -28,6 +29,8 @@ pub(crate) struct FolderOwner {
     pub(crate) namespace: String,
     pub(crate) claim: String,
     pub(crate) claim_uid: String,
+    #[serde(default)]
+    pub(crate) content: FolderContent,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deleted_at: Option<Timestamp>,
 }

@@ -94,7 +94,7 @@ impl<'a> HistoryReader<'a> {
             // Read gaps up to the newest revision: a change that was just forgotten may have left a later gap.
             query.revisions.end = self.server.state().revision() + 1;
         }
-        visit_records(self.server.store(), query, self.only_namespace.as_deref(), visit).await
+        visit_records(&**self.server.store(), query, self.only_namespace.as_deref(), visit).await
     }
 
     pub(super) async fn newest(&self, selection: RecordSelection) -> Result<Option<HistoryRecord>, ApiError> {
@@ -158,7 +158,7 @@ impl<'a> HistoryReader<'a> {
     }
 
     pub(super) async fn read_page(&self, query: HistoryQuery) -> Result<HistoryPage, ApiError> {
-        read_page(self.server.store(), query).await
+        read_page(&**self.server.store(), query).await
     }
 }
 
@@ -176,7 +176,8 @@ pub(crate) async fn visit_records(
         let page = read_page(store, query).await?;
         is_incomplete |= page.is_incomplete;
         let mut visible = page.records.into_iter().filter(|record| {
-            record.scope() == RecordScope::Cluster || only_namespace.is_none_or(|uid| uid == record.namespace_uid)
+            record.scope() == RecordScope::Cluster
+                || only_namespace.is_none_or(|uid| uid == record.namespace_uid)
         });
         if visible.try_for_each(&mut visit).is_break() {
             break;
@@ -192,10 +193,13 @@ async fn read_page(store: &dyn Store, mut query: HistoryQuery) -> Result<History
     }
     match store.read_history(query).await {
         Ok(Some(page)) => Ok(page),
-        Ok(None) => {
-            Err(ApiError::new(Reason::MethodNotAllowed, "the history is switched off by cluster.history_days = 0"))
+        Ok(None) => Err(ApiError::new(
+            Reason::MethodNotAllowed,
+            "the history is switched off by cluster.history_days = 0",
+        )),
+        Err(error) => {
+            Err(ApiError::new(Reason::ServiceUnavailable, format!("cannot read the history: {error}")))
         }
-        Err(error) => Err(ApiError::new(Reason::ServiceUnavailable, format!("cannot read the history: {error}"))),
     }
 }
 

@@ -6,10 +6,12 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::local_disk::is_local_disk;
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
 use xebec_model::storage::{
     BIND_COMPLETED, BOUND_BY_CONTROLLER, EARLIER_CLAIM, capacity_bytes, class_name, find_mismatch,
+    folder_node,
 };
 use xebec_model::{
     ClaimPhase, ReclaimPolicy, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
@@ -37,6 +39,7 @@ impl Controller for ClaimBinder {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let linked = |link: StorageLink| object_keys(VOLUME_CLAIMS, &view.linked(&link));
         let name = || object.name().to_owned();
+        let of_pods_on = |node: &str| Vec::from_iter(view.pods_on(node).iter().flat_map(claim_keys));
         match resource {
             VOLUME_CLAIMS => vec![ObjectKey::from_object(resource, object)],
             VOLUMES => {
@@ -48,16 +51,20 @@ impl Controller for ClaimBinder {
                     "" => linked(StorageLink::UnboundClaims(class.into())),
                     _ => vec![claim_key(object)],
                 };
-                [takers, linked(StorageLink::ClaimsOfVolume(name()))].concat()
+                // A deleted local disk leaves room for others.
+                let neighbors = match folder_node(object) {
+                    Some(node) if is_local_disk(object) && view.get(VOLUMES, "", object.name()).is_none() => {
+                        of_pods_on(node)
+                    }
+                    _ => Vec::new(),
+                };
+                [takers, neighbors, linked(StorageLink::ClaimsOfVolume(name()))].concat()
             }
             STORAGE_CLASSES => [name(), String::new()].map(StorageLink::UnboundClaims).map(linked).concat(),
             CSI_DRIVERS => self.initial_keys(view),
             DEPLOYMENTS if local_path::is_rancher_provisioner(object) => self.initial_keys(view),
             PODS if node_name(object).is_some() => claim_keys(object).collect(),
-            NODES => {
-                let of_pods: Vec<_> = view.pods_on(object.name()).iter().flat_map(claim_keys).collect();
-                [of_pods, linked(StorageLink::UnboundClaimsOnNode(name()))].concat()
-            }
+            NODES => [of_pods_on(object.name()), linked(StorageLink::UnboundClaimsOnNode(name()))].concat(),
             EVENTS if is_expired_claim_event(view, object) => {
                 vec![ObjectKey::new(
                     VOLUME_CLAIMS,
@@ -69,12 +76,12 @@ impl Controller for ClaimBinder {
         }
     }
 
-    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(claim) = view.get(VOLUME_CLAIMS, &key.namespace, &key.name) else { return plan };
         match pvc::spec::VOLUME_NAME.get(&claim) {
             name if claim.annotation(BIND_COMPLETED).is_some() => {
-                follow_volume(view, &claim, view.get(VOLUMES, "", name), &mut plan);
+                follow_volume(view, &claim, view.get(VOLUMES, "", name), now, &mut plan);
             }
             _ if claim.is_terminating() => {}
             "" => find_volume(view, &claim, &mut plan),
@@ -192,7 +199,13 @@ pub(super) fn claim_reference(claim: &Object) -> Value {
 }
 
 /// Reconciles a claim that has been bound.
-fn follow_volume(view: &dyn ClusterView, claim: &Object, volume: Option<Object>, plan: &mut Plan) {
+fn follow_volume(
+    view: &dyn ClusterView,
+    claim: &Object,
+    volume: Option<Object>,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
     let Some(volume) = volume else {
         let message = "Bound claim has lost its PersistentVolume. Data on the volume is lost!";
         return report_lost(claim, "ClaimLost", message, plan);
@@ -203,7 +216,7 @@ fn follow_volume(view: &dyn ClusterView, claim: &Object, volume: Option<Object>,
     }
     reserve(&volume, claim, plan);
     if pvc::status::PHASE.is(claim, ClaimPhase::Bound) {
-        expansion::reconcile(view, claim, &volume, plan);
+        expansion::reconcile(view, claim, &volume, now, plan);
     } else if pv::status::PHASE.is(&volume, VolumePhase::Bound) {
         report_bound(claim, &volume, plan);
     }

@@ -1,4 +1,5 @@
-//! The leader's half of the built-in provisioner: the class `local-path`, and a volume for each of its claims.
+//! The leader's half of the built-in provisioners: the classes `local-path` and `local-disk`, and a volume for each
+//! of their claims.
 //!
 //! Such a volume is a folder on one node. The node's agent creates it at the first mount. When the volume is
 //! released, the agent sets the folder aside and deletes the volume.
@@ -8,12 +9,13 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::built_in_part::BuiltInPart;
+use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes};
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_active, node_name};
 use xebec_model::storage::{
     EARLIER_CLAIM, IS_DEFAULT_CLASS, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_NODE,
     LOCAL_PATH_PROVISIONER, PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim,
-    local_path_node_label,
+    local_path_node_label, requested_bytes,
 };
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{
@@ -23,13 +25,17 @@ use xebec_model::{
 use super::claim_binder::claim_reference;
 use super::claim_events::{COMPONENT, warn};
 use super::provisioning::wait_for_consumer;
-use super::{pods_of_claim, requested_size};
+use super::{local_disk, pods_of_claim, requested_size};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{DEPLOYMENTS, NODES, STORAGE_CLASSES, VOLUMES};
 use crate::view::ClusterView;
 
-/// The controller that creates the class. It never changes it, so users may.
+/// The name and the provisioner of each built-in class.
+const CLASSES: [(&str, &str); 2] =
+    [(LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER), (LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER)];
+
+/// The controller that creates the classes. It never changes them, so users may.
 pub(crate) struct LocalPathClass;
 
 impl Controller for LocalPathClass {
@@ -41,21 +47,23 @@ impl Controller for LocalPathClass {
         if resource == STORAGE_CLASSES { self.initial_keys(view) } else { Vec::new() }
     }
 
-    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        let stored = view.get(STORAGE_CLASSES, "", LOCAL_PATH_CLASS);
+        let Some((name, provisioner)) = CLASSES.into_iter().find(|(name, _)| *name == key.name) else {
+            return plan;
+        };
+        let stored = view.get(STORAGE_CLASSES, "", name);
         if view.settings().disables(BuiltInPart::LocalPath) {
-            if let Some(own) =
-                stored.filter(|class| storage_class::PROVISIONER.get(class) == LOCAL_PATH_PROVISIONER)
-            {
+            if let Some(own) = stored.filter(|class| storage_class::PROVISIONER.get(class) == provisioner) {
                 plan.delete(STORAGE_CLASSES, &own);
             }
         } else if stored.is_none() {
-            let is_default = default_class(view.list(STORAGE_CLASSES, None)).is_none();
+            let is_default =
+                name == LOCAL_PATH_CLASS && default_class(view.list(STORAGE_CLASSES, None)).is_none();
             plan.create(crate::ensure::object(json!({
                 "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
-                "metadata": {"name": LOCAL_PATH_CLASS, "annotations": {IS_DEFAULT_CLASS: is_default.to_string()}},
-                "provisioner": LOCAL_PATH_PROVISIONER, "reclaimPolicy": "Delete",
+                "metadata": {"name": name, "annotations": {IS_DEFAULT_CLASS: is_default.to_string()}},
+                "provisioner": provisioner, "reclaimPolicy": "Delete",
                 "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
             })));
         }
@@ -63,7 +71,7 @@ impl Controller for LocalPathClass {
     }
 
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
-        vec![ObjectKey::new(STORAGE_CLASSES, "", LOCAL_PATH_CLASS)]
+        CLASSES.iter().map(|(name, _)| ObjectKey::new(STORAGE_CLASSES, "", *name)).collect()
     }
 }
 
@@ -92,20 +100,33 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
     let stored = view.get(NODES, "", &node);
     let Some(root) = stored.as_ref().and_then(|node| node.annotation(LOCAL_PATH_ROOT)) else {
         let message = format!("node {node:?} is gone, or its agent is too old for local-path volumes");
-        warn(view, claim, "ProvisioningFailed", message, plan);
-        // The scheduler then chooses again.
-        let mut unselected = claim.clone();
-        metadata::ANNOTATIONS.remove_key(&mut unselected, SELECTED_NODE);
-        return plan.update(claim, unselected);
+        return give_node_up(view, claim, message, plan);
     };
-    let volume = new_volume(claim, class, &node, root);
+    let mut volume = new_volume(claim, class, &node, root);
     if view.get(VOLUMES, "", volume.name()).is_some() {
         let message = format!("volume {:?} exists, but is no longer reserved for this claim", volume.name());
         return warn(view, claim, "ProvisioningFailed", message, plan);
     }
+    if storage_class::PROVISIONER.get(class) == LOCAL_DISK_PROVISIONER {
+        // The image of an undone claim has its room already.
+        if claim.annotation(EARLIER_CLAIM).is_none()
+            && let Err(lack) = local_disk::check_room(view, &node, image_bytes(requested_bytes(claim)))
+        {
+            return give_node_up(view, claim, lack.to_string(), plan);
+        }
+        local_disk::give_image(&mut volume, claim);
+    }
     let message = format!("Successfully provisioned volume {} on node {node}", volume.name());
     plan.create(volume);
     plan.record(COMPONENT, claim, "ProvisioningSucceeded", message);
+}
+
+/// The scheduler then chooses again.
+fn give_node_up(view: &dyn ClusterView, claim: &Object, message: String, plan: &mut Plan) {
+    warn(view, claim, "ProvisioningFailed", message, plan);
+    let mut unselected = claim.clone();
+    metadata::ANNOTATIONS.remove_key(&mut unselected, SELECTED_NODE);
+    plan.update(claim, unselected);
 }
 
 /// The scheduler's choice, or the node of a pod that never met the scheduler or was placed by an earlier release.

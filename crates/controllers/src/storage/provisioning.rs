@@ -1,7 +1,8 @@
-//! Gets a new volume for a claim that no volume fits: from the built-in provisioner, or by the annotations
+//! Gets a new volume for a claim that no volume fits: from a built-in provisioner, or by the annotations
 //! that an external one watches for.
 
 use xebec_api::object::Object;
+use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
 use xebec_model::object::metadata;
 use xebec_model::storage::{
     EXTERNAL_PROVISIONER, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
@@ -29,7 +30,7 @@ pub(super) fn request_volume(
 ) {
     let Some(class) = class else { return wait_for_class(view, claim, plan) };
     match storage_class::PROVISIONER.get(class) {
-        LOCAL_PATH_PROVISIONER => local_path::provision(view, claim, class, plan),
+        LOCAL_PATH_PROVISIONER | LOCAL_DISK_PROVISIONER => local_path::provision(view, claim, class, plan),
         RANCHER_PROVISIONER if local_path::stands_in_for_rancher(view) => {
             local_path::provision(view, claim, class, plan)
         }

@@ -1,7 +1,8 @@
 //! The relations by which the storage controllers find objects without a scan. The driver indexes them.
 
 use xebec_api::object::Object;
-use xebec_model::storage::{SELECTED_NODE, claim_names, class_name};
+use xebec_model::local_disk::is_local_disk;
+use xebec_model::storage::{SELECTED_NODE, claim_names, class_name, node_label};
 use xebec_model::{
     event, persistent_volume as pv, persistent_volume_claim as pvc, volume_attachment as attachment,
 };
@@ -19,6 +20,8 @@ pub enum StorageLink {
     VolumesOfClaim(String, String),
     /// The volumes of this class without a `claimRef`.
     FreeVolumes(String),
+    /// The local-disk volumes of the node with this label.
+    DisksOnNode(String),
     /// The claims that name this volume.
     ClaimsOfVolume(String),
     /// The claims of this class that name no volume.
@@ -81,7 +84,12 @@ fn volume_links(volume: &Object) -> Vec<StorageLink> {
         "" => StorageLink::FreeVolumes(class_name(volume).unwrap_or_default().into()),
         name => StorageLink::VolumesOfClaim(pv::spec::claim_ref::NAMESPACE.get(volume).into(), name.into()),
     };
-    [binding].into_iter().chain(attributes_link(pv::spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(volume))).collect()
+    let mut links = vec![binding];
+    links.extend(attributes_link(pv::spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(volume)));
+    if is_local_disk(volume) {
+        links.push(StorageLink::DisksOnNode(node_label(volume).into()));
+    }
+    links
 }
 
 fn attributes_link(class: &str) -> Option<StorageLink> {

@@ -25,6 +25,8 @@ pub enum MissingDataCause {
     FolderGone,
     /// The folder is empty, and had a disk mounted before.
     DiskUnmounted,
+    /// The folder of a formatted local disk has no image.
+    ImageGone,
 }
 
 impl MissingDataCause {
@@ -34,6 +36,10 @@ impl MissingDataCause {
             Self::DiskUnmounted => {
                 "has lost its disk: mount it, or create a file there to start without the data"
             }
+            Self::ImageGone => {
+                "has lost its disk.img: restore it, or annotate the volume with xebec.io/formatted=false to start \
+                 without the data"
+            }
         }
     }
 }
@@ -42,7 +48,8 @@ impl MissingData {
     /// Reads the message of a waiting container.
     #[must_use]
     pub fn parse(message: &str) -> Option<Self> {
-        let causes = [MissingDataCause::FolderGone, MissingDataCause::DiskUnmounted];
+        let causes =
+            [MissingDataCause::FolderGone, MissingDataCause::DiskUnmounted, MissingDataCause::ImageGone];
         let cause = causes.into_iter().find(|cause| message.ends_with(cause.text()))?;
         let (folder, _) = after(message, FOLDER)?.split_once(VOLUME)?;
         Some(Self { folder: folder.to_owned(), volume: word_after(message, VOLUME)?.to_owned(), cause })

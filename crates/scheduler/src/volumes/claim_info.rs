@@ -111,15 +111,14 @@ impl ClaimInfo {
         Some(claim)
     }
 
-    /// Whether an empty folder on one node is all that the claim asks for.
-    pub(super) fn fits_in_folder(&self) -> bool {
+    /// Whether an empty volume on one node is all that the claim asks for.
+    pub(super) fn fits_on_one_node(&self) -> bool {
         let has_demands = |claim| {
             spec::SELECTOR.is_set(claim)
                 || spec::DATA_SOURCE.is_set(claim)
                 || spec::DATA_SOURCE_REF.is_set(claim)
         };
-        !self.terms.is_block
-            && self.terms.attributes_class.is_empty()
+        self.terms.attributes_class.is_empty()
             && !self.terms.access_modes.iter().any(|mode| mode.ends_with("Many"))
             && !self.unbound.as_ref().is_some_and(has_demands)
     }

@@ -6,6 +6,7 @@ use xebec_api::object::Object;
 use xebec_model::{csi_driver, csi_node, csi_node_driver};
 
 use super::claim_info::ClaimInfo;
+use super::disk_room::DiskLedger;
 use super::storage_class::{StorageCapacity, StorageClassInfo};
 use super::volume_info::VolumeInfo;
 use crate::{ClusterEvent, NamespacedName};
@@ -28,6 +29,7 @@ pub(crate) struct StorageInventory {
     pub(super) capacities: BTreeMap<NamespacedName, StorageCapacity>,
     /// The names of the volumes in each group.
     groups: BTreeSet<(VolumeGroup, String)>,
+    pub(super) disks: DiskLedger,
 }
 
 /// The settings of a CSIDriver that concern scheduling.
@@ -55,10 +57,7 @@ impl StorageInventory {
         let present = (!deleted).then_some(object);
         let key = NamespacedName::new(object.namespace(), &name);
         match resource {
-            CLAIMS => {
-                store(&mut self.claims, key.clone(), present.map(ClaimInfo::from_object));
-                return vec![ClusterEvent::VolumeClaim(key)];
-            }
+            CLAIMS => return self.apply_claim(key, present.map(ClaimInfo::from_object)),
             VOLUMES => return self.apply_volume(name, present.map(VolumeInfo::from_object)),
             CLASSES => store(&mut self.classes, name, present.map(StorageClassInfo::from_object)),
             DRIVERS => store(&mut self.drivers, name, present.map(driver_info)),
@@ -69,7 +68,18 @@ impl StorageInventory {
         vec![ClusterEvent::Storage]
     }
 
+    fn apply_claim(&mut self, key: NamespacedName, claim: Option<ClaimInfo>) -> Vec<ClusterEvent> {
+        let old = self.claims.get(&key);
+        let was_disk = old.is_some_and(|old| self.asks_for_disk(old));
+        let frees_room = self.disks.replace_claim(old, claim.as_ref()) && was_disk;
+        store(&mut self.claims, key.clone(), claim);
+        let mut events = vec![ClusterEvent::VolumeClaim(key)];
+        events.extend(frees_room.then_some(ClusterEvent::Storage));
+        events
+    }
+
     fn apply_volume(&mut self, name: String, volume: Option<VolumeInfo>) -> Vec<ClusterEvent> {
+        let frees_room = self.disks.replace_volume(self.volumes.get(&name), volume.as_ref());
         let before = self.volumes.get(&name).map(group_of);
         let after = volume.as_ref().map(group_of);
         if let Some(group) = &before {
@@ -81,7 +91,13 @@ impl StorageInventory {
             VolumeGroup::Unclaimed(_) => ClusterEvent::Storage,
             VolumeGroup::Claimed(claim) => ClusterEvent::VolumeClaim(claim),
         };
-        before.into_iter().chain(after).map(event).collect()
+        let events = before.into_iter().chain(after).map(event);
+        events.chain(frees_room.then_some(ClusterEvent::Storage)).collect()
+    }
+
+    /// Whether the class of a claim makes local disks.
+    pub(super) fn asks_for_disk(&self, claim: &ClaimInfo) -> bool {
+        self.classes.get(&claim.terms.class).is_some_and(StorageClassInfo::makes_local_disks)
     }
 
     pub(super) fn volumes_in(&self, group: VolumeGroup) -> impl Iterator<Item = &VolumeInfo> {

@@ -5,6 +5,7 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
 use xebec_model::csi_storage_capacity::{CAPACITY, MAXIMUM_VOLUME_SIZE, NODE_TOPOLOGY, STORAGE_CLASS_NAME};
+use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
 use xebec_model::topology_selector_label_requirement::{KEY, VALUES};
@@ -37,11 +38,18 @@ impl StorageClassInfo {
         }
     }
 
+    pub(super) fn makes_local_disks(&self) -> bool {
+        self.provisioner == LOCAL_DISK_PROVISIONER
+    }
+
     pub(super) fn provisions_on(&self, claim: &ClaimInfo, node: &NodeInfo) -> bool {
         let has_provisioner = match self.provisioner.as_str() {
             NO_PROVISIONER => false,
             // Agents of earlier releases have no folder for volumes.
-            LOCAL_PATH_PROVISIONER => node.has_local_path && claim.fits_in_folder(),
+            LOCAL_PATH_PROVISIONER => {
+                node.has_local_path && claim.fits_on_one_node() && !claim.terms.is_block
+            }
+            LOCAL_DISK_PROVISIONER => claim.fits_on_one_node(),
             _ => true,
         };
         has_provisioner && self.allowed_topologies.matches(&node.name, &node.labels)

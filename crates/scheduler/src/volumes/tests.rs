@@ -229,6 +229,30 @@ fn local_path_needs_an_agent_with_a_folder() {
 }
 
 #[test]
+fn local_disks_never_exceed_the_room_of_their_node() {
+    let mut scheduler = cluster(class("xebec.io/local-disk"));
+    let with_room =
+        with(node("n2", "b"), "metadata.annotations", json!({"xebec.io/local-disk-room": "10Gi"}));
+    let old = json!({"metadata": {"name": "old", "labels": {"xebec.io/local-path-node": "n2"},
+        "annotations": {"pv.kubernetes.io/provisioned-by": "xebec.io/local-disk"}},
+        "spec": {"capacity": {"storage": "3Gi"}, "claimRef": {"namespace": "default", "name": "old"}}});
+    scheduler.put("nodes", with_room).put(VOLUMES, old.clone());
+    let passing = with(pod("passing", "0"), "spec.nodeName", "n2");
+    scheduler.put("pods", passing.clone()).delete("pods", passing);
+    for name in ["a", "b1", "b2", "c"] {
+        scheduler.put(CLAIMS, claim(name, "3Gi"));
+    }
+    scheduler.put("pods", user("a", "0", &["a"])).put("pods", user("b", "0", &["b1", "b2"]));
+    expect![[r#"
+        a waits on n2, writes ["a"]
+        b: 0/2 nodes are available: 1 node(s) cannot create local-disk volumes, 1 node(s) did not have enough free storage."#]]
+    .assert_eq(&scheduler.pass());
+    assert!(scheduler.delete(VOLUMES, old).pass().ends_with(r#"b waits on n2, writes ["b1", "b2"]"#));
+    assert!(scheduler.put("pods", user("c", "0", &["c"])).pass().contains("enough free storage"));
+    assert!(scheduler.delete(CLAIMS, claim("a", "3Gi")).pass().contains(r#"c waits on n2, writes ["c"]"#));
+}
+
+#[test]
 fn a_pod_holds_no_room_for_a_claim_that_nobody_will_bind() {
     let shared = with(claim("data", "1Gi"), "spec.accessModes", json!(["ReadWriteMany"]));
     let unfit =

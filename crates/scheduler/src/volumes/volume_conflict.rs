@@ -30,7 +30,10 @@ pub enum VolumeConflict {
     /// The node has no free volume for this claim, and none can be provisioned there.
     #[error("node(s) didn't find available persistent volumes to bind")]
     NoVolume(String),
-    /// The CSI driver reports too little capacity for this claim.
+    /// The node lacks what the local-disk volume of this claim needs.
+    #[error("node(s) cannot create local-disk volumes")]
+    NoLocalDisks(String),
+    /// The CSI driver, or the node for a local disk, reports too little capacity for this claim.
     #[error("node(s) did not have enough free storage")]
     NoCapacity(String),
 }

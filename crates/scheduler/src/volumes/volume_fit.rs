@@ -4,7 +4,7 @@ use super::claim_info::ClaimInfo;
 use super::inventory::{CLAIMS, VOLUMES, VolumeGroup};
 use super::storage_class::{StorageCapacity, StorageClassInfo};
 use super::volume_info::VolumeInfo;
-use super::{ClaimProblem, ClaimUse, StorageInventory, VolumeConflict, attach_limits};
+use super::{ClaimProblem, ClaimUse, StorageInventory, VolumeConflict, attach_limits, disk_room};
 use crate::cache::PodLookup;
 use crate::node_info::NodeInfo;
 use crate::{ObjectUpdate, PodInfo, SchedulingCache};
@@ -63,7 +63,9 @@ impl<'a> VolumeFit<'a> {
         if let Some(claim) = self.claims.iter().find(|claim| claim.rivals > 0) {
             return Err(VolumeConflict::InUse(claim.info.key.name.clone()));
         }
-        self.choose_volumes(node)?;
+        let choices = self.choose_volumes(node)?;
+        let provisioned = choices.iter().filter(|(_, volume)| volume.is_none()).map(|(claim, _)| *claim);
+        disk_room::check(provisioned, node, self.storage)?;
         attach_limits::check(self.pod, node, self.storage)
     }
 

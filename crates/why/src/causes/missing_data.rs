@@ -1,6 +1,7 @@
 //! Explains a bound claim whose data is not on its node. Only the status of a waiting pod shows this.
 
 use xebec_api::object::Object;
+use xebec_model::local_disk::{FORMATTED, IMAGE_FILE};
 use xebec_model::messages::missing_data::{MissingData, MissingDataCause};
 use xebec_model::pod::spec::NODE_NAME;
 
@@ -27,5 +28,13 @@ pub(crate) fn explain(subject: &Object, pod: &Object, missing: &MissingData) -> 
             format!("lacks its data: the disk of {folder} on node {node} is not mounted."),
         )
         .fix("Mount it, or create a file in that folder to start without the data."),
+        MissingDataCause::ImageGone => Explanation::unhealthy(
+            subject,
+            format!("lacks its data: the image {folder}/{IMAGE_FILE} on node {node} is gone."),
+        )
+        .fix(format!(
+            "Restore that file, or run `xctl annotate --overwrite pv/{} {FORMATTED}=false` to start without the data.",
+            missing.volume
+        )),
     }
 }

@@ -2,6 +2,7 @@
 
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
+use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::status::PHASE as VOLUME_PHASE;
 use xebec_model::persistent_volume_claim::{spec, status};
@@ -112,7 +113,7 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacl
         && claim.annotation(SELECTED_NODE).is_none();
     match storage_class::PROVISIONER.get(class) {
         NO_PROVISIONER => no_fitting_volume(facts, claim, &format!("its class {name} creates no volumes")),
-        LOCAL_PATH_PROVISIONER => match find_unmet_demand(claim, class) {
+        LOCAL_PATH_PROVISIONER | LOCAL_DISK_PROVISIONER => match find_unmet_demand(claim, class) {
             Some(demand) => Some(BindingObstacle {
                 cause: demand.cause,
                 fix: format!("To get a volume, {}.", demand.fix),
@@ -134,8 +135,8 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacl
 }
 
 fn missing_class(facts: &ClusterFacts, name: &str) -> BindingObstacle {
-    if name == LOCAL_PATH_CLASS {
-        let fix = "Remove it from cluster.disable, or create the claim again with another class.";
+    if name == LOCAL_PATH_CLASS || name == LOCAL_DISK_CLASS {
+        let fix = "Remove local-path from cluster.disable, or create the claim again with another class.";
         return BindingObstacle {
             cause: format!("its StorageClass {name} is switched off"),
             fix: fix.to_owned(),

@@ -77,6 +77,10 @@ pub(crate) fn describe(conflict: &VolumeConflict, nodes: &str) -> (String, &'sta
             format!("No free volume on {nodes} suits its claim {claim}, and none can be provisioned there."),
             "Create a PersistentVolume for it, or use a StorageClass that provisions volumes on these nodes.",
         ),
+        VolumeConflict::NoLocalDisks(claim) => (
+            format!("Its claim {claim} needs a local disk, which cannot be made on {nodes}."),
+            "Install e2fsprogs and util-linux there, load the kernel's module loop, and upgrade an older agent.",
+        ),
         VolumeConflict::NoCapacity(claim) => (
             format!("The storage of {nodes} has too little capacity left for its claim {claim}."),
             "Request less storage, or delete unneeded claims.",

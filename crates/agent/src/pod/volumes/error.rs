@@ -89,6 +89,12 @@ pub(crate) enum VolumeError {
     BlockOnNfs,
     #[error("cannot mount {device}: {source}{advice}")]
     Mount { device: String, source: io::Error, advice: &'static str },
+    #[error(
+        "the image of PersistentVolume {0:?} is not in this node's data folder: give the node its earlier data_dir"
+    )]
+    ForeignImage(String),
+    #[error("the file system in {image} needs a repair: copy that file, then run `e2fsck` on it ({source})")]
+    DamagedDisk { image: PathBuf, source: io::Error },
     #[error("{0}")]
     MissingData(MissingData),
 

@@ -6,7 +6,10 @@
 
 mod cleanup;
 mod csi;
+mod expansion;
+mod host_program;
 mod host_volume;
+pub(crate) mod local_disk;
 mod local_path;
 mod mount_program;
 mod node_fields;
@@ -19,9 +22,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use xebec_client::Client;
 use xebec_model::{AccessMode, Volume, persistent_volume, volume};
+use xebec_shares::KeyedLocks;
 
 use self::csi::CsiVolumes;
 pub(crate) use self::csi::drivers::CsiDrivers;
+use self::local_disk::LocalDisks;
 use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
@@ -51,6 +56,7 @@ pub(crate) struct ExternalVolumes {
     uses: UseMarks,
     pub(crate) records: Arc<VolumeRecords>,
     csi: CsiVolumes,
+    disks: LocalDisks,
     /// Whether pods get SELinux labels.
     labels_pods: bool,
     /// Of two pods that set up an exclusive volume at once, only one may finish.
@@ -74,6 +80,13 @@ impl ExternalVolumes {
         let kubelet_dir = data_dir.kubelet_dir();
         let csi = CsiVolumes::new(node_name, client.clone(), kubelet_dir.clone(), records.clone(), tokens);
         let local_path = LocalPathRoot::new(data_dir);
+        let disks = LocalDisks {
+            client: client.clone(),
+            kubelet_dir: kubelet_dir.clone(),
+            records: records.clone(),
+            eviction: config.eviction.clone(),
+            locks: KeyedLocks::default(),
+        };
         Self {
             node_name: node_name.to_owned(),
             client,
@@ -82,6 +95,7 @@ impl ExternalVolumes {
             uses: UseMarks::new(data_dir),
             records,
             csi,
+            disks,
             labels_pods: config.labels_pods(),
             ready_lock: Mutex::default(),
         }
@@ -165,6 +179,7 @@ impl ExternalVolumes {
     async fn release_volume(&self, uid: &str, name: &str, record: VolumeRecord) -> Result<(), VolumeError> {
         match &record.backend {
             VolumeBackend::Csi(volume) => return self.csi.release(uid, name, &record.path, volume).await,
+            VolumeBackend::LocalDisk { image } => return self.disks.release(uid, name, &record, image).await,
             VolumeBackend::MountProgram { .. } => {
                 mount_program::unmount(&record.path).await?;
                 self.kubelet_dir.remove_if_empty(&record.path);

@@ -22,7 +22,7 @@ fn volume(uid: &str, earlier_claim: Option<&str>) -> LocalVolume {
             namespace: "shop".into(),
             claim: "data".into(),
             claim_uid: uid.into(),
-            deleted_at: None,
+            ..FolderOwner::default()
         },
         earlier_claim: earlier_claim.map(str::to_owned),
         ..LocalVolume::default()
@@ -99,6 +99,15 @@ fn only_the_undone_claim_gets_the_folder_even_after_its_time() {
     assert_eq!(node.settle(1), ".kept/a");
     node.volumes.push(volume("b", Some("a")));
     assert_eq!(node.settle(100), "b");
+}
+
+/// A pod could have left a link to a device, or a crafted file system, under the name of an image.
+#[test]
+fn a_folder_of_files_never_becomes_a_local_disk() {
+    let mut node = TestNode::with_kept_folder();
+    node.volumes = vec![volume("b", Some("a"))];
+    node.volumes[0].owner.content = FolderContent::RawImage;
+    assert_eq!(node.settle(1), ".kept/a");
 }
 
 #[test]

@@ -2,12 +2,11 @@
 
 use xebec_api::object::Object;
 use xebec_model::field::Field;
+use xebec_model::local_disk::awaits_format;
 use xebec_model::persistent_volume::spec::{self, claim_ref, csi};
 use xebec_model::persistent_volume::status;
-use xebec_model::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
-use xebec_model::{
-    ReclaimPolicy, SecretReference, VolumePhase, object, persistent_volume_claim, secret_reference,
-};
+use xebec_model::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label, node_label};
+use xebec_model::{ReclaimPolicy, SecretReference, VolumePhase, persistent_volume_claim, secret_reference};
 use xebec_state::State;
 
 use super::{AccessRequest, pods_naming};
@@ -24,14 +23,16 @@ pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str)
     pods_naming(state, node, namespace, "").any(|pod| claim_names(&pod).any(|claim| claim == name))
 }
 
-/// Decides a request for PersistentVolumes. A node deletes a volume to report that its folder is gone.
+/// Decides a request for PersistentVolumes. A node patches a volume to report that it is formatted, and deletes one to
+/// report that its folder is gone.
 pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     let label = local_path_node_label(node);
     let volume = || lookup::find(state, VOLUMES, request.namespace, request.name);
-    let is_own = |volume: &Object| object::metadata::LABELS.get(volume).text(LOCAL_PATH_NODE) == label;
+    let is_own = |volume: &Object| node_label(volume) == label;
     match request.verb {
         "list" | "watch" => request.requires_label(LOCAL_PATH_NODE, &label),
         "get" => volume().is_some_and(|volume| is_own(&volume) || uses_volume(state, node, &volume)),
+        "patch" => volume().is_some_and(|volume| is_own(&volume) && awaits_format(&volume)),
         "delete" => volume().is_some_and(|volume| is_own(&volume) && awaits_deletion(&volume)),
         _ => false,
     }

@@ -2,7 +2,7 @@
 //!
 //! An agent writes only its own Node, Lease and CSINode, and no field that would attract workloads or the
 //! traffic of other nodes. It creates only mirror pods, cannot change the labels of its pods, and
-//! reports only the expansion of a claim. The authorizer enforces the other rules.
+//! reports only the expansion of a claim and the formatting of a volume. The authorizer enforces the other rules.
 //!
 //! Unlike in Kubernetes, a node cannot set its own pod range, because all agents route that range
 //! to it.
@@ -13,6 +13,7 @@ use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
+use xebec_model::local_disk::FORMATTED;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::object::metadata;
 use xebec_model::{node, persistent_volume_claim, pod, resource_slice};
@@ -46,6 +47,9 @@ pub(crate) fn run(
         ("pods", Some(old)) => find_pod_violation(new, old),
         ("persistentvolumeclaims", Some(old)) if without_expansion(new) != without_expansion(old) => {
             Some("change more of a claim than the progress of its expansion".to_owned())
+        }
+        ("persistentvolumes", Some(old)) if !only_records_format(new, old) => {
+            Some("change more of a volume than to mark it as formatted".to_owned())
         }
         // Both kinds have the field in the same place.
         ("resource.k8s.io/resourceslices" | "certificates.k8s.io/podcertificaterequests", _)
@@ -92,6 +96,17 @@ fn without_expansion(claim: &Object) -> Object {
     metadata::RESOURCE_VERSION.remove(&mut rest);
     metadata::MANAGED_FIELDS.remove(&mut rest);
     rest
+}
+
+fn only_records_format(new: &Object, old: &Object) -> bool {
+    let without_record = |volume: &Object| {
+        let mut rest = volume.clone();
+        metadata::ANNOTATIONS.remove_key(&mut rest, FORMATTED);
+        metadata::RESOURCE_VERSION.remove(&mut rest);
+        metadata::MANAGED_FIELDS.remove(&mut rest);
+        rest
+    };
+    new.annotation(FORMATTED) == Some("true") && without_record(new) == without_record(old)
 }
 
 /// The first change to its own Node that an agent may not make.

@@ -96,6 +96,23 @@ async fn a_node_deletes_its_volume_only_when_that_is_to_be_reclaimed() {
 }
 
 #[tokio::test]
+async fn a_node_marks_its_disk_as_formatted_once_and_changes_nothing_else() {
+    let api = cluster().await;
+    let volume = target("persistentvolumes", "folder");
+    let mark = |value| json!({"metadata": {"annotations": {"xebec.io/formatted": value}}});
+    let provisioner = json!({"pv.kubernetes.io/provisioned-by": "xebec.io/local-disk"});
+    api.patch(&volume, json!({"metadata": {"annotations": provisioner}})).await;
+    api.patch(&volume, mark("false")).await;
+    assert_eq!(allowed_nodes(&api, "patch persistentvolumes - folder"), "n1");
+    let mut more = mark("true");
+    more["spec"] = json!({"persistentVolumeReclaimPolicy": "Delete"});
+    for (patch, is_allowed) in [(more, false), (mark("true"), true), (mark("false"), false)] {
+        let outcome = api.patch_as(&node("n1"), &volume, patch.clone()).await;
+        assert_eq!(outcome.is_ok(), is_allowed, "{patch}: {outcome:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_node_reports_only_its_own_part_of_a_status() {
     let api = cluster().await;
     let more = "change more of a claim than the progress of its expansion";

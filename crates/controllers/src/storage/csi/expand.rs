@@ -14,7 +14,6 @@ use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::ConditionStatus::True;
 use xebec_model::storage::{capacity_bytes, requested_bytes};
 use xebec_model::{ClaimPhase, persistent_volume as pv, persistent_volume_claim as pvc};
 
@@ -24,25 +23,23 @@ use super::call::{
 use super::secrets::CallSecrets;
 use super::task::{PreparedCall, VolumeOperation};
 use super::{COMPONENT, CsiView, CsiWork, find_again, is_called};
-use crate::conditions::{self, NewCondition};
+use crate::conditions;
 use crate::plan::Plan;
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
+use crate::storage::expansion::{
+    FAILED, RESIZING, STORAGE, WAITS_FOR_NODE, bytes, grow_volume, hand_to_node, is_nodes_turn, set_condition,
+};
 use crate::storage::{is_reserved_for, requested_size};
 
-const STORAGE: &str = "storage";
 const IN_PROGRESS: &str = "ControllerResizeInProgress";
-const RESIZING: &str = "Resizing";
-const FAILED: &str = "ControllerResizeError";
-const WAITS_FOR_NODE: &str = "FileSystemResizePending";
 
 pub(super) fn find_work(view: &dyn CsiView, claim: &Object) -> Option<CsiWork> {
     if !pvc::status::PHASE.is(claim, ClaimPhase::Bound) || requested_bytes(claim) <= capacity_bytes(claim) {
         return None;
     }
     let volume = view.find(VOLUMES, "", pvc::spec::VOLUME_NAME.get(claim))?;
-    let is_nodes_turn = pvc::status::ALLOCATED_RESOURCE_STATUSES.get(claim).text(STORAGE).starts_with("Node")
-        && capacity_bytes(&volume) >= requested_bytes(claim);
-    let is_due = !is_nodes_turn
+    let waits_for_node = is_nodes_turn(claim) && capacity_bytes(&volume) >= requested_bytes(claim);
+    let is_due = !waits_for_node
         && is_reserved_for(&volume, claim)
         && is_called(view, pv::spec::csi::DRIVER.get(&volume));
     is_due.then(|| VolumeOperation::Expand { claim: claim.clone(), volume }.into_work())
@@ -64,7 +61,7 @@ pub(super) fn prepare(
             return Err(CallFailure::lacks("EXPAND_VOLUME"));
         }
         grow_volume(volume, &size, &mut writes);
-        hand_to_node(claim, started, now, &mut writes);
+        hand_to_node(COMPONENT, claim, started, now, &mut writes);
         return Ok(PreparedCall { writes, call: None });
     }
     let request = CsiRequest::Expand {
@@ -106,7 +103,7 @@ pub(super) fn conclude(
             let size = Value::from(size.to_string());
             grow_volume(&volume, &size, plan);
             if needs_node {
-                hand_to_node(&claim, claim.clone(), now, plan)
+                hand_to_node(COMPONENT, &claim, claim.clone(), now, plan)
             } else {
                 finish(&claim, size, plan)
             }
@@ -114,23 +111,6 @@ pub(super) fn conclude(
         Ok(_) => {}
         Err(failure) => report_failure(&claim, failure, now, plan),
     }
-}
-
-fn grow_volume(volume: &Object, size: &Value, plan: &mut Plan) {
-    if capacity_bytes(volume) < bytes(size) {
-        let mut larger = volume.clone();
-        pv::spec::CAPACITY.insert(&mut larger, STORAGE, size.clone());
-        plan.update(volume, larger);
-    }
-}
-
-fn hand_to_node(claim: &Object, mut pending: Object, now: Timestamp, plan: &mut Plan) {
-    [RESIZING, FAILED].iter().for_each(|kind| conditions::remove(&mut pending, kind));
-    let message = "Waiting for a node to grow the file system, which needs a pod that uses the claim";
-    set_condition(&mut pending, WAITS_FOR_NODE, message.to_owned(), now);
-    pvc::status::ALLOCATED_RESOURCE_STATUSES.insert(&mut pending, STORAGE, "NodeResizePending");
-    plan.update_status(claim, pending);
-    plan.record(COMPONENT, claim, "FileSystemResizeRequired", message.to_owned());
 }
 
 fn finish(claim: &Object, size: Value, plan: &mut Plan) {
@@ -151,12 +131,4 @@ fn report_failure(claim: &Object, failure: CallFailure, now: Timestamp, plan: &m
     set_condition(&mut failed, FAILED, failure.message.clone(), now);
     plan.warn(COMPONENT, claim, "VolumeResizeFailed", failure.message);
     plan.update_status(claim, failed);
-}
-
-fn set_condition(claim: &mut Object, kind: &str, message: String, now: Timestamp) {
-    conditions::replace(claim, &NewCondition { kind, status: True, reason: "", message }, now);
-}
-
-fn bytes(size: &Value) -> i128 {
-    Quantity::from_json(size).map_or(0, |quantity| quantity.value())
 }

@@ -43,6 +43,51 @@ fn local_path_provisions_on_the_selected_node_expands_and_releases() {
     assert_eq!(phase(&cluster, &name), "Released");
 }
 
+fn set_disk_room(cluster: &mut TestCluster, room: &str) {
+    cluster.edit(NODES, "", "n1", |node| {
+        node.set(&["metadata", "annotations", "xebec.io/local-disk-room"], room)
+    });
+    settle(cluster);
+}
+
+#[test]
+fn a_local_disk_is_created_and_grows_only_within_the_room_of_its_node() {
+    let mut cluster = with_local_path(cluster());
+    let spec = json!({"storageClassName": "local-disk", "resources": {"requests": {"storage": "1G"}}});
+    put_claim(&mut cluster, "data", &spec);
+    set_disk_room(&mut cluster, "900Mi");
+    edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+    assert_eq!(stored_claim(&cluster, "data").get(&SELECTED_NODE), None);
+
+    set_disk_room(&mut cluster, "3Gi");
+    edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+    let volume = only_volume(&cluster);
+    assert_eq!(volume.text(&["spec", "local", "path"]), format!("/data/{}/disk.img", volume.name()));
+    assert_eq!(volume.annotation("xebec.io/formatted"), Some("false"));
+
+    let mut grow_to = |size: &str| {
+        edit_claim(&mut cluster, &["spec", "resources", "requests", "storage"], size);
+        let claim = stored_claim(&cluster, "data").into_value();
+        let volume = only_volume(&cluster).into_value();
+        let conditions = claim["status"]["conditions"].as_array().into_iter().flatten();
+        let mut words = vec![&volume["spec"]["capacity"]["storage"], &claim["status"]["capacity"]["storage"]];
+        words.extend(conditions.map(|condition| &condition["type"]));
+        Vec::from_iter(words.iter().filter_map(|word| word.as_str())).join(" ")
+    };
+    assert_eq!(grow_to("4Gi"), "954Mi 954Mi ControllerResizeError");
+    assert_eq!(grow_to("3Gi"), "3Gi 954Mi FileSystemResizePending");
+}
+
+#[test]
+fn the_local_disk_of_an_undone_claim_needs_no_room_and_is_never_formatted() {
+    let mut cluster = with_local_path(cluster());
+    put_claim(&mut cluster, "data", &json!({"storageClassName": "local-disk", "volumeMode": "Block"}));
+    edit_claim(&mut cluster, &["metadata", "annotations", EARLIER_CLAIM], "old");
+    edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+    assert_eq!(only_volume(&cluster).annotation("xebec.io/formatted"), Some("true"));
+    assert!(binding(&cluster, "data").starts_with("Bound"));
+}
+
 #[test]
 fn the_uid_of_an_earlier_claim_passes_to_the_new_volume() {
     let mut cluster = with_local_path(cluster());

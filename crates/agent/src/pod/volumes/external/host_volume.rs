@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_model::Volume;
+use xebec_model::local_disk::is_local_disk;
 use xebec_model::persistent_volume::{SPEC, spec};
 
 use super::ExternalVolumes;
@@ -33,11 +34,26 @@ impl ExternalVolumes {
         &self,
         request: &VolumeRequest,
     ) -> Result<(VolumeRecord, bool), VolumeError> {
+        let volume = &request.volume;
+        self.local_path.wait_for_undone_folder(volume).await;
+        let record = if is_local_disk(volume) {
+            let folder = self.local_path.folder(volume);
+            let folder = folder.ok_or_else(|| VolumeError::ForeignImage(volume.name().to_owned()))?;
+            self.local_path.provide(volume, &self.uses)?;
+            Box::pin(self.disks.set_up(request, &folder)).await?
+        } else {
+            self.set_up_path(request).await?
+        };
+        // As in Kubernetes, a second pod does not take the files from the group of the first.
+        let gets_group = spec::LOCAL.is_set(volume)
+            && self.records.other_users(request.pod.uid(), volume.uid())?.iter().all(|other| other.read_only);
+        Ok((record, gets_group))
+    }
+
+    async fn set_up_path(&self, request: &VolumeRequest) -> Result<VolumeRecord, VolumeError> {
         let uid = request.pod.uid();
         let name = request.name.as_str();
         let volume = &request.volume;
-        let is_local = spec::LOCAL.is_set(volume);
-        self.local_path.wait_for_undone_folder(volume).await;
         let source = self.find_source(request)?;
         let (path, backend) = match &source {
             HostSource::Path(path) => (path.into(), VolumeBackend::HostPath),
@@ -62,10 +78,7 @@ impl ExternalVolumes {
             self.kubelet_dir.prepare()?;
             mount.mount_at(&record.path).await?;
         }
-        // As in Kubernetes, a second pod does not take the files from the group of the first.
-        let gets_group =
-            is_local && self.records.other_users(uid, volume.uid())?.iter().all(|other| other.read_only);
-        Ok((record, gets_group))
+        Ok(record)
     }
 
     /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.

@@ -1,4 +1,4 @@
-//! The folders of the built-in provisioner. The leader creates their PersistentVolumes, and the node creates
+//! The folders of the built-in provisioners. The leader creates their PersistentVolumes, and the node creates
 //! each folder at its first use. [`crate::volume_folders`] looks after it from then on.
 
 use std::fs::{self, File};
@@ -11,10 +11,11 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
+use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::object;
 use xebec_model::persistent_volume::spec;
-use xebec_model::storage::{EARLIER_CLAIM, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_model::storage::EARLIER_CLAIM;
 
 use super::use_marks::{UseMarks, missing_data};
 use crate::data_dir::DataDir;
@@ -45,9 +46,15 @@ impl LocalPathRoot {
     /// The folder of a volume, if the provisioner has put it below this root.
     pub(crate) fn folder(&self, volume: &Object) -> Option<PathBuf> {
         let path = Path::new(spec::local::PATH.get(volume));
-        let is_own = volume.annotation(PROVISIONED_BY) == Some(LOCAL_PATH_PROVISIONER)
-            && path.parent() == Some(&self.root)
-            && path.file_name().is_some_and(|name| name == volume.name());
+        let folder = match FolderContent::from_volume(volume)? {
+            FolderContent::Files => path,
+            FolderContent::Ext4Image | FolderContent::RawImage if path.ends_with(IMAGE_FILE) => {
+                path.parent()?
+            }
+            FolderContent::Ext4Image | FolderContent::RawImage => return None,
+        };
+        let is_own = folder.parent() == Some(&self.root)
+            && folder.file_name().is_some_and(|name| name == volume.name());
         is_own.then(|| self.root.join(volume.name()))
     }
 

@@ -2,14 +2,12 @@
 //! formats a device.
 
 use std::path::Path;
-use std::process::{Output, Stdio};
 use std::time::Duration;
 use std::{fs, io};
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
 use tokio::process::Command;
 
+use super::host_program::run_in_group;
 use crate::host_mounts;
 use crate::pod::volumes::error::VolumeError;
 
@@ -72,37 +70,9 @@ impl HostMount {
             "nfs" => {
                 " (the node needs mount.nfs, from the package nfs-common or nfs-utils, and access to the share)"
             }
+            _ if self.options.iter().any(|option| option == "loop") => " (the node's `dmesg` may say more)",
             "none" => " (check the volume's mountOptions)",
             _ => " (the device needs a file system: Xebec does not format it)",
-        }
-    }
-}
-
-/// Runs a program to its end. If the future is dropped, its children are killed too: `mount.nfs` outlives
-/// `mount`, and would finish the mount after the pod is gone.
-async fn run_in_group(mut command: Command) -> io::Result<Output> {
-    let child =
-        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
-    let mut group = ProcessGroupGuard(child.id().and_then(|id| id.try_into().ok()).map(Pid::from_raw));
-    let output = child.wait_with_output().await;
-    group.disarm();
-    output
-}
-
-/// Kills a process group when it is dropped.
-struct ProcessGroupGuard(Option<Pid>);
-
-impl ProcessGroupGuard {
-    fn disarm(&mut self) {
-        self.0 = None;
-    }
-}
-
-impl Drop for ProcessGroupGuard {
-    fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            // Its processes may have exited just now.
-            let _ = killpg(group, Signal::SIGKILL);
         }
     }
 }
@@ -129,24 +99,6 @@ mod tests {
         assert_eq!(arguments("files", &["vers=4.1", "ro"]), "-t nfs -o vers=4.1,ro -- files:/export");
         assert_eq!(arguments("fd00::1", &[]), "-t nfs -- [fd00::1]:/export");
         assert_eq!(arguments("--bind", &[]), "-t nfs -- --bind:/export");
-    }
-
-    /// The child holds the FIFO open for as long as it lives.
-    #[tokio::test]
-    async fn cancellation_also_kills_the_children_of_a_program() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let fifo = dir.path().join("fifo");
-        nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).expect("a FIFO");
-        let mut command = Command::new("sh");
-        command.args(["-c", "sleep 60 >fifo & wait"]).current_dir(dir.path());
-        let opened = tokio::select! {
-            ended = run_in_group(command) => panic!("the program has ended: {ended:?}"),
-            opened = tokio::task::spawn_blocking(move || fs::File::open(fifo)) => opened,
-        };
-        let reader = opened.expect("no panic").expect("opens");
-        let closed = tokio::task::spawn_blocking(move || io::read_to_string(reader));
-        let closed = tokio::time::timeout(Duration::from_secs(30), closed).await.expect("the child is dead");
-        assert_eq!(closed.expect("no panic").expect("reads"), "");
     }
 
     /// `true` stands in for `mount` with the option `nofail`.

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use xebec_files::{create_folder, write_durably};
 use xebec_model::storage::csi_volume_name;
 
+use super::local_disk::loop_device::is_backed_by;
 use crate::host_mounts;
 use crate::pod::volumes::error::VolumeError;
 
@@ -37,8 +38,15 @@ impl VolumeRecord {
     pub(crate) fn uses_folder(&self, folder: &Path) -> bool {
         match &self.backend {
             VolumeBackend::MountProgram { source } => Path::new(source).starts_with(folder),
+            VolumeBackend::LocalDisk { image } => image.starts_with(folder),
             VolumeBackend::HostPath | VolumeBackend::Csi(_) => self.path.starts_with(folder),
         }
+    }
+
+    /// Where the file system of a local disk is mounted. A raw device has none.
+    pub(super) fn disk_mount_point(&self) -> Option<&Path> {
+        debug_assert!(matches!(self.backend, VolumeBackend::LocalDisk { .. }));
+        if self.is_block { None } else { self.path.parent() }
     }
 
     /// Whether the path leads to the volume. In a bare mount point, a claim's data would end up on the node.
@@ -48,9 +56,13 @@ impl VolumeRecord {
         // A driver may also provide a link or a device file, and write the files of an inline volume.
         let needs_no_mount =
             |found: fs::Metadata| self.volume_uid.is_empty() || !(found.is_dir() || found.is_file());
-        match self.backend {
+        match &self.backend {
             VolumeBackend::HostPath => fs::symlink_metadata(&self.path).is_ok(),
             VolumeBackend::MountProgram { .. } => is_mounted(),
+            VolumeBackend::LocalDisk { image } => match self.disk_mount_point() {
+                Some(mount_point) => host_mounts::is_mount_point(mount_point).unwrap_or(false),
+                None => is_backed_by(&self.path, image),
+            },
             VolumeBackend::Csi(_) => {
                 is_mounted() || fs::symlink_metadata(&self.path).is_ok_and(needs_no_mount)
             }
@@ -66,6 +78,10 @@ pub(crate) enum VolumeBackend {
     /// The host's `mount` has mounted a share, a device or a folder there.
     MountProgram {
         source: String,
+    },
+    /// The path is a folder in the mounted image, or the image's loop device.
+    LocalDisk {
+        image: PathBuf,
     },
     Csi(CsiVolume),
 }

@@ -1,0 +1,192 @@
+//! The volumes of the class `local-disk`: ext4, or a raw device, on a loop device over a reserved file.
+//!
+//! ```text
+//!   set up    record ─► create the image, if the volume allows it ─► withdraw that permission ─► open ─► grow
+//!   release   close, for the last pod ─► no record
+//! ```
+//!
+//! Only the volume's annotation allows an empty image, and no pod gets the image while it does. So a lost image is
+//! never replaced by an empty one. An image that exists is never formatted, whatever a restored backup says.
+
+mod disk_image;
+mod growth;
+pub(super) mod loop_device;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde_json::json;
+use xebec_api::object::Object;
+use xebec_client::{Client, Patch};
+use xebec_model::local_disk::{FORMATTED, FolderContent, IMAGE_FILE, awaits_format};
+use xebec_model::messages::missing_data::MissingDataCause;
+use xebec_model::persistent_volume::{KIND as VOLUMES, spec};
+use xebec_model::storage::capacity_bytes;
+use xebec_shares::KeyedLocks;
+
+use self::disk_image::DATA_FOLDER;
+pub(crate) use self::disk_image::reserved_bytes;
+use self::loop_device::LoopDevice;
+use super::host_program;
+use super::mount_program::{self, HostMount};
+use super::records::{VolumeBackend, VolumeRecord, VolumeRecords};
+use super::request::VolumeRequest;
+use super::use_marks::missing_data;
+use crate::data_dir::DataDir;
+use crate::host_mounts;
+use crate::node::eviction_thresholds::EvictionConfig;
+use crate::plugins::kubelet_dir::KubeletDir;
+use crate::pod::volumes::error::VolumeError;
+
+const PROGRAMS: [&str; 4] = ["mkfs.ext4", "e2fsck", "resize2fs", "losetup"];
+
+/// Whether this host has what local disks need.
+pub(crate) fn is_supported() -> bool {
+    Path::new("/dev/loop-control").exists() && PROGRAMS.into_iter().all(host_program::is_installed)
+}
+
+/// Detaches the raw devices of pods that have been killed. A mounted disk detaches itself with its last mount.
+pub(crate) async fn detach_raw_devices(data_dir: &DataDir) -> io::Result<()> {
+    for record in VolumeRecords::new(data_dir.volume_records()).list().map_err(io::Error::other)? {
+        if let VolumeRecord { backend: VolumeBackend::LocalDisk { image }, is_block: true, .. } = record {
+            detach(&image).await?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) struct LocalDisks {
+    pub(super) client: Client,
+    pub(super) kubelet_dir: KubeletDir,
+    pub(super) records: Arc<VolumeRecords>,
+    pub(super) eviction: EvictionConfig,
+    /// By the volume's UID, so that one pod never closes what another is about to use.
+    pub(super) locks: KeyedLocks,
+}
+
+impl LocalDisks {
+    /// `folder` is the volume's local-path folder, which exists.
+    pub(super) async fn set_up(
+        &self,
+        request: &VolumeRequest,
+        folder: &Path,
+    ) -> Result<VolumeRecord, VolumeError> {
+        let volume = &request.volume;
+        let image = folder.join(IMAGE_FILE);
+        let mount_point = self.kubelet_dir.local_disk(volume.name());
+        let _turn = self.locks.acquire(volume.uid()).await;
+        let mut record = VolumeRecord {
+            volume_uid: volume.uid().to_owned(),
+            // The number of a device is not known yet.
+            path: if request.is_block() { image.clone() } else { mount_point.join(DATA_FOLDER) },
+            is_block: request.is_block(),
+            read_only: request.read_only,
+            backend: VolumeBackend::LocalDisk { image: image.clone() },
+            label: request.label.clone(),
+        };
+        self.records.put(request.pod.uid(), &request.name, &record)?;
+        if awaits_format(volume) {
+            self.format_once(volume.name(), &image).await?;
+        }
+        if !image.is_file() {
+            return Err(missing_data(volume, folder, MissingDataCause::ImageGone));
+        }
+        if request.is_block() {
+            record.path = attach(&image).await.map_err(VolumeError::at(&image))?;
+            self.records.put(request.pod.uid(), &request.name, &record)?;
+        } else {
+            self.mount(volume, &image, &mount_point).await?;
+        }
+        // The volume works at its old size. The claim shows the error, and it is tried again.
+        if let Err(error) = self.expand(request, &image).await {
+            tracing::warn!(volume = volume.name(), %error, "failed to expand volume");
+        }
+        Ok(record)
+    }
+
+    async fn format_once(&self, name: &str, image: &Path) -> Result<(), VolumeError> {
+        // Another pod may have had its turn before.
+        let volume = self.client.get(VOLUMES, "", name).await?;
+        let (Some(content), true) = (FolderContent::from_volume(&volume), awaits_format(&volume)) else {
+            return Ok(());
+        };
+        if !image.try_exists().map_err(VolumeError::at(image))? {
+            tracing::info!(volume = name, ?content, "creating the image of a local disk");
+            let created = disk_image::create(image, size_bytes(&volume), content, &self.eviction).await;
+            created.map_err(VolumeError::at(image))?;
+        }
+        let patch = json!({"metadata": {"uid": volume.uid(), "annotations": {FORMATTED: "true"}}});
+        self.client.patch(VOLUMES, "", name, &Patch::Merge(patch)).await?;
+        Ok(())
+    }
+
+    /// All pods of a volume share one mount.
+    async fn mount(&self, volume: &Object, image: &Path, mount_point: &Path) -> Result<(), VolumeError> {
+        if host_mounts::is_mount_point(mount_point)? {
+            return Ok(());
+        }
+        // A container with a copy of the host's mounts may still hold the file system. `mount` then joins it.
+        if LoopDevice::find(image).await?.is_none() {
+            let checked = disk_image::check_file_system(image).await;
+            checked.map_err(|source| VolumeError::DamagedDisk { image: image.to_owned(), source })?;
+        }
+        let mut options = vec!["loop".to_owned()];
+        options.extend(spec::MOUNT_OPTIONS.get(volume).map(str::to_owned));
+        let mount = HostMount { fs_type: "ext4".to_owned(), source: image.display().to_string(), options };
+        self.kubelet_dir.prepare()?;
+        mount.mount_at(mount_point).await?;
+        if let Some(device) = LoopDevice::find(image).await? {
+            device.try_direct_io().await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn release(
+        &self,
+        uid: &str,
+        name: &str,
+        record: &VolumeRecord,
+        image: &Path,
+    ) -> Result<(), VolumeError> {
+        let _turn = self.locks.acquire(&record.volume_uid).await;
+        let users = self.records.list()?.into_iter().filter(|other| other.backend == record.backend);
+        if users.count() <= 1 {
+            self.close(record, image).await?;
+        }
+        self.records.remove(uid, name)
+    }
+
+    async fn close(&self, record: &VolumeRecord, image: &Path) -> io::Result<()> {
+        let Some(mount_point) = record.disk_mount_point() else { return detach(image).await };
+        mount_program::unmount(mount_point).await?;
+        self.kubelet_dir.remove_if_empty(mount_point);
+        Ok(())
+    }
+}
+
+async fn attach(image: &Path) -> io::Result<PathBuf> {
+    match LoopDevice::find(image).await? {
+        // A container does not hold its device open. So this one could vanish, and return with another tenant's data.
+        Some(LoopDevice { path, is_autoclear: true }) => {
+            Err(io::Error::other(format!("a process still has its earlier device {} open", path.display())))
+        }
+        Some(device) => Ok(device.path),
+        None => {
+            let device = LoopDevice::attach(image).await?;
+            device.try_direct_io().await;
+            Ok(device.path)
+        }
+    }
+}
+
+async fn detach(image: &Path) -> io::Result<()> {
+    match LoopDevice::find(image).await? {
+        Some(device) if !device.is_autoclear => device.detach().await,
+        _ => Ok(()),
+    }
+}
+
+fn size_bytes(volume: &Object) -> u64 {
+    capacity_bytes(volume).try_into().unwrap_or(u64::MAX)
+}

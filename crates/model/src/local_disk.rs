@@ -1,0 +1,90 @@
+//! The built-in class `local-disk`, as masters and nodes must agree on it.
+//!
+//! Its volume is a local-path folder with one reserved file, the *image*. So it is kept, listed and brought back like
+//! any other such folder.
+
+use serde::{Deserialize, Serialize};
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+
+use crate::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use crate::{VolumeMode, persistent_volume};
+
+/// The name of the StorageClass.
+pub const LOCAL_DISK_CLASS: &str = "local-disk";
+/// Its provisioner.
+pub const LOCAL_DISK_PROVISIONER: &str = "xebec.io/local-disk";
+/// The annotation of a Node with the size that all its images may have together. A node without it can have none.
+pub const LOCAL_DISK_ROOM: &str = "xebec.io/local-disk-room";
+/// The annotation of a volume that allows its node, with `false`, to create an empty image. The node sets it to `true`
+/// before any pod gets the volume.
+pub const FORMATTED: &str = "xebec.io/formatted";
+/// The name of the image in the volume's folder.
+pub const IMAGE_FILE: &str = "disk.img";
+
+const MEBIBYTE: i128 = 1 << 20;
+/// The journal of ext4 alone takes a quarter of it.
+const MIN_IMAGE_BYTES: i128 = 16 * MEBIBYTE;
+
+/// What the folder of a built-in volume holds. One kind never becomes another: a pod that has written a folder or a raw
+/// device would otherwise choose what the kernel mounts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FolderContent {
+    /// The files of the pods.
+    #[default]
+    Files,
+    /// An image with ext4.
+    Ext4Image,
+    /// An image that pods get as a block device.
+    RawImage,
+}
+
+impl FolderContent {
+    /// `None` unless a built-in provisioner has made the volume.
+    #[must_use]
+    pub fn from_volume(volume: &Object) -> Option<Self> {
+        let is_block = persistent_volume::spec::VOLUME_MODE.is(volume, VolumeMode::Block);
+        match volume.annotation(PROVISIONED_BY)? {
+            LOCAL_PATH_PROVISIONER => Some(Self::Files),
+            LOCAL_DISK_PROVISIONER if is_block => Some(Self::RawImage),
+            LOCAL_DISK_PROVISIONER => Some(Self::Ext4Image),
+            _ => None,
+        }
+    }
+}
+
+/// Whether the provisioner `local-disk` has made a volume.
+#[must_use]
+pub fn is_local_disk(volume: &Object) -> bool {
+    volume.annotation(PROVISIONED_BY) == Some(LOCAL_DISK_PROVISIONER)
+}
+
+/// Whether the node of a volume may create an empty image for it.
+#[must_use]
+pub fn awaits_format(volume: &Object) -> bool {
+    is_local_disk(volume) && volume.annotation(FORMATTED) == Some("false")
+}
+
+/// The size of the image for a request: whole mebibytes, and enough for a file system.
+#[must_use]
+pub fn image_bytes(requested_bytes: i128) -> i128 {
+    requested_bytes.max(MIN_IMAGE_BYTES).saturating_add(MEBIBYTE - 1) / MEBIBYTE * MEBIBYTE
+}
+
+/// The value of a Node's [`LOCAL_DISK_ROOM`].
+#[must_use]
+pub fn room_bytes(node: &Object) -> Option<i128> {
+    Quantity::parse(node.annotation(LOCAL_DISK_ROOM)?).ok().map(|room| room.value())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_image_is_never_smaller_than_its_request() {
+        let requests = [1, 16 << 20, (16 << 20) + 1, 1_000_000_000];
+        assert_eq!(requests.map(|bytes| image_bytes(bytes) >> 20), [16, 16, 17, 954]);
+    }
+}
