@@ -9,6 +9,7 @@ POD_CASES=(
     pod_gets_its_cpu_huge_pages_and_pids
     app_armor_confines_containers_and_exec
     nfs_shares_are_mounted_and_released
+    local_disk_grows_under_its_pod
     mounts_propagate_over_a_restart
     node_returns_to_its_defaults
 )
@@ -107,6 +108,26 @@ EOF
     await "no process holds the share" on 1 '[ -z "$(grep -s :/srv/share /proc/[0-9]*/mounts)" ]'
     # Without its server, nfsdcld can fill the journal at full speed.
     on 1 'grep shared /srv/share/file; systemctl stop nfs-server nfsdcld'
+}
+
+local_disk_grows_under_its_pod() {
+    on 1 xctl apply -f - <<'EOF'
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: disk, labels: {case: pod}}
+spec: {storageClassName: local-disk, accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}
+EOF
+    run_pod disk 'volumeMounts: [{name: claim, mountPath: /claim}]' 'volumes: [{name: claim, persistentVolumeClaim: {claimName: disk}}]'
+    in_pod disk 'echo kept >/claim/file'
+    is_refused disk 'fallocate -l 100M /claim/large' 'No space left'
+    local patch='{"spec": {"resources": {"requests": {"storage": "256Mi"}}}}'
+    on 1 "systemctl restart xebec"
+    await "the claim asks for more" on 1 "xctl patch pvc disk -p ${patch@Q}"
+    await "the claim has grown" on 1 'xctl get pvc disk -o jsonpath={.status.capacity.storage} | grep -x 256Mi'
+    prints disk 'fallocate -l 100M /claim/large; cat /claim/file' kept
+    on 1 xctl delete pod disk
+    await "the loop device is gone" on 1 '[ -z "$(losetup)" ]'
+    on 1 'e2fsck -fn /var/lib/xebec/node/local-path/*/disk.img; xctl delete pvc disk'
 }
 
 mounts_propagate_over_a_restart() {

@@ -7,6 +7,7 @@ mod csi;
 mod devices;
 mod jobs;
 mod lifecycle;
+mod local_disks;
 mod preemption;
 mod rollouts;
 mod secrets;
@@ -55,6 +56,9 @@ fn main() -> ExitCode {
             secrets::values_reach_pods_and_appear_nowhere_else,
             service_account::pod_calls_the_api_with_its_own_permissions,
             csi::driver_without_sidecars_provisions_attaches_expands_and_deletes,
+            local_disks::raw_device_grows_under_its_pod_within_the_room_of_the_node,
+            local_disks::volumes_of_earlier_and_later_pods_are_where_the_kubelet_has_them,
+            local_disks::disk_ends_at_its_size_and_is_formatted_only_once,
             volumes::stateful_set_says_why_its_claim_is_pending,
             volumes::undo_brings_a_database_back_with_its_rows,
             volumes::database_keeps_its_data_until_its_claim_is_deleted
@@ -95,4 +99,17 @@ fn wait_for_event(demo: &Demo, name: &str, expected: &str) {
 /// Runs a shell command in a pod's container `main` and returns its stdout.
 fn exec_shell(demo: &Demo, pod: &str, command: &str) -> Result<String> {
     demo.xctl(&["exec", pod, "-c", "main", "--", "/bin/sh", "-c", command])
+}
+
+fn xctl(demo: &Demo, line: &str) -> String {
+    demo.xctl(&line.split(' ').collect::<Vec<_>>()).expect("the command succeeds")
+}
+
+/// Waits until `xctl why` says these words, wherever it breaks its lines.
+fn wait_for_explanation(demo: &Demo, subject: &str, expected: &str) {
+    eventually(expected, TIMEOUT, || {
+        let why = String::from_utf8(demo.xctl_output(&["why", subject])?.stdout)?;
+        ensure!(Vec::from_iter(why.split_whitespace()).join(" ").contains(expected), "{why}");
+        Ok(())
+    });
 }

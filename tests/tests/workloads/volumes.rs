@@ -11,7 +11,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 
-use super::{TIMEOUT, exec_shell, wait_for_object};
+use super::{TIMEOUT, exec_shell, wait_for_explanation, wait_for_object, xctl};
 
 const DATABASE: &str = r#"
 apiVersion: apps/v1
@@ -30,10 +30,6 @@ spec:
   - metadata: {name: data}
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 "#;
-
-fn xctl(demo: &Demo, line: &str) -> String {
-    demo.xctl(&line.split(' ').collect::<Vec<_>>()).expect("the command succeeds")
-}
 
 fn import_postgres(demo: &Demo) {
     static IMPORT: Once = Once::new();
@@ -70,11 +66,7 @@ fn drain_and_uncordon(demo: &Demo) {
 
 pub(crate) fn stateful_set_says_why_its_claim_is_pending(demo: &Demo) {
     demo.apply(&DATABASE.replace("pg", "lost").replace("accessModes", "storageClassName: fast, accessModes"));
-    eventually("the explanation", TIMEOUT, || {
-        let why = String::from_utf8(demo.xctl_output(&["why", "sts/lost"])?.stdout)?;
-        ensure!(why.contains("its StorageClass fast does not exist"), "{why}");
-        Ok(())
-    });
+    wait_for_explanation(demo, "sts/lost", "its StorageClass fast does not exist");
     xctl(demo, "delete sts/lost");
     xctl(demo, "delete pvc/data-lost-0");
 }

@@ -13,6 +13,11 @@ const REGISTRY: &str = "plugins_registry";
 const DEVICE_PLUGINS: &str = "device-plugins";
 const FOLDERS: [&str; 4] = [DEVICE_PLUGINS, "plugins", REGISTRY, "pods"];
 
+/// Whether a `hostPath` gives a pod the folders of all pods.
+pub(crate) fn reaches_pod_folders(path: &str) -> bool {
+    Path::new(path).strip_prefix(PLUGIN_VIEW).is_ok_and(|below| below == "" || below == "pods")
+}
+
 /// The node's own `/var/lib/kubelet`.
 #[derive(Clone, Debug)]
 pub(crate) struct KubeletDir(PathBuf);
@@ -30,9 +35,13 @@ impl KubeletDir {
         self.0.join(DEVICE_PLUGINS)
     }
 
+    pub(crate) fn pod(&self, uid: &str) -> PathBuf {
+        self.0.join("pods").join(uid)
+    }
+
     /// Where a volume of a pod is mounted, or the parent of that place.
     pub(crate) fn pod_volume(&self, uid: &str, kind: &str, name: &str) -> PathBuf {
-        self.0.join("pods").join(uid).join("volumes").join(format!("kubernetes.io~{kind}")).join(name)
+        self.pod(uid).join("volumes").join(format!("kubernetes.io~{kind}")).join(name)
     }
 
     /// Where a CSI driver stages a volume.

@@ -13,6 +13,7 @@ mod external;
 mod file_access;
 mod fs_group;
 mod host_path;
+mod kubelet_paths;
 mod mounts;
 mod ownership;
 mod pod_certificates;
@@ -32,7 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use xebec_client::Client;
+use xebec_client::{Cache, Client};
 use xebec_model::well_known::TOKEN_MOUNT_PATH;
 use xebec_model::{Container, Volume, container, volume, volume_device, volume_mount};
 use xebec_runtime::{BlockDevice, Mount, Runtime};
@@ -76,18 +77,20 @@ pub(crate) struct VolumeStore {
 impl VolumeStore {
     pub(crate) fn new(
         config: &AgentConfig,
-        data_dir: DataDir,
         client: Client,
+        pods: Arc<Cache>,
         runtime: Arc<dyn Runtime>,
         clock: Clock,
         sources: Arc<SourceCache>,
         resources: CapacityReader,
     ) -> Self {
+        let data_dir = DataDir::new(&config.data_dir);
         let contents = ApiContents::new(&client, &clock, resources, data_dir.ca_certificate());
         let tokens = contents.tokens.clone();
         let restart_records = RestartRecords { data_dir: data_dir.clone(), runtime: runtime.clone() };
         let writer = Arc::new(SandboxWriter::new(data_dir.clone(), runtime, clock));
-        let external = Arc::new(ExternalVolumes::new(config, &data_dir, client.clone(), tokens.clone()));
+        let external =
+            Arc::new(ExternalVolumes::new(config, &data_dir, client.clone(), tokens.clone(), pods));
         let service_account =
             ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens, writer.clone());
         Self { data_dir, sources, contents, service_account, writer, external, restart_records }
@@ -135,6 +138,7 @@ impl VolumeStore {
             outcome.map_err(|cause| VolumeError::SetUp { name: name.to_owned(), source: Box::new(cause) })?;
         }
         self.container_volumes(bound, container).check_modes()?;
+        self.external.kubelet_paths.update(&bound.object);
         self.set_up_service_account(bound, container, deadline).await
     }
 
@@ -295,6 +299,9 @@ impl VolumeStore {
         self.service_account.forget(uid);
         self.writer.forget(uid);
         remove_folder(&self.data_dir.pod_volumes(uid));
+        if let Err(error) = self.external.kubelet_paths.hide_pod(uid) {
+            tracing::warn!(%error, "failed to unmount a pod's volumes in /var/lib/kubelet");
+        }
     }
 }
 

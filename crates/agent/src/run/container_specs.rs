@@ -40,8 +40,8 @@ pub(super) fn container_spec_builder(
     };
     let volumes = VolumeStore::new(
         config,
-        data_dir.clone(),
         client.clone(),
+        pods.clone(),
         runtime.clone(),
         clock.clone(),
         sources.clone(),

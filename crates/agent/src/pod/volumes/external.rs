@@ -20,7 +20,7 @@ mod use_marks;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use xebec_client::Client;
+use xebec_client::{Cache, Client};
 use xebec_model::{AccessMode, Volume, persistent_volume, volume};
 use xebec_shares::KeyedLocks;
 
@@ -32,6 +32,7 @@ use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
 use self::use_marks::UseMarks;
 use super::error::VolumeError;
+use super::kubelet_paths::KubeletPaths;
 use super::ownership;
 use super::token::TokenCache;
 use crate::config::AgentConfig;
@@ -55,6 +56,7 @@ pub(crate) struct ExternalVolumes {
     pub(crate) local_path: LocalPathRoot,
     uses: UseMarks,
     pub(crate) records: Arc<VolumeRecords>,
+    pub(super) kubelet_paths: KubeletPaths,
     csi: CsiVolumes,
     disks: LocalDisks,
     /// Whether pods get SELinux labels.
@@ -74,6 +76,7 @@ impl ExternalVolumes {
         data_dir: &DataDir,
         client: Client,
         tokens: Arc<TokenCache>,
+        pods: Arc<Cache>,
     ) -> Self {
         let node_name = config.name.as_str();
         let records = Arc::new(VolumeRecords::new(data_dir.volume_records()));
@@ -93,6 +96,7 @@ impl ExternalVolumes {
             kubelet_dir,
             local_path,
             uses: UseMarks::new(data_dir),
+            kubelet_paths: KubeletPaths::new(data_dir.clone(), pods, records.clone()),
             records,
             csi,
             disks,
@@ -177,6 +181,7 @@ impl ExternalVolumes {
     }
 
     async fn release_volume(&self, uid: &str, name: &str, record: VolumeRecord) -> Result<(), VolumeError> {
+        self.kubelet_paths.hide_claim(uid, &record)?;
         match &record.backend {
             VolumeBackend::Csi(volume) => return self.csi.release(uid, name, &record.path, volume).await,
             VolumeBackend::LocalDisk { image } => return self.disks.release(uid, name, &record, image).await,

@@ -107,7 +107,7 @@ async fn a_node_marks_its_disk_as_formatted_once_and_changes_nothing_else() {
     let mut more = mark("true");
     more["spec"] = json!({"persistentVolumeReclaimPolicy": "Delete"});
     for (patch, is_allowed) in [(more, false), (mark("true"), true), (mark("false"), false)] {
-        let outcome = api.patch_as(&node("n1"), &volume, patch.clone()).await;
+        let outcome = api.0.patch(&node("n1"), &volume, &Patch::Merge(patch.clone())).await.map(drop);
         assert_eq!(outcome.is_ok(), is_allowed, "{patch}: {outcome:?}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::FileTypeExt;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use super::mount_program::HostMount;
 use super::records::{VolumeBackend, VolumeRecord};
 use super::request::VolumeRequest;
 use crate::pod::volumes::error::VolumeError;
+use crate::pod::volumes::kubelet_paths::LOCAL_VOLUME;
 use crate::pod::volumes::{host_path, unsupported};
 
 /// How long a volume on a share that hangs delays the adoption of the next one. Its own goes on.
@@ -58,15 +60,16 @@ impl ExternalVolumes {
         let (path, backend) = match &source {
             HostSource::Path(path) => (path.into(), VolumeBackend::HostPath),
             HostSource::Mount(mount) => {
-                let kind = if mount.fs_type == "nfs" { "nfs" } else { "local-volume" };
+                let kind = if mount.fs_type == "nfs" { "nfs" } else { LOCAL_VOLUME };
                 let backend = VolumeBackend::MountProgram { source: mount.source.clone() };
-                (self.kubelet_dir.pod_volume(uid, kind, name), backend)
+                (self.choose_mount_point(request, kind)?, backend)
             }
         };
         let is_block = request.is_block();
         let read_only = request.read_only;
         let record = VolumeRecord {
             volume_uid: volume.uid().to_owned(),
+            volume_name: volume.name().to_owned(),
             path,
             is_block,
             read_only,
@@ -79,6 +82,24 @@ impl ExternalVolumes {
             mount.mount_at(&record.path).await?;
         }
         Ok(record)
+    }
+
+    /// As under the kubelet, it has the name of the PersistentVolume, unless the pod has that one twice.
+    fn choose_mount_point(&self, request: &VolumeRequest, kind: &str) -> Result<PathBuf, VolumeError> {
+        let uid = request.pod.uid();
+        let records = self.records.list_pod(uid)?;
+        if let Some((_, own)) = records.iter().find(|(name, _)| *name == request.name)
+            && matches!(own.backend, VolumeBackend::MountProgram { .. })
+        {
+            return Ok(own.path.clone());
+        }
+        let name = if request.claim.is_some() { request.volume.name() } else { &request.name };
+        let usual = self.kubelet_dir.pod_volume(uid, kind, name);
+        if records.iter().all(|(_, other)| other.path != usual) {
+            return Ok(usual);
+        }
+        // No PersistentVolume has a `_` in its name.
+        Ok(self.kubelet_dir.pod_volume(uid, kind, &format!("_{}", request.name)))
     }
 
     /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.

@@ -78,6 +78,7 @@ impl LocalDisks {
         let _turn = self.locks.acquire(volume.uid()).await;
         let mut record = VolumeRecord {
             volume_uid: volume.uid().to_owned(),
+            volume_name: volume.name().to_owned(),
             // The number of a device is not known yet.
             path: if request.is_block() { image.clone() } else { mount_point.join(DATA_FOLDER) },
             is_block: request.is_block(),

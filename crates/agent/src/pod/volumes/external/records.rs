@@ -24,6 +24,9 @@ use crate::pod::volumes::error::VolumeError;
 pub(crate) struct VolumeRecord {
     /// The UID of the PersistentVolume; empty for a volume that the pod describes itself.
     pub(crate) volume_uid: String,
+    /// The name of the PersistentVolume. Releases up to 0.3.0 did not record it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) volume_name: String,
     /// The folder or device that containers get.
     pub(crate) path: PathBuf,
     pub(crate) is_block: bool,

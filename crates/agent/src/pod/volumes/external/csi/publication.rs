@@ -33,6 +33,7 @@ impl CsiPublication<'_> {
     pub(super) fn record(&self) -> VolumeRecord {
         VolumeRecord {
             volume_uid: self.request.volume.uid().to_owned(),
+            volume_name: self.request.volume.name().to_owned(),
             path: self.target.clone(),
             is_block: self.request.is_block(),
             read_only: self.request.read_only,
