@@ -23,6 +23,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "xebec/node/v1/node.proto",
         "xebec/node/v1/packages.proto",
         "xebec/node/v1/stats.proto",
+        "xebec/node/v1/tree.proto",
         "xebec/raft/v1/raft.proto",
     ];
     let descriptors = protox::compile(files, [root])?;

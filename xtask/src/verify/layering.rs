@@ -38,6 +38,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("shares", &[]),
     ("announcer", &["netlink"]),
     ("backup", &["history", "state"]),
+    ("file-tree", &["rpc"]),
     ("package", &["rpc"]),
     ("raft", &["history", "rpc", "schema", "state"]),
     ("runtime", &["netlink", "rpc", "schema", "shares"]),
@@ -83,6 +84,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "agent",
         &[
             "client",
+            "file-tree",
             "kinds",
             "metrics",
             "netlink",

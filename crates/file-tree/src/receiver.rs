@@ -1,0 +1,212 @@
+//! Builds the copy of a tree from the changes of a [`crate::TreeSender`]. No change reaches outside the copy.
+
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{AtFlags, FallocateFlags, FileType, Mode};
+use rustix::io::Errno;
+use xebec_rpc::node::v1::tree_change::Change;
+use xebec_rpc::node::v1::{
+    CloseFile, FileAttributes, FileBlock, FileRange, HardLink, OpenFile, SpecialFile, TreeChanges, open_file,
+};
+
+use crate::attributes;
+use crate::entry::{TreeEntry, at, check_depth};
+
+const COPY: &str = "copy";
+const SHARED: &str = "shared";
+/// The most that one change clears.
+const MAX_CLEARED_BYTES: u64 = 1 << 20;
+
+/// The target of one copy. After an error, that copy cannot be continued.
+pub struct TreeReceiver {
+    scratch: PathBuf,
+    /// Has a name of each file with several names.
+    shared: TreeEntry,
+    /// From the root to the current folder.
+    folders: Vec<TreeEntry>,
+    /// The path of the current folder or the open file, for errors.
+    current: PathBuf,
+    open: Option<(TreeEntry, File)>,
+}
+
+impl TreeReceiver {
+    /// `scratch` is an empty folder that nobody else changes.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn new(scratch: &Path) -> io::Result<Self> {
+        fs::create_dir(scratch.join(COPY))?;
+        fs::create_dir(scratch.join(SHARED))?;
+        Ok(Self {
+            scratch: scratch.to_owned(),
+            shared: TreeEntry::open_root(&scratch.join(SHARED))?,
+            folders: vec![TreeEntry::open_root(&scratch.join(COPY))?],
+            current: PathBuf::new(),
+            open: None,
+        })
+    }
+
+    /// The root of the copy.
+    #[must_use]
+    pub fn root(&self) -> PathBuf {
+        self.scratch.join(COPY)
+    }
+
+    /// A pass is on the disk when its last part has been applied.
+    ///
+    /// # Errors
+    /// If the disk fails, or no sender would send these changes.
+    pub fn apply(&mut self, part: TreeChanges) -> io::Result<()> {
+        for change in part.changes {
+            let change = change.change.ok_or_else(|| invalid("is unknown: upgrade this node"))?;
+            let applied = self.apply_change(change);
+            applied.map_err(at(&self.current))?;
+        }
+        if part.ends_pass {
+            if self.folders.len() > 1 || self.open.is_some() {
+                return Err(invalid("ends the pass too early"));
+            }
+            rustix::fs::syncfs(&self.shared.handle)?;
+        }
+        Ok(())
+    }
+
+    /// Drops the further names of files, and returns the root of the copy.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn finish(self) -> io::Result<PathBuf> {
+        fs::remove_dir_all(self.scratch.join(SHARED))?;
+        Ok(self.root())
+    }
+
+    fn apply_change(&mut self, change: Change) -> io::Result<()> {
+        match change {
+            Change::EnterFolder(name) => self.enter_folder(checked_name(&name)?),
+            Change::LeaveFolder(attributes) => self.leave_folder(&attributes),
+            Change::Remove(name) => self.remove(checked_name(&name)?),
+            Change::OpenFile(OpenFile { file }) => self.open_file(file),
+            Change::Write(FileBlock { offset, data }) => self.file()?.write_all_at(&data, offset),
+            Change::Clear(range) => clear(self.file()?, range),
+            Change::CloseFile(end) => self.close_file(end),
+            Change::CreateSpecial(special) => self.create_special(special),
+            Change::CreateLink(HardLink { name, shared }) => {
+                let name = checked_name(&name)?;
+                let folder = &self.folder().handle;
+                Ok(rustix::fs::linkat(
+                    &self.shared.handle,
+                    shared.to_string(),
+                    folder,
+                    name,
+                    AtFlags::empty(),
+                )?)
+            }
+        }
+    }
+
+    fn folder(&self) -> &TreeEntry {
+        self.folders.last().expect("the root is never left")
+    }
+
+    fn file(&self) -> io::Result<&File> {
+        self.open.as_ref().map(|(_, file)| file).ok_or_else(|| invalid("needs an open file"))
+    }
+
+    fn enter_folder(&mut self, name: &OsStr) -> io::Result<()> {
+        check_depth(self.folders.len())?;
+        self.current.push(name);
+        unless_existing(rustix::fs::mkdirat(&self.folder().handle, name, Mode::RWXU))?;
+        let folder = self.folder().child(name)?;
+        if !folder.metadata.is_dir() {
+            return Err(invalid("enters what is not a folder"));
+        }
+        self.folders.push(folder);
+        Ok(())
+    }
+
+    fn leave_folder(&mut self, attributes: &FileAttributes) -> io::Result<()> {
+        attributes::apply(self.folder(), attributes)?;
+        if self.folders.len() > 1 {
+            self.folders.pop();
+            self.current.pop();
+        }
+        Ok(())
+    }
+
+    fn remove(&self, name: &OsStr) -> io::Result<()> {
+        match rustix::fs::unlinkat(&self.folder().handle, name, AtFlags::empty()) {
+            Err(Errno::ISDIR) => fs::remove_dir_all(self.folder().path().join(name)),
+            removed => Ok(removed?),
+        }
+    }
+
+    fn open_file(&mut self, place: Option<open_file::File>) -> io::Result<()> {
+        let name = match &place {
+            Some(open_file::File::Name(name)) => checked_name(name)?.to_owned(),
+            Some(open_file::File::Shared(number)) => number.to_string().into(),
+            None => return Err(invalid("names no file")),
+        };
+        self.current.push(&name);
+        let is_shared = matches!(place, Some(open_file::File::Shared(_)));
+        let folder = if is_shared { &self.shared } else { self.folder() };
+        let owner_only = Mode::RUSR | Mode::WUSR;
+        unless_existing(rustix::fs::mknodat(&folder.handle, &name, FileType::RegularFile, owner_only, 0))?;
+        let entry = folder.child(&name)?;
+        let file = entry.open_content(File::options().write(true))?;
+        self.open = Some((entry, file));
+        Ok(())
+    }
+
+    fn close_file(&mut self, end: CloseFile) -> io::Result<()> {
+        let (entry, file) = self.open.take().ok_or_else(|| invalid("needs an open file"))?;
+        file.set_len(end.size_bytes)?;
+        attributes::apply(&entry, &end.attributes.unwrap_or_default())?;
+        self.current.pop();
+        Ok(())
+    }
+
+    fn create_special(&self, special: SpecialFile) -> io::Result<()> {
+        let name = checked_name(&special.name)?;
+        let attributes = special.attributes.unwrap_or_default();
+        let folder = self.folder();
+        match FileType::from_raw_mode(attributes.mode) {
+            FileType::Symlink => rustix::fs::symlinkat(&special.link_target[..], &folder.handle, name)?,
+            kind => rustix::fs::mknodat(&folder.handle, name, kind, Mode::empty(), special.device)?,
+        }
+        attributes::apply(&folder.child(name)?, &attributes)
+    }
+}
+
+fn clear(file: &File, FileRange { offset, length }: FileRange) -> io::Result<()> {
+    if length > MAX_CLEARED_BYTES {
+        return Err(invalid("clears too much"));
+    }
+    match rustix::fs::fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, offset, length)
+    {
+        Err(Errno::NOTSUP) => file.write_all_at(&vec![0; length as usize], offset),
+        punched => Ok(punched?),
+    }
+}
+
+fn checked_name(name: &[u8]) -> io::Result<&OsStr> {
+    if matches!(name, b"" | b"." | b"..") || name.contains(&b'/') {
+        return Err(invalid("has a path for a name"));
+    }
+    Ok(OsStr::from_bytes(name))
+}
+
+fn unless_existing(created: Result<(), Errno>) -> io::Result<()> {
+    match created {
+        Err(Errno::EXIST) => Ok(()),
+        created => Ok(created?),
+    }
+}
+
+fn invalid(fault: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("a change from the other node {fault}"))
+}

@@ -1,0 +1,253 @@
+//! Sends a tree in passes. Each pass sends only what differs from what the passes before it have sent.
+//!
+//! The sender remembers a version of each file and a hash of each block, so the receiver never has to read its copy.
+//! A pass over a tree that is being changed may miss changes. A pass over a tree at rest makes the copy exact.
+
+mod batch;
+mod content;
+mod file_version;
+
+use std::collections::HashMap;
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use xebec_rpc::node::v1::tree_change::Change;
+use xebec_rpc::node::v1::{HardLink, SpecialFile, TreeChanges, open_file};
+
+use self::batch::ChangeBatch;
+use self::content::SentFile;
+use self::file_version::{FileVersion, PassStart};
+use crate::attributes;
+use crate::entry::{TreeEntry, at, check_depth};
+
+/// The source of one copy. After an error, that copy cannot be continued.
+pub struct TreeSender {
+    root: PathBuf,
+    sent: SentFolder,
+    shared: SharedFiles,
+}
+
+/// Sorted by name.
+type SentFolder = Vec<(OsString, SentEntry)>;
+
+enum SentEntry {
+    Folder(SentFolder),
+    File(SentFile),
+    /// A name of the shared file with this number.
+    Link(u64),
+    Special(Option<FileVersion>),
+}
+
+/// The regular files with several names, by their device and inode.
+#[derive(Default)]
+struct SharedFiles {
+    by_inode: HashMap<(u64, u64), SharedFile>,
+    passes: u64,
+}
+
+struct SharedFile {
+    number: u64,
+    /// The last pass that has sent its content.
+    pass: u64,
+    content: SentFile,
+}
+
+impl TreeSender {
+    /// The receiver must be new too.
+    #[must_use]
+    pub fn new(root: &Path) -> Self {
+        Self { root: root.to_owned(), sent: SentFolder::new(), shared: SharedFiles::default() }
+    }
+
+    /// Makes one pass. `send` is called at least once a second while there is progress.
+    ///
+    /// # Errors
+    /// The first error of `send`, or of reading a file.
+    pub fn send_pass(&mut self, send: &mut dyn FnMut(TreeChanges) -> io::Result<()>) -> io::Result<()> {
+        let root = TreeEntry::open_root(&self.root)?;
+        let start = PassStart::after_sync(&root)?;
+        self.send_pass_from(&root, start, send)
+    }
+
+    fn send_pass_from(
+        &mut self,
+        root: &TreeEntry,
+        start: PassStart,
+        send: &mut dyn FnMut(TreeChanges) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.shared.passes += 1;
+        let mut pass = TreePass { start, batch: ChangeBatch::new(send), shared: &mut self.shared };
+        self.sent = pass.send_folder(root, Path::new(""), std::mem::take(&mut self.sent))?;
+        pass.batch.finish()?;
+        tracing::debug!(root = %self.root.display(), pass = self.shared.passes, "sent a pass over a tree");
+        Ok(())
+    }
+}
+
+struct TreePass<'a, 'b> {
+    start: PassStart,
+    batch: ChangeBatch<'a>,
+    shared: &'b mut SharedFiles,
+}
+
+impl TreePass<'_, '_> {
+    /// Sends the entries of the receiver's current folder, and leaves it.
+    fn send_folder(
+        &mut self,
+        folder: &TreeEntry,
+        path: &Path,
+        earlier: SentFolder,
+    ) -> io::Result<SentFolder> {
+        check_depth(path.iter().count())?;
+        let names = folder.list().map_err(at(path))?;
+        let mut earlier = earlier.into_iter().peekable();
+        let mut sent = SentFolder::with_capacity(names.len());
+        for name in names {
+            while let Some((gone, _)) = earlier.next_if(|(known, _)| *known < name) {
+                self.remove(&gone)?;
+            }
+            let known = earlier.next_if(|(known, _)| *known == name).map(|(_, entry)| entry);
+            let path = path.join(&name);
+            match folder.find_child(&name).map_err(at(&path))? {
+                Some(entry) => {
+                    let entry = self.send_entry(&entry, &name, &path, known)?;
+                    sent.push((name, entry));
+                }
+                None => self.remove_known(&name, known)?,
+            }
+        }
+        for (gone, _) in earlier {
+            self.remove(&gone)?;
+        }
+        self.batch.push(Change::LeaveFolder(attributes::read(folder).map_err(at(path))?))?;
+        Ok(sent)
+    }
+
+    fn send_entry(
+        &mut self,
+        entry: &TreeEntry,
+        name: &OsStr,
+        path: &Path,
+        known: Option<SentEntry>,
+    ) -> io::Result<SentEntry> {
+        if entry.metadata.is_dir() {
+            let earlier = match known {
+                Some(SentEntry::Folder(earlier)) => earlier,
+                other => self.remove_known(name, other).map(|()| SentFolder::new())?,
+            };
+            self.batch.push(Change::EnterFolder(name_bytes(name)))?;
+            return self.send_folder(entry, path, earlier).map(SentEntry::Folder);
+        }
+        let sent = if !entry.metadata.is_file() {
+            self.send_special(entry, name, known)
+        } else if entry.metadata.nlink() > 1 {
+            self.send_link(entry, name, known)
+        } else {
+            self.send_file(entry, name, known)
+        };
+        sent.map_err(at(path))
+    }
+
+    fn send_file(
+        &mut self,
+        entry: &TreeEntry,
+        name: &OsStr,
+        known: Option<SentEntry>,
+    ) -> io::Result<SentEntry> {
+        let mut content = match known {
+            Some(SentEntry::File(content)) => content,
+            other => self.remove_known(name, other).map(|()| SentFile::default())?,
+        };
+        content.update(entry, open_file::File::Name(name_bytes(name)), self.start, &mut self.batch)?;
+        Ok(SentEntry::File(content))
+    }
+
+    fn send_link(
+        &mut self,
+        entry: &TreeEntry,
+        name: &OsStr,
+        known: Option<SentEntry>,
+    ) -> io::Result<SentEntry> {
+        let SharedFiles { by_inode, passes } = &mut *self.shared;
+        let next_number = by_inode.len() as u64;
+        let new = || SharedFile { number: next_number, pass: 0, content: SentFile::default() };
+        let file = by_inode.entry((entry.metadata.dev(), entry.metadata.ino())).or_insert_with(new);
+        let number = file.number;
+        if file.pass != *passes {
+            file.pass = *passes;
+            file.content.update(entry, open_file::File::Shared(number), self.start, &mut self.batch)?;
+        }
+        if !matches!(known, Some(SentEntry::Link(known)) if known == number) {
+            self.remove_known(name, known)?;
+            self.batch.push(Change::CreateLink(HardLink { name: name_bytes(name), shared: number }))?;
+        }
+        Ok(SentEntry::Link(number))
+    }
+
+    fn send_special(
+        &mut self,
+        entry: &TreeEntry,
+        name: &OsStr,
+        known: Option<SentEntry>,
+    ) -> io::Result<SentEntry> {
+        let version = self.start.version(&entry.metadata);
+        if !matches!(known, Some(SentEntry::Special(known)) if version.is_some() && known == version) {
+            self.remove_known(name, known)?;
+            let link_target = if entry.metadata.is_symlink() { entry.link_target()? } else { Vec::new() };
+            self.batch.push(Change::CreateSpecial(SpecialFile {
+                name: name_bytes(name),
+                attributes: Some(attributes::read(entry)?),
+                link_target: link_target.into(),
+                device: entry.metadata.rdev(),
+            }))?;
+        }
+        Ok(SentEntry::Special(version))
+    }
+
+    fn remove_known(&mut self, name: &OsStr, known: Option<SentEntry>) -> io::Result<()> {
+        if known.is_some() { self.remove(name) } else { Ok(()) }
+    }
+
+    fn remove(&mut self, name: &OsStr) -> io::Result<()> {
+        self.batch.push(Change::Remove(name_bytes(name)))
+    }
+}
+
+fn name_bytes(name: &OsStr) -> Bytes {
+    Bytes::copy_from_slice(name.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_file_is_read_again_only_if_it_has_changed_or_was_new() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [first, second] = ["a", "b"].map(|name| folder.path().join(name));
+        fs::write(&first, "1").and(fs::write(&second, "1")).expect("written");
+        let written_at = fs::metadata(&first).expect("a file").ctime().unsigned_abs();
+        let mut sender = TreeSender::new(folder.path());
+        let mut count_read_files = |age_seconds: u64| {
+            let mut count = 0;
+            let mut send = |part: TreeChanges| {
+                count +=
+                    part.changes.iter().filter(|it| matches!(it.change, Some(Change::OpenFile(_)))).count();
+                Ok(())
+            };
+            let root = TreeEntry::open_root(folder.path()).expect("opened");
+            let start = PassStart { unix_seconds: written_at + age_seconds };
+            sender.send_pass_from(&root, start, &mut send).expect("sent");
+            count
+        };
+        assert_eq!([1, 1000, 1000].map(&mut count_read_files), [2, 2, 0]);
+        fs::write(&second, "22").expect("written");
+        assert_eq!(count_read_files(1000), 1);
+    }
+}

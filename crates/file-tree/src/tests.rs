@@ -1,0 +1,203 @@
+//! Copies of generated trees. rsync judges whether they equal their source, and GNU tar reads the archives.
+
+use std::ffi::OsStr;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, lchown, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{Rng as _, SeedableRng as _};
+use rustix::fs::{CWD, FileType, Mode, XattrFlags};
+use tempfile::TempDir;
+use xebec_rpc::node::v1::tree_change::Change;
+use xebec_rpc::node::v1::{FileAttributes, OpenFile, SpecialFile, TreeChange, TreeChanges, open_file};
+use xebec_tests::skips::root_or_skip;
+
+use crate::{TreeReceiver, TreeSender, write_archive};
+
+const NAMES: [&[u8]; 5] = [b"a", b"b", b"line\nbreak", b"\xff\xfe", &[b'n'; 200]];
+
+struct TestCopy {
+    source: TempDir,
+    _scratch: TempDir,
+    sender: TreeSender,
+    receiver: TreeReceiver,
+}
+
+/// In memory, where the sync of a pass does not wait for the files of other tests.
+fn new_folder() -> TempDir {
+    tempfile::tempdir_in("/dev/shm").expect("a folder")
+}
+
+impl TestCopy {
+    fn new() -> Self {
+        let source = new_folder();
+        let scratch = new_folder();
+        let sender = TreeSender::new(source.path());
+        let receiver = TreeReceiver::new(scratch.path()).expect("a receiver");
+        Self { source, _scratch: scratch, sender, receiver }
+    }
+
+    /// Returns how much content was sent. `meanwhile` is called between the parts of the pass.
+    fn pass(&mut self, mut meanwhile: impl FnMut(&Path)) -> usize {
+        let mut sent_bytes = 0;
+        let mut send = |part: TreeChanges| {
+            for change in &part.changes {
+                if let Some(Change::Write(block)) = &change.change {
+                    sent_bytes += block.data.len();
+                }
+            }
+            meanwhile(self.source.path());
+            self.receiver.apply(part)
+        };
+        self.sender.send_pass(&mut send).expect("the pass succeeds");
+        sent_bytes
+    }
+}
+
+fn random_path(root: &Path, rng: &mut StdRng) -> PathBuf {
+    let mut path = root.to_owned();
+    loop {
+        path.push(OsStr::from_bytes(NAMES.choose(rng).expect("a name")));
+        if !path.symlink_metadata().is_ok_and(|it| it.is_dir()) || rng.random_ratio(1, 5) {
+            return path;
+        }
+    }
+}
+
+/// Many of these fail, as when a name is taken. None follows a link.
+fn change_at_random(root: &Path, rng: &mut StdRng) -> io::Result<()> {
+    let path = random_path(root, rng);
+    let other = random_path(root, rng);
+    let is_special = path.symlink_metadata().is_ok_and(|it| !it.is_file() && !it.is_dir());
+    let open = || File::options().write(true).create(true).truncate(false).open(&path);
+    let offset = rng.random_range(0..400_000);
+    match rng.random_range(0..14) {
+        0 => fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)),
+        1 => fs::rename(path, other),
+        2 => lchown(path, Some(rng.random_range(0..3_000_000)), Some(7)),
+        _ if is_special => Ok(()),
+        3 | 4 => fs::create_dir(path),
+        5 => symlink("../outside//./place", path),
+        6 => Ok(rustix::fs::mknodat(CWD, &path, FileType::Fifo, Mode::RUSR, 0)?),
+        7 => fs::hard_link(path, other),
+        8 => fs::set_permissions(path, Permissions::from_mode(rng.random_range(0..0o7777))),
+        9 => Ok(rustix::fs::setxattr(&path, "trusted.note", b"a\n\0b", XattrFlags::empty())?),
+        10 => open()?.set_len(offset),
+        11 => open()?.write_all_at(&vec![0; 100_000], offset),
+        _ => open()?.write_all_at(&vec![rng.random(); rng.random_range(1..300_000)], offset),
+    }
+}
+
+fn change_many(root: &Path, rng: &mut StdRng, count: usize) {
+    for _ in 0..count {
+        let _ = change_at_random(root, rng);
+    }
+}
+
+fn assert_equal_trees(source: &Path, copy: &Path, seed: u64) {
+    let mut rsync = Command::new("rsync");
+    rsync.args(["-aHAX", "--checksum", "--delete", "--dry-run", "--itemize-changes"]);
+    let output = rsync.arg(source.join("")).arg(copy).output().expect("rsync is installed");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "", "seed {seed}");
+}
+
+#[test]
+fn a_pass_over_a_tree_at_rest_makes_the_copy_exact() {
+    if !root_or_skip("files of other users") {
+        return;
+    }
+    for seed in 0..30 {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let mut copy = TestCopy::new();
+        for _ in 0..4 {
+            change_many(copy.source.path(), &mut rng, 40);
+            copy.pass(|root| change_many(root, &mut rng, 5));
+        }
+        copy.pass(|_| ());
+        assert_equal_trees(copy.source.path(), &copy.receiver.finish().expect("finished"), seed);
+    }
+}
+
+#[test]
+fn a_later_pass_sends_only_changed_blocks_and_holes_stay_holes() {
+    let mut copy = TestCopy::new();
+    let file = File::create(copy.source.path().join("table")).expect("created");
+    file.write_all_at(&vec![1; 1 << 20], 1 << 40).expect("written");
+    assert_eq!(copy.pass(|_| ()), 1 << 20);
+    file.write_all_at(&[2], (1 << 40) + 100_000).expect("written");
+    assert_eq!(copy.pass(|_| ()), 32 << 10);
+    let copied = fs::metadata(copy.receiver.root().join("table")).expect("copied");
+    assert_eq!(copied.len(), (1 << 40) + (1 << 20));
+    assert!(copied.blocks() * 512 <= 2 << 20);
+}
+
+#[test]
+fn no_change_reaches_outside_the_copy() {
+    let outside = new_folder();
+    let victim = outside.path().join("file");
+    fs::write(&victim, "safe").expect("written");
+    let owner = fs::metadata(&victim).expect("a file");
+    let link = |target: &Path| {
+        Change::CreateSpecial(SpecialFile {
+            name: "link".into(),
+            attributes: Some(FileAttributes {
+                mode: 0o120_777,
+                uid: owner.uid(),
+                gid: owner.gid(),
+                ..Default::default()
+            }),
+            link_target: target.as_os_str().as_bytes().to_vec().into(),
+            device: 0,
+        })
+    };
+    let open =
+        |name: &'static str| Change::OpenFile(OpenFile { file: Some(open_file::File::Name(name.into())) });
+    for (changes, expected) in [
+        (vec![link(&victim), open("link")], "not a regular file"),
+        (vec![link(outside.path()), Change::EnterFolder("link".into())], "not a folder"),
+        (vec![link(outside.path()), Change::Remove("link/file".into())], "a path for a name"),
+        (vec![Change::EnterFolder("..".into())], "a path for a name"),
+    ] {
+        let changes = changes.into_iter().map(|change| TreeChange { change: Some(change) }).collect();
+        let error = TestCopy::new().receiver.apply(TreeChanges { changes, ..Default::default() });
+        assert!(error.expect_err("refused").to_string().ends_with(expected), "{expected}");
+        let found = fs::metadata(&victim).expect("it stays");
+        assert_eq!([found.len(), found.mode().into()], [4, u64::from(owner.mode())]);
+        assert_eq!(found.mtime(), owner.mtime());
+    }
+}
+
+#[test]
+fn gnu_tar_unpacks_an_archive_to_the_same_tree() {
+    if !root_or_skip("files of other users") {
+        return;
+    }
+    for seed in 0..20 {
+        let source = new_folder();
+        let copy = new_folder();
+        let archive = tempfile::NamedTempFile::new().expect("a file");
+        change_many(source.path(), &mut StdRng::seed_from_u64(seed), 80);
+        write_archive(source.path(), archive.as_file()).expect("archived");
+        let mut tar = Command::new("tar");
+        tar.args(["--xattrs", "--xattrs-include=*", "--numeric-owner", "-xpf"]).arg(archive.path());
+        let output = tar.current_dir(copy.path()).output().expect("tar is installed");
+        assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr));
+        assert_equal_trees(source.path(), copy.path(), seed);
+    }
+}
+
+#[test]
+fn a_failed_archive_has_no_mark_of_its_end() {
+    let source = new_folder();
+    fs::create_dir_all(source.path().join("d/".repeat(300))).expect("created");
+    let mut archive = Vec::new();
+    let error = write_archive(source.path(), &mut archive).expect_err("it is too deep");
+    assert_eq!(error.to_string(), "the volume has more than 256 levels of folders");
+    assert!(!archive.ends_with(&[0; 512]));
+}
