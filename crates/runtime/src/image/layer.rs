@@ -65,6 +65,24 @@ pub(super) fn unpack_until(
     Ok(UnpackedLayer { digest: compressed.finish().1, diff_id })
 }
 
+/// Unpacks the tar archive of a volume, compressed or not, into the empty directory `dir`.
+///
+/// # Errors
+/// If the archive is damaged or ends early, if the disk is short, or after a cancellation.
+pub fn unpack_volume(
+    source: impl Read,
+    dir: &Path,
+    tenant: &str,
+    cancel: &CancellationToken,
+) -> io::Result<()> {
+    let mut plain = decompress(source, tenant, cancel)?;
+    let guarded = HeadroomReader { source: &mut plain, target: dir };
+    extract::extract_volume(BufReader::with_capacity(BUFFER_BYTES, guarded), dir)?;
+    // The checksum of a compressed archive is at its end.
+    io::copy(&mut plain, &mut io::sink())?;
+    Ok(rustix::fs::syncfs(File::open(dir)?)?)
+}
+
 /// Moves a verified layer into the store. If a concurrent pull or import was faster, its copy stays,
 /// since a container may have mounted it.
 pub(super) fn publish_layer(partial: &Path, target: &Path) -> io::Result<()> {

@@ -1,6 +1,8 @@
 //! Creates the files of a tar stream, and converts its whiteouts to the format of overlayfs: `.wh.x` becomes a
 //! character device 0:0 named `x`, and `.wh..wh..opq` makes its folder opaque.
 //!
+//! The archive of a volume has no whiteouts, leaves no notes, and describes its root too.
+//!
 //! The disk is the only record of earlier entries. Device files are created, but only a privileged container
 //! can open them: the others have their root mounted with `nodev`.
 
@@ -31,8 +33,31 @@ const OPAQUE_MARKER: &str = ".wh..wh..opq";
 /// Go counts nanoseconds in 63 bits. Later times, and those before 1970, become 0.
 const MAX_TIME: (i64, i64) = (9_223_372_036, 854_775_807);
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ArchiveUse {
+    Layer,
+    Volume,
+}
+
 pub(super) fn extract(source: impl BufRead, dir: &Path, max_files: u64) -> io::Result<()> {
+    let extractor = extract_entries(source, dir, max_files, ArchiveUse::Layer)?;
+    extractor.dir.note_summary(extractor.summary)
+}
+
+/// No digest tells whether such an archive is whole, so it needs the mark of its end.
+pub(super) fn extract_volume(source: impl BufRead, dir: &Path) -> io::Result<()> {
+    let extractor = extract_entries(source, dir, u64::MAX, ArchiveUse::Volume)?;
+    if extractor.reader.has_end_mark { Ok(()) } else { Err(LayerError::Truncated.into()) }
+}
+
+fn extract_entries<R: BufRead>(
+    source: R,
+    dir: &Path,
+    max_files: u64,
+    purpose: ArchiveUse,
+) -> io::Result<LayerExtractor<R>> {
     let mut extractor = LayerExtractor {
+        purpose,
         reader: TarReader::new(source),
         dir: LayerDir::open(dir)?,
         summary: LayerSummary::default(),
@@ -52,7 +77,7 @@ pub(super) fn extract(source: impl BufRead, dir: &Path, max_files: u64) -> io::R
         })?;
     }
     current.restore_mtime()?;
-    extractor.dir.note_summary(extractor.summary)
+    Ok(extractor)
 }
 
 /// A folder that is being filled, with the time that it had before.
@@ -79,6 +104,7 @@ impl OpenFolder {
 }
 
 struct LayerExtractor<R> {
+    purpose: ArchiveUse,
     reader: TarReader<R>,
     dir: LayerDir,
     summary: LayerSummary,
@@ -92,12 +118,22 @@ impl<R: BufRead> LayerExtractor<R> {
     fn extract_entry(&mut self, entry: &TarEntry, current: &mut OpenFolder) -> io::Result<()> {
         self.count_file()?;
         let path = bounded_path(&entry.path)?;
-        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else { return Ok(()) };
+        let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
+            if self.purpose == ArchiveUse::Volume && entry.kind == EntryKind::Folder {
+                current.restore_mtime()?;
+                let root = self.dir.folder(Path::new(""))?;
+                set_attributes(entry, &root, OsStr::new("."))?;
+                *current = OpenFolder::new(root, PathBuf::new())?;
+            }
+            return Ok(());
+        };
         if current.path != parent {
             current.restore_mtime()?;
             *current = self.open_or_imply(parent)?;
         }
-        if name == OPAQUE_MARKER {
+        if self.purpose == ArchiveUse::Volume {
+            self.create(entry, &current.fd, name)
+        } else if name == OPAQUE_MARKER {
             make_opaque(&current.fd)
         } else if let Some(hidden) = name.as_bytes().strip_prefix(WHITEOUT_PREFIX) {
             self.create_whiteout(&current.fd, OsStr::from_bytes(hidden))
@@ -130,7 +166,8 @@ impl<R: BufRead> LayerExtractor<R> {
 
     fn imply(&mut self, parent: OpenFolder, name: &OsStr) -> io::Result<OwnedFd> {
         self.count_file()?;
-        let replaces_whiteout = is_whiteout(&parent.fd, name);
+        let is_layer = self.purpose == ArchiveUse::Layer;
+        let replaces_whiteout = is_layer && is_whiteout(&parent.fd, name);
         if replaces_whiteout {
             remove(&parent.fd, name)?;
         }
@@ -144,8 +181,10 @@ impl<R: BufRead> LayerExtractor<R> {
         if replaces_whiteout {
             make_opaque(&folder)?;
         }
-        self.summary.has_implied_folders = true;
-        note_implied(&folder)?;
+        if is_layer {
+            self.summary.has_implied_folders = true;
+            note_implied(&folder)?;
+        }
         Ok(folder)
     }
 

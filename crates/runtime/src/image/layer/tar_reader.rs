@@ -62,11 +62,13 @@ pub(super) struct TarReader<R> {
     unread_bytes: u64,
     padding_bytes: u64,
     sparse_map: Option<SparseMap>,
+    /// Whether an empty block has ended the entries.
+    pub(super) has_end_mark: bool,
 }
 
 impl<R: BufRead> TarReader<R> {
     pub(super) fn new(source: R) -> Self {
-        TarReader { source, unread_bytes: 0, padding_bytes: 0, sparse_map: None }
+        TarReader { source, unread_bytes: 0, padding_bytes: 0, sparse_map: None, has_end_mark: false }
     }
 
     /// Skips the rest of the current entry, and reads the headers of the next.
@@ -105,6 +107,7 @@ impl<R: BufRead> TarReader<R> {
             if self.read_up_to(BLOCK_BYTES as u64)?.iter().any(|byte| *byte != 0) {
                 return Err(LayerError::InvalidHeader("checksum").into());
             }
+            self.has_end_mark = block.len() == BLOCK_BYTES;
             return Ok(None);
         }
         Ok(Some(HeaderBlock::new(block.try_into().map_err(|_| LayerError::Truncated)?)?))
