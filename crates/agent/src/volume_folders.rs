@@ -4,7 +4,9 @@
 //! [`plan`] decides, and [`store`] changes the disk. Each step follows from the volumes and the folders as they are,
 //! so the agent may end anywhere.
 
+mod archives;
 pub(crate) mod disk_room;
+mod moves;
 mod plan;
 mod sizes;
 pub(crate) mod store;
@@ -16,21 +18,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use tokio::sync::{Mutex, watch};
+use tempfile::TempDir;
+use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reason};
+use xebec_files::create_folder;
 use xebec_model::local_disk::FolderContent;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
 use self::disk_room::DiskRoom;
+use self::moves::NewestArrivals;
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
 use self::sizes::FolderSizes;
-use self::store::{FolderOwner, FolderStore, VolumeFolder, is_volume_name};
+use self::store::{FolderOwner, FolderStore, INCOMING, VolumeFolder, is_volume_name};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
@@ -63,6 +68,9 @@ pub(crate) struct VolumeFolders {
     pub(crate) volumes: Arc<Cache>,
     /// Held from a look at the folders to the last change that follows from it.
     turn: Mutex<()>,
+    /// Set once the unfinished copies of an earlier agent are gone.
+    is_swept: OnceCell<()>,
+    arrivals: NewestArrivals,
 }
 
 impl VolumeFolders {
@@ -93,6 +101,8 @@ impl VolumeFolders {
             pod_volumes,
             volumes,
             turn: Mutex::default(),
+            is_swept: OnceCell::new(),
+            arrivals: NewestArrivals::default(),
         }
     }
 
@@ -105,6 +115,7 @@ impl VolumeFolders {
         if let Err(error) = self.pod_volumes.local_path.marks_complete_since() {
             tracing::warn!(%error, "failed to date the marks of local-path volumes");
         }
+        self.sweep_once().await;
         let mut mounts = self.pod_volumes.records.subscribe();
         while self.volumes.synced().await {
             let mut changes = self.volumes.changes();
@@ -127,6 +138,15 @@ impl VolumeFolders {
             }
             sleep(PAUSE).await;
         }
+    }
+
+    async fn sweep_once(&self) {
+        let sweep = || async {
+            if let Err(error) = self.on_disk(FolderStore::remove_incoming).await {
+                tracing::warn!(%error, "failed to remove an unfinished copy of a volume");
+            }
+        };
+        self.is_swept.get_or_init(sweep).await;
     }
 
     /// Removes kept folders, the oldest first, for as long as the disk `is_short`. Needs no master, since a full disk
@@ -280,7 +300,18 @@ impl VolumeFolders {
         work: impl FnOnce(&FolderStore) -> io::Result<T> + Send + 'static,
     ) -> Result<T, VolumeError> {
         let store = self.store.clone();
-        let outcome = spawn_blocking(move || work(&store)).await.map_err(io::Error::other).flatten();
-        outcome.map_err(VolumeError::at(self.root()))
+        blocking(move || work(&store)).await.map_err(VolumeError::at(self.root()))
     }
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+    spawn_blocking(work).await?
+}
+
+/// A new folder on the file system of `parent`, which is removed with its files when it is dropped.
+fn create_scratch(parent: &Path) -> io::Result<TempDir> {
+    let incoming = parent.join(INCOMING);
+    create_folder(parent)?;
+    create_folder(&incoming)?;
+    tempfile::tempdir_in(incoming)
 }

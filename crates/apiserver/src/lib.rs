@@ -52,6 +52,7 @@ mod settings;
 pub mod store;
 pub mod system_objects;
 mod verbs;
+mod volume_archives;
 mod volume_folders;
 mod watch_hub;
 

@@ -214,7 +214,7 @@ impl ApiServer {
     }
 
     /// A node's own rights to its volumes do not count.
-    async fn authorize_by_role(
+    pub(crate) async fn authorize_by_role(
         &self,
         ctx: &RequestContext,
         access: &AccessRequest<'_>,

@@ -157,6 +157,13 @@ impl ProgressLine {
         Ok(())
     }
 
+    /// Shows progress that changes too often for anything but a terminal.
+    pub(crate) fn show(&self, text: &str) {
+        if let Some(bar) = &self.bar {
+            bar.set_message(printable(text).into_owned());
+        }
+    }
+
     /// Removes the live line.
     pub(crate) fn finish(self) {
         if let Some(bar) = self.bar {

@@ -29,6 +29,7 @@ mod scheduler_metrics;
 mod scheduling;
 mod state_changes;
 mod view;
+mod volume_moves;
 mod wakeups;
 mod work_queue;
 
@@ -319,6 +320,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
         loops.spawn(until_stopped(stop, acme::run(term.clone())));
         loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
         loops.spawn(until_stopped(stop, image_copies::run(term.clone())));
+        loops.spawn(until_stopped(stop, volume_moves::run(term.clone())));
         loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
     }
     loops

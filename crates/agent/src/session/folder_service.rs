@@ -1,18 +1,35 @@
-//! `xebec.node.v1.Folders`: lists and purges the folders of this node's local-path volumes.
+//! `xebec.node.v1.Folders`: lists, purges, archives and moves the folders of this node's local-path volumes.
 
+use std::future::ready;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use tonic::{Request, Response, Status};
+use bytes::Bytes;
+use futures::stream::{self, BoxStream, StreamExt as _};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::io::{StreamReader, SyncIoBridge};
+use tonic::{Request, Response, Status, Streaming};
+use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_rpc::node::v1::folders_server::Folders;
-use xebec_rpc::node::v1::{ListFoldersRequest, ListFoldersResponse};
+use xebec_rpc::node::v1::{
+    ExportFolderRequest, ImportFolderRequest, ListFoldersRequest, ListFoldersResponse, ReceiveFolderRequest,
+    ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
+};
 use xebec_rpc::v1::volume_folder::State;
-use xebec_rpc::v1::{self, PurgeVolumeRequest, PurgeVolumeResponse};
+use xebec_rpc::v1::{self, ArchivePart, ImportVolumeResponse, PurgeVolumeRequest, PurgeVolumeResponse};
 
 use super::unavailable;
+use crate::pod::volumes::VolumeError;
 use crate::volume_folders::VolumeFolders;
 use crate::volume_folders::store::VolumeFolder;
+
+/// The messages that wait for the tunnel.
+const QUEUED_ANSWERS: usize = 4;
+
+type AnswerStream<T> = BoxStream<'static, Result<T, Status>>;
 
 #[derive(Clone)]
 pub(crate) struct FolderService(pub(crate) Arc<VolumeFolders>);
@@ -32,6 +49,7 @@ impl FolderService {
             claim_uid: owner.claim_uid,
             used_bytes: self.0.sizes.used_bytes(&path),
             kept_until: kept_until.map(rfc3339).unwrap_or_default(),
+            moved_to: owner.moved_to.unwrap_or_default(),
             ..v1::VolumeFolder::default()
         }
     }
@@ -39,6 +57,10 @@ impl FolderService {
 
 #[tonic::async_trait]
 impl Folders for FolderService {
+    type ExportStream = AnswerStream<ArchivePart>;
+    type SendStream = AnswerStream<SendFolderResponse>;
+    type ReceiveStream = AnswerStream<ReceiveFolderResponse>;
+
     async fn list(
         &self,
         request: Request<ListFoldersRequest>,
@@ -69,5 +91,93 @@ impl Folders for FolderService {
         Err(Status::failed_precondition(
             "path: no such folder, or a pod or a claim needs it: see `xctl volume list -A`",
         ))
+    }
+
+    async fn export(
+        &self,
+        request: Request<ExportFolderRequest>,
+    ) -> Result<Response<Self::ExportStream>, Status> {
+        let volume = request.into_inner().volume;
+        let folders = self.0.clone();
+        Ok(answer_with(|parts| async move { folders.export(&volume, PartWriter(parts)).await }))
+    }
+
+    async fn import(
+        &self,
+        request: Request<Streaming<ImportFolderRequest>>,
+    ) -> Result<Response<ImportVolumeResponse>, Status> {
+        let mut parts = request.into_inner();
+        let first = parts.message().await?.unwrap_or_default();
+        let more = parts.map(|part| part.map(|part| part.data).map_err(io::Error::other));
+        let archive = SyncIoBridge::new(StreamReader::new(stream::iter([Ok(first.data)]).chain(more)));
+        Box::pin(self.0.import(&first.volume, archive)).await.map_err(refusal)?;
+        Ok(Response::new(ImportVolumeResponse {}))
+    }
+
+    async fn send(
+        &self,
+        request: Request<Streaming<SendFolderRequest>>,
+    ) -> Result<Response<Self::SendStream>, Status> {
+        let mut requests = request.into_inner();
+        let first = requests.message().await?.unwrap_or_default();
+        let folders = self.0.clone();
+        Ok(answer_with(
+            |answers| async move { folders.send_folder(first, until_error(requests), &answers).await },
+        ))
+    }
+
+    async fn receive(
+        &self,
+        request: Request<Streaming<ReceiveFolderRequest>>,
+    ) -> Result<Response<Self::ReceiveStream>, Status> {
+        let mut parts = request.into_inner();
+        let volume = Object::from_json(&parts.message().await?.unwrap_or_default().volume);
+        let volume = volume.map_err(|error| Status::invalid_argument(format!("volume: {error}")))?;
+        let folders = self.0.clone();
+        Ok(answer_with(|answers| async move {
+            folders.receive_folder(&volume, until_error(parts), &answers).await
+        }))
+    }
+}
+
+/// Streams what `work` sends, and then its error. The work is a task, so that it keeps its turn until a change of the
+/// folders is done. It ends when it finds that its caller has left.
+fn answer_with<T, F>(work: impl FnOnce(mpsc::Sender<T>) -> F) -> Response<AnswerStream<T>>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<(), VolumeError>> + Send + 'static,
+{
+    let (sender, answers) = mpsc::channel(QUEUED_ANSWERS);
+    let task = tokio::spawn(Box::pin(work(sender)));
+    let failure =
+        async { task.await.map_err(unavailable).and_then(|outcome| outcome.map_err(refusal)).err() };
+    let end = stream::once(failure).filter_map(|failure| ready(failure.map(Err)));
+    Response::new(ReceiverStream::new(answers).map(Ok).chain(end).boxed())
+}
+
+fn until_error<T: Send + 'static>(messages: Streaming<T>) -> BoxStream<'static, T> {
+    tokio_stream::StreamExt::map_while(messages, Result::ok).boxed()
+}
+
+/// Only the masters' absence passes by itself.
+fn refusal(error: VolumeError) -> Status {
+    match error {
+        VolumeError::Api(_) | VolumeError::OutdatedMove(_) => unavailable(error),
+        _ => Status::failed_precondition(error.to_string()),
+    }
+}
+
+/// Sends each write as a message. Blocks.
+struct PartWriter(mpsc::Sender<ArchivePart>);
+
+impl io::Write for PartWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let part = ArchivePart { data: Bytes::copy_from_slice(bytes) };
+        self.0.blocking_send(part).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }

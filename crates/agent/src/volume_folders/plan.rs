@@ -1,13 +1,13 @@
 //! Decides what happens to the folders of local-path volumes. Pure.
 //!
 //! ```text
-//!               released, with the policy Delete          expired, or the disk is short
+//!        moved, or released with the policy Delete        expired, or the disk is short
 //!   in place ─────────────────────────────────► kept ──────────────────────────────► removed
 //!            ◄─────────────────────────────────
 //!               an undo, or a restored backup
 //! ```
 //!
-//! A folder without a volume stays in place: the masters may have lost the volume by a restore.
+//! Any other folder without a volume stays in place: the masters may have lost the volume by a restore.
 
 use std::collections::HashSet;
 
@@ -16,6 +16,7 @@ use xebec_api::object::Object;
 use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, capacity_bytes};
+use xebec_model::volume_move::{closed_for, count_moves};
 use xebec_model::{ReclaimPolicy, VolumePhase};
 
 use super::store::{FolderOwner, VolumeFolder};
@@ -48,6 +49,8 @@ impl LocalVolume {
                 claim: spec::claim_ref::NAME.get(volume).to_owned(),
                 claim_uid: claim_uid.to_owned(),
                 content: FolderContent::from_volume(volume).unwrap_or_default(),
+                moves: count_moves(volume),
+                moved_to: closed_for(volume).map(str::to_owned),
                 deleted_at: None,
             },
             capacity_bytes: capacity_bytes(volume),
@@ -95,6 +98,15 @@ pub(super) enum FolderStep {
     },
 }
 
+impl FolderStep {
+    /// Sets aside a folder that has no volume on this node.
+    pub(super) fn keep(folder: &VolumeFolder, now: Timestamp) -> Self {
+        let owner = FolderOwner { deleted_at: Some(now), ..folder.owner.clone().unwrap_or_default() };
+        let to = VolumeFolder { volume: folder.volume.clone(), is_kept: true, owner: Some(owner) };
+        Self::Keep { from: folder.clone(), to }
+    }
+}
+
 /// What a node has at one moment.
 pub(super) struct FolderInventory {
     pub(super) volumes: Vec<LocalVolume>,
@@ -125,6 +137,10 @@ impl FolderInventory {
             is_half_removed || folder.deleted_at().is_some_and(|time| now.duration_since(time) >= retention)
         };
         let mut steps = Vec::from_iter(of_volumes);
+        let has_left = |folder: &&VolumeFolder| {
+            !folder.is_kept && folder.owner.as_ref().is_some_and(|owner| owner.moved_to.is_some())
+        };
+        steps.extend(self.unneeded().filter(has_left).map(|folder| FolderStep::keep(folder, now)));
         // Removals come last, because they take long.
         for old in self.dispensable().into_iter().filter(is_over) {
             let replaces =
@@ -186,7 +202,7 @@ impl FolderInventory {
         is_done.then(|| FolderStep::DeleteVolume { name: volume.name.clone(), uid: volume.uid.clone() })
     }
 
-    fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
+    pub(super) fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
         let found = self.folders.binary_search_by(|it| (it.is_kept, &it.volume).cmp(&(false, &volume.name)));
         found.ok().map(|index| &self.folders[index])
     }
@@ -196,7 +212,8 @@ impl FolderInventory {
         self.folders.iter().find(|folder| {
             let Some(owner) = &folder.owner else { return false };
             if folder.volume == volume.name {
-                return !volume.is_to_be_deleted;
+                // A copy that a move has left behind lacks all that was written since.
+                return !volume.is_to_be_deleted && owner.moves >= volume.owner.moves;
             }
             volume.succeeds(owner)
                 && (folder.is_kept || self.volumes.iter().all(|it| it.name != folder.volume))

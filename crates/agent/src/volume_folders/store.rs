@@ -5,6 +5,7 @@
 //!   .owners/VOLUME         its record, as JSON
 //!   .kept/VOLUME/          the data of a deleted claim
 //!   .kept/.owners/VOLUME   its record, with the time of the deletion
+//!   .incoming/             the unfinished copies of moves and imports
 //! ```
 //!
 //! A record is outside its folder, because databases want an empty one. It is written before a folder arrives, and
@@ -22,6 +23,7 @@ use crate::host_mounts;
 
 const OWNERS: &str = ".owners";
 const KEPT: &str = ".kept";
+pub(crate) const INCOMING: &str = ".incoming";
 
 /// The claim whose data a folder has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -31,6 +33,12 @@ pub(crate) struct FolderOwner {
     pub(crate) claim_uid: String,
     #[serde(default)]
     pub(crate) content: FolderContent,
+    /// How often its volume had moved when it was the valid copy.
+    #[serde(default)]
+    pub(crate) moves: u64,
+    /// Set from the last pass of a move on. If the node then loses the volume, it has arrived there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) moved_to: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deleted_at: Option<Timestamp>,
 }
@@ -108,6 +116,17 @@ impl FolderStore {
         self.write_record(to)?;
         rename_durably(&self.path(from), &self.path(to))?;
         self.remove_record(from)
+    }
+
+    /// Puts a finished copy in place.
+    pub(super) fn adopt(&self, copy: &Path, folder: &VolumeFolder) -> io::Result<()> {
+        self.write_record(folder)?;
+        rename_durably(copy, &self.path(folder))
+    }
+
+    /// Removes the unfinished copies of an earlier agent.
+    pub(super) fn remove_incoming(&self) -> io::Result<()> {
+        host_mounts::unmount_and_remove(&self.root.join(INCOMING))
     }
 
     /// Sets the folder of a deleted claim aside. It is removed instead if the disk is too full even for that, or if its

@@ -80,6 +80,7 @@ impl DeletedClaim {
                 let mut users = volumes.within(node, &folder.path).peekable();
                 let has_owner = folder.claim_uid == self.data_owner || users.peek().is_some();
                 has_owner
+                    && folder.moved_to.is_empty()
                     && users.all(|volume| volume.claim_uid == self.data_owner && !volume.node.is_empty())
             };
             match listing {

@@ -10,9 +10,10 @@ use xebec_model::local_disk::is_local_disk;
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
 use xebec_model::storage::{
-    BIND_COMPLETED, BOUND_BY_CONTROLLER, EARLIER_CLAIM, capacity_bytes, class_name, find_mismatch,
-    folder_node,
+    BIND_COMPLETED, BOUND_BY_CONTROLLER, EARLIER_CLAIM, SELECTED_NODE, capacity_bytes, class_name,
+    find_mismatch, folder_node,
 };
+use xebec_model::volume_move::count_moves;
 use xebec_model::{
     ClaimPhase, ReclaimPolicy, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
     persistent_volume_claim as pvc, storage_class,
@@ -215,7 +216,15 @@ fn follow_volume(
         return report_lost(claim, "ClaimMisbound", message, plan);
     }
     reserve(&volume, claim, plan);
-    if pvc::status::PHASE.is(claim, ClaimPhase::Bound) {
+    if count_moves(&volume) > 0
+        && let Some(node) = folder_node(&volume)
+        && claim.annotation(SELECTED_NODE) != Some(node)
+    {
+        // An undo looks there for the data.
+        let mut moved = claim.clone();
+        metadata::ANNOTATIONS.insert(&mut moved, SELECTED_NODE, node);
+        plan.update(claim, moved);
+    } else if pvc::status::PHASE.is(claim, ClaimPhase::Bound) {
         expansion::reconcile(view, claim, &volume, now, plan);
     } else if pv::status::PHASE.is(&volume, VolumePhase::Bound) {
         report_bound(claim, &volume, plan);

@@ -4,10 +4,10 @@ use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::local_disk::{FORMATTED, IMAGE_FILE, LOCAL_DISK_PROVISIONER, image_bytes, room_bytes};
+use xebec_model::local_disk::{FORMATTED, image_bytes, room_bytes};
 use xebec_model::object::metadata;
 use xebec_model::storage::{
-    EARLIER_CLAIM, PROVISIONED_BY, capacity_bytes, folder_node, local_path_node_label, requested_bytes,
+    EARLIER_CLAIM, capacity_bytes, folder_node, local_path_node_label, requested_bytes,
 };
 use xebec_model::{VolumeMode, persistent_volume as pv, persistent_volume_claim as pvc};
 
@@ -42,11 +42,8 @@ pub(super) fn check_room(view: &dyn ClusterView, node: &str, needed_bytes: i128)
     Ok(())
 }
 
-/// Turns a new local-path volume into a local disk. Its path is that of the image, so an agent that knows no local
-/// disks gives no pod the folder.
+/// Describes the image in a new volume.
 pub(super) fn give_image(volume: &mut Object, claim: &Object) {
-    let image = format!("{}/{IMAGE_FILE}", pv::spec::local::PATH.get(volume));
-    pv::spec::local::PATH.set(volume, image);
     pv::spec::CAPACITY.insert(volume, STORAGE, image_size(claim));
     pvc::spec::VOLUME_MODE.copy_to(claim, pv::spec::VOLUME_MODE, volume);
     if !pv::spec::VOLUME_MODE.is(volume, VolumeMode::Block) {
@@ -54,7 +51,6 @@ pub(super) fn give_image(volume: &mut Object, claim: &Object) {
     }
     let has_data = claim.annotation(EARLIER_CLAIM).is_some();
     metadata::ANNOTATIONS.insert(volume, FORMATTED, has_data.to_string());
-    metadata::ANNOTATIONS.insert(volume, PROVISIONED_BY, LOCAL_DISK_PROVISIONER);
 }
 
 /// Promises the room, and leaves the rest to the node, which watches the volume.

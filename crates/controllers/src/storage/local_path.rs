@@ -9,14 +9,14 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::built_in_part::BuiltInPart;
-use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes};
+use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes, is_local_disk};
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_active, node_name};
 use xebec_model::storage::{
-    EARLIER_CLAIM, IS_DEFAULT_CLASS, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_NODE,
-    LOCAL_PATH_PROVISIONER, PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim,
-    local_path_node_label, requested_bytes,
+    EARLIER_CLAIM, IS_DEFAULT_CLASS, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER,
+    PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim, requested_bytes,
 };
+use xebec_model::volume_move::place_on_node;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{
     container, persistent_volume as pv, persistent_volume_claim as pvc, storage_class, workload,
@@ -107,7 +107,7 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         let message = format!("volume {:?} exists, but is no longer reserved for this claim", volume.name());
         return warn(view, claim, "ProvisioningFailed", message, plan);
     }
-    if storage_class::PROVISIONER.get(class) == LOCAL_DISK_PROVISIONER {
+    if is_local_disk(&volume) {
         // The image of an undone claim has its room already.
         if claim.annotation(EARLIER_CLAIM).is_none()
             && let Err(lack) = local_disk::check_room(view, &node, image_bytes(requested_bytes(claim)))
@@ -139,15 +139,14 @@ fn choose_node(view: &dyn ClusterView, claim: &Object) -> Option<String> {
 /// The name follows from the claim's uid, so no claim gets two volumes, and no folder is used twice.
 fn new_volume(claim: &Object, class: &Object, node: &str, root: &str) -> Object {
     let name = format!("pvc-{}", claim.uid());
-    let on_node = json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
+    let is_disk = storage_class::PROVISIONER.get(class) == LOCAL_DISK_PROVISIONER;
+    let provisioner = if is_disk { LOCAL_DISK_PROVISIONER } else { LOCAL_PATH_PROVISIONER };
     let mut volume = crate::ensure::object(json!({
         "apiVersion": "v1", "kind": "PersistentVolume",
-        "metadata": {"name": name, "labels": {LOCAL_PATH_NODE: local_path_node_label(node)},
-            "annotations": {PROVISIONED_BY: LOCAL_PATH_PROVISIONER}},
-        "spec": {"storageClassName": class.name(), "claimRef": claim_reference(claim),
-            "local": {"path": format!("{}/{name}", root.trim_end_matches('/'))},
-            "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}}},
+        "metadata": {"name": name, "annotations": {PROVISIONED_BY: provisioner}},
+        "spec": {"storageClassName": class.name(), "claimRef": claim_reference(claim)},
     }));
+    place_on_node(&mut volume, node, root);
     if let Some(uid) = claim.annotation(EARLIER_CLAIM) {
         metadata::ANNOTATIONS.insert(&mut volume, EARLIER_CLAIM, uid);
     }

@@ -1,6 +1,7 @@
 //! `drain`: cordons nodes and evicts their pods. The eviction API enforces PodDisruptionBudgets.
 
 mod plan;
+mod volume_moves;
 
 use std::time::Duration;
 
@@ -48,6 +49,9 @@ pub(crate) struct DrainArgs {
     /// Evict only pods with these labels
     #[arg(long, value_parser = selectors::parse_labels)]
     pub(crate) pod_selector: Option<String>,
+    /// First move the claims of the built-in classes to other nodes
+    #[arg(long)]
+    pub(crate) move_volumes: bool,
     #[command(flatten)]
     pub(crate) dry_run: DryRunArgs,
 }
@@ -80,6 +84,9 @@ async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut O
     for warning in plan.warnings {
         out.note(format!("Warning: {warning}"))?;
     }
+    if args.move_volumes {
+        Box::pin(volume_moves::run(session, args, name, &plan.evicted, out)).await?;
+    }
     for pod in &plan.evicted {
         out.line(format!("evicting pod {}/{}{}", pod.namespace(), pod.name(), args.dry_run.suffix()))?;
     }
@@ -99,6 +106,8 @@ async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> 
     let session = &args.dry_run.writing_session(session);
     let mut eviction = new_object("policy/v1", "Eviction", pod.name());
     object::metadata::NAMESPACE.set(&mut eviction, pod.namespace());
+    // By now, its name may be that of its successor on another node.
+    eviction::delete_options::preconditions::UID.set(&mut eviction, pod.uid());
     if args.grace_period >= 0 {
         eviction::delete_options::GRACE_PERIOD_SECONDS.set(&mut eviction, args.grace_period);
     }
@@ -110,19 +119,20 @@ async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> 
         match evicted {
             Ok(_) => break,
             Err(error) if error.reason == Reason::NotFound => return Ok(()),
+            Err(error) if error.reason == Reason::Conflict && is_gone(session, pod).await? => return Ok(()),
             Err(error) if error.reason == Reason::TooManyRequests => sleep(EVICTION_RETRY_DELAY).await,
             Err(error) => return Err(error),
         }
     }
     if !args.dry_run.is_enabled() {
-        while session
-            .client
-            .find(pod::KIND, pod.namespace(), pod.name())
-            .await?
-            .is_some_and(|it| it.uid() == pod.uid())
-        {
+        while !is_gone(session, pod).await? {
             sleep(POLL_INTERVAL).await;
         }
     }
     Ok(())
+}
+
+async fn is_gone(session: &Session, pod: &Object) -> Result<bool, ApiError> {
+    let found = session.client.find(pod::KIND, pod.namespace(), pod.name()).await?;
+    Ok(found.is_none_or(|found| found.uid() != pod.uid()))
 }

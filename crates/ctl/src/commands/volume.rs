@@ -1,4 +1,8 @@
-//! `volume`: lists the folders of local-path volumes, and purges those without a volume.
+//! `volume`: lists the folders of built-in volumes, and purges those without a volume. Its children move their data.
+
+mod archive;
+pub(crate) mod move_group;
+pub(crate) mod move_to_node;
 
 use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
@@ -20,6 +24,12 @@ pub(crate) enum VolumeCommand {
     List(ListVolumesArgs),
     /// Remove a kept or orphaned folder for good
     Purge(PurgeVolumeArgs),
+    /// Move the data of a claim to another node, with a short stop of its pods
+    Move(move_to_node::MoveVolumeArgs),
+    /// Write the files of a claim as a tar archive
+    Export(archive::ExportVolumeArgs),
+    /// Fill an empty claim from a tar archive
+    Import(archive::ImportVolumeArgs),
 }
 
 #[derive(Args)]
@@ -44,7 +54,23 @@ pub(crate) async fn run(session: &Session, command: &VolumeCommand, out: &mut Ou
     match command {
         VolumeCommand::List(args) => list(session, args, out).await,
         VolumeCommand::Purge(args) => purge(session, args, out).await,
+        VolumeCommand::Move(args) => Box::pin(move_to_node::run(session, args, out)).await,
+        VolumeCommand::Export(args) => Box::pin(archive::export(session, args, out)).await,
+        VolumeCommand::Import(args) => Box::pin(archive::import(session, args, out)).await,
     }
+}
+
+/// Takes `data` and `pvc/data`.
+fn parse_claim_name(text: &str) -> Result<String> {
+    let name = match text.split_once('/') {
+        Some(("pvc" | "persistentvolumeclaim" | "persistentvolumeclaims", name)) => name,
+        _ => text,
+    };
+    ensure!(
+        xebec_api::name::dns_subdomain(name).is_ok(),
+        "give the name of a claim, as `xctl get pvc` shows it"
+    );
+    Ok(name.to_owned())
 }
 
 async fn fetch_folders(session: &Session, namespace: &str, out: &mut Output) -> Result<Vec<VolumeFolder>> {
@@ -110,6 +136,9 @@ async fn purge(session: &Session, args: &PurgeVolumeArgs, out: &mut Output) -> R
 fn table_row(folder: &VolumeFolder) -> [String; 8] {
     let size = |bytes: Option<u64>| bytes.map(|bytes| HumanBytes(bytes).to_string()).unwrap_or_default();
     let state = match folder.state() {
+        State::Kept if !folder.moved_to.is_empty() => {
+            format!("Moved to {}, kept until {}", folder.moved_to, folder.kept_until)
+        }
         State::Kept => format!("Kept until {}", folder.kept_until),
         state => format!("{state:?}"),
     };
@@ -134,7 +163,7 @@ fn to_json(folder: &VolumeFolder) -> Value {
     // Unchecked keys: the output of this command.
     json!({
         "namespace": folder.namespace, "claim": folder.claim, "claimUid": folder.claim_uid,
-        "state": format!("{:?}", folder.state()), "keptUntil": folder.kept_until,
+        "state": format!("{:?}", folder.state()), "keptUntil": folder.kept_until, "movedTo": folder.moved_to,
         "usedBytes": folder.used_bytes, "capacityBytes": capacity_bytes(folder),
         "node": folder.node, "volume": folder.volume, "path": folder.path,
     })

@@ -8,7 +8,9 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Field, Map, Parent};
 use xebec_model::persistent_volume::{self, spec, status};
+use xebec_model::storage::folder_node;
 use xebec_model::storage::{VOLUME_PROTECTION, class_name};
+use xebec_model::volume_move::closed_for;
 use xebec_model::{
     PersistentVolumeSpec, ReclaimPolicy, SecretReference, VolumeMode, VolumePhase, node_selector_term,
     object, persistent_volume_spec, secret_reference, volume_node_affinity,
@@ -75,6 +77,10 @@ impl Strategy for PersistentVolume {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        if closed_for(old).is_some_and(|target| folder_node(new) == Some(target)) {
+            // The last step of a move gives the volume its new node and path.
+            return validate_unchanged(new, old, &[spec::VOLUME_MODE]);
+        }
         let mut errors = Vec::new();
         let new_spec = persistent_volume::SPEC.get(new);
         let old_spec = persistent_volume::SPEC.get(old);

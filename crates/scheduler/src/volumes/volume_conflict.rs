@@ -56,6 +56,8 @@ pub enum ClaimProblem {
     Terminating,
     /// The claim has lost the volume of this name.
     Lost(String),
+    /// The volume of the claim is about to arrive on another node.
+    Moving,
     /// The claim has no volume, and does not wait for a pod to get one.
     Unbound,
 }
@@ -78,6 +80,7 @@ impl ClaimProblem {
             Self::Lost(volume) => {
                 format!("persistentvolumeclaim {claim:?} bound to non-existent persistentvolume {volume:?}")
             }
+            Self::Moving => format!("persistentvolumeclaim {claim:?} is moving to another node"),
             Self::Unbound => "pod has unbound immediate PersistentVolumeClaims".to_owned(),
         }
     }

@@ -129,6 +129,9 @@ fn excludes(other: &PodInfo, pod: &PodInfo, claim: &ClaimInfo) -> bool {
 impl<'a> VolumeSource<'a> {
     fn find(claim: &ClaimInfo, storage: &'a StorageInventory) -> Result<Self, ClaimProblem> {
         let named = storage.volumes.get(&claim.volume_name);
+        if named.is_some_and(|volume| volume.is_closed) {
+            return Err(ClaimProblem::Moving);
+        }
         if claim.unbound.is_none() {
             return Ok(Self::Assigned(named));
         }

@@ -8,6 +8,7 @@ use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{BOUND_BY_CONTROLLER, capacity_bytes, node_label};
+use xebec_model::volume_move::closed_for;
 
 use super::claim_info::{ClaimInfo, StorageTerms};
 use crate::NamespacedName;
@@ -28,6 +29,8 @@ pub(super) struct VolumeInfo {
     pub(super) csi_driver: Option<String>,
     /// The label of its node, if it is a local disk.
     pub(super) disk_node: Option<String>,
+    /// Whether no pod may start with it until its move has ended.
+    pub(super) is_closed: bool,
     /// `spec.claimRef`.
     pub(super) claim: Option<NamespacedName>,
     claim_uid: String,
@@ -49,6 +52,7 @@ impl VolumeInfo {
             terms: StorageTerms::from_object(volume, capacity_bytes(volume)),
             csi_driver: spec::csi::DRIVER.non_empty(volume).map(str::to_owned),
             disk_node: is_local_disk(volume).then(|| node_label(volume).to_owned()),
+            is_closed: closed_for(volume).is_some(),
             claim: claim_name.map(|name| NamespacedName::new(spec::claim_ref::NAMESPACE.get(volume), name)),
             claim_uid: spec::claim_ref::UID.get(volume).to_owned(),
             free: (claim_name.is_none() && status::PHASE.is(volume, VolumePhase::Available))

@@ -101,6 +101,10 @@ fn describe_problem(problem: &ClaimProblem) -> (&'static str, &'static str) {
             "has the name of its ephemeral volume, but was not created for it",
             "Delete that claim, or rename the pod or the volume.",
         ),
+        ClaimProblem::Moving => (
+            "is moving to another node",
+            "Wait until its earlier pods have ended and the rest is copied, or use `xctl volume move --cancel`.",
+        ),
         ClaimProblem::Terminating => ("is being deleted", "Wait until it is gone, then create it again."),
         ClaimProblem::Lost(_) => {
             ("has lost its volume", "Create the volume again, or give the pod another claim.")

@@ -80,6 +80,25 @@ pub(crate) enum VolumeError {
     #[error("volume uses the ReadWriteOncePod access mode and is already in use by another pod")]
     UsedByOtherPod,
 
+    // Moves and imports.
+    #[error("PersistentVolume {0:?} has just been replaced")]
+    Replaced(String),
+    #[error("PersistentVolume {volume:?} is moving to node {node:?}")]
+    Moving { volume: String, node: String },
+    #[error("PersistentVolume {0:?} is being filled by an import")]
+    BeingImported(String),
+    #[error("a pod uses PersistentVolume {0:?}: stop it first")]
+    InUse(String),
+    #[error("PersistentVolume {0:?} has volumeMode Block, and so no files: read it from a pod")]
+    HasNoFiles(String),
+    #[error(
+        "PersistentVolume {0:?} has files already: delete its claim, whose data is then kept for a while, and \
+         create it again"
+    )]
+    NotEmpty(String),
+    #[error("the move of PersistentVolume {0:?} was canceled, or has begun anew")]
+    OutdatedMove(String),
+
     // Volumes that need no driver.
     #[error("hostPath {path:?} is not of type {kind}")]
     WrongHostPathType { path: String, kind: String },
@@ -90,9 +109,9 @@ pub(crate) enum VolumeError {
     #[error("cannot mount {device}: {source}{advice}")]
     Mount { device: String, source: io::Error, advice: &'static str },
     #[error(
-        "the image of PersistentVolume {0:?} is not in this node's data folder: give the node its earlier data_dir"
+        "the folder of PersistentVolume {0:?} is not in this node's data folder: give the node its earlier data_dir"
     )]
-    ForeignImage(String),
+    ForeignFolder(String),
     #[error("the file system in {image} needs a repair: copy that file, then run `e2fsck` on it ({source})")]
     DamagedDisk { image: PathBuf, source: io::Error },
     #[error("{0}")]

@@ -7,6 +7,7 @@
 mod cleanup;
 mod csi;
 mod expansion;
+pub(crate) mod holds;
 mod host_program;
 mod host_volume;
 pub(crate) mod local_disk;
@@ -26,6 +27,7 @@ use xebec_shares::KeyedLocks;
 
 use self::csi::CsiVolumes;
 pub(crate) use self::csi::drivers::CsiDrivers;
+use self::holds::HeldVolumes;
 use self::local_disk::LocalDisks;
 use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
@@ -59,6 +61,10 @@ pub(crate) struct ExternalVolumes {
     pub(super) kubelet_paths: KubeletPaths,
     csi: CsiVolumes,
     disks: LocalDisks,
+    /// One lock for each built-in volume, by its UID. It is held while the volume is set up, and while a move or an
+    /// import makes sure that no pod has it.
+    turns: Arc<KeyedLocks>,
+    holds: HeldVolumes,
     /// Whether pods get SELinux labels.
     labels_pods: bool,
     /// Of two pods that set up an exclusive volume at once, only one may finish.
@@ -83,12 +89,13 @@ impl ExternalVolumes {
         let kubelet_dir = data_dir.kubelet_dir();
         let csi = CsiVolumes::new(node_name, client.clone(), kubelet_dir.clone(), records.clone(), tokens);
         let local_path = LocalPathRoot::new(data_dir);
+        let turns = Arc::<KeyedLocks>::default();
         let disks = LocalDisks {
             client: client.clone(),
             kubelet_dir: kubelet_dir.clone(),
             records: records.clone(),
             eviction: config.eviction.clone(),
-            locks: KeyedLocks::default(),
+            turns: turns.clone(),
         };
         Self {
             node_name: node_name.to_owned(),
@@ -100,6 +107,8 @@ impl ExternalVolumes {
             records,
             csi,
             disks,
+            turns,
+            holds: HeldVolumes::default(),
             labels_pods: config.labels_pods(),
             ready_lock: Mutex::default(),
         }
@@ -121,6 +130,7 @@ impl ExternalVolumes {
             return Ok(());
         }
         let mut request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
+        let _volume_turn = self.take_turn_if_built_in(&mut request.volume).await?;
         if self.labels_pods {
             let policy = SelinuxPolicy::load().map_err(VolumeError::SelinuxPolicy)?;
             request.label = VolumeLabel::for_request(&request, &policy);

@@ -111,6 +111,23 @@ fn a_folder_of_files_never_becomes_a_local_disk() {
 }
 
 #[test]
+fn the_source_of_a_move_is_kept_and_returns_only_for_a_volume_from_before_the_move() {
+    let mut closed = volume("a", None);
+    closed.owner.moved_to = Some("n2".into());
+    let mut node = TestNode::new(vec![closed]);
+    assert_eq!(node.settle(0), "a");
+    node.volumes.clear();
+    assert_eq!(node.settle(0), ".kept/a");
+    node.volumes.push(volume("a", None));
+    node.volumes[0].owner.moves = 2;
+    assert_eq!(node.settle(1), ".kept/a");
+    node.volumes[0].owner.moves = 0;
+    assert_eq!(node.settle(1), "a");
+    node.volumes.clear();
+    assert_eq!(node.settle(100), "a", "it is an orphan now");
+}
+
+#[test]
 fn a_node_follows_all_deletions_and_undos_of_its_absence() {
     let mut volumes = [("a", None), ("b", Some("a")), ("c", Some("b"))]
         .map(|(uid, earlier)| released(volume(uid, earlier)))

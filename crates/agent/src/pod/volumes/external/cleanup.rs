@@ -46,6 +46,7 @@ impl ExternalVolumes {
     async fn release_unused(&self, pods: &Cache, runtime: &dyn Runtime) -> Result<(), VolumeError> {
         // In this order: a pod is in the cache before it has a sandbox, and has a sandbox before it has records.
         let mut unused = self.records.pods()?;
+        unused.retain(|uid| !self.holds.is_holder(uid));
         let active = |uid: &str, pod: &Object| pod.uid() == uid && !is_terminal(pod);
         if !unused.is_empty() {
             let pods = pods.list();

@@ -39,9 +39,7 @@ impl ExternalVolumes {
         let volume = &request.volume;
         self.local_path.wait_for_undone_folder(volume).await;
         let record = if is_local_disk(volume) {
-            let folder = self.local_path.folder(volume);
-            let folder = folder.ok_or_else(|| VolumeError::ForeignImage(volume.name().to_owned()))?;
-            self.local_path.provide(volume, &self.uses)?;
+            let folder = self.provide_folder(volume)?;
             Box::pin(self.disks.set_up(request, &folder)).await?
         } else {
             self.set_up_path(request).await?

@@ -12,13 +12,15 @@ mod disk_image;
 mod growth;
 pub(super) mod loop_device;
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use serde_json::json;
+use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
 use xebec_client::{Client, Patch};
+use xebec_files::if_found;
 use xebec_model::local_disk::{FORMATTED, FolderContent, IMAGE_FILE, awaits_format};
 use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec};
@@ -26,7 +28,7 @@ use xebec_model::storage::capacity_bytes;
 use xebec_shares::KeyedLocks;
 
 use self::disk_image::DATA_FOLDER;
-pub(crate) use self::disk_image::reserved_bytes;
+pub(crate) use self::disk_image::{reserve, reserved_bytes};
 use self::loop_device::LoopDevice;
 use super::host_program;
 use super::mount_program::{self, HostMount};
@@ -38,6 +40,7 @@ use crate::host_mounts;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::volumes::error::VolumeError;
+use crate::volume_folders::store::INCOMING;
 
 const PROGRAMS: [&str; 4] = ["mkfs.ext4", "e2fsck", "resize2fs", "losetup"];
 
@@ -56,17 +59,21 @@ pub(crate) async fn detach_raw_devices(data_dir: &DataDir) -> io::Result<()> {
     Ok(())
 }
 
+/// Whether the kernel may still write to the image in a folder, as for a container with a copy of the host's mounts.
+pub(super) async fn is_attached(folder: &Path) -> io::Result<bool> {
+    Ok(LoopDevice::find(&folder.join(IMAGE_FILE)).await?.is_some())
+}
+
 pub(super) struct LocalDisks {
     pub(super) client: Client,
     pub(super) kubelet_dir: KubeletDir,
     pub(super) records: Arc<VolumeRecords>,
     pub(super) eviction: EvictionConfig,
-    /// By the volume's UID, so that one pod never closes what another is about to use.
-    pub(super) locks: KeyedLocks,
+    pub(super) turns: Arc<KeyedLocks>,
 }
 
 impl LocalDisks {
-    /// `folder` is the volume's local-path folder, which exists.
+    /// `folder` is the volume's local-path folder, which exists. The caller has the volume's turn.
     pub(super) async fn set_up(
         &self,
         request: &VolumeRequest,
@@ -75,7 +82,6 @@ impl LocalDisks {
         let volume = &request.volume;
         let image = folder.join(IMAGE_FILE);
         let mount_point = self.kubelet_dir.local_disk(volume.name());
-        let _turn = self.locks.acquire(volume.uid()).await;
         let mut record = VolumeRecord {
             volume_uid: volume.uid().to_owned(),
             volume_name: volume.name().to_owned(),
@@ -88,7 +94,7 @@ impl LocalDisks {
         };
         self.records.put(request.pod.uid(), &request.name, &record)?;
         if awaits_format(volume) {
-            self.format_once(volume.name(), &image).await?;
+            self.format_once(volume, &image).await?;
         }
         if !image.is_file() {
             return Err(missing_data(volume, folder, MissingDataCause::ImageGone));
@@ -106,15 +112,12 @@ impl LocalDisks {
         Ok(record)
     }
 
-    async fn format_once(&self, name: &str, image: &Path) -> Result<(), VolumeError> {
-        // Another pod may have had its turn before.
-        let volume = self.client.get(VOLUMES, "", name).await?;
-        let (Some(content), true) = (FolderContent::from_volume(&volume), awaits_format(&volume)) else {
-            return Ok(());
-        };
+    async fn format_once(&self, volume: &Object, image: &Path) -> Result<(), VolumeError> {
+        let name = volume.name();
+        let content = FolderContent::from_volume(volume).expect("it is a local disk");
         if !image.try_exists().map_err(VolumeError::at(image))? {
             tracing::info!(volume = name, ?content, "creating the image of a local disk");
-            let created = disk_image::create(image, size_bytes(&volume), content, &self.eviction).await;
+            let created = disk_image::create(image, size_bytes(volume), content, &self.eviction).await;
             created.map_err(VolumeError::at(image))?;
         }
         let patch = json!({"metadata": {"uid": volume.uid(), "annotations": {FORMATTED: "true"}}});
@@ -140,6 +143,11 @@ impl LocalDisks {
         if let Some(device) = LoopDevice::find(image).await? {
             device.try_direct_io().await;
         }
+        // An interrupted import has left them.
+        let unfinished = mount_point.join(INCOMING);
+        spawn_blocking(move || if_found(fs::remove_dir_all(unfinished)))
+            .await
+            .map_err(io::Error::other)??;
         Ok(())
     }
 
@@ -150,7 +158,7 @@ impl LocalDisks {
         record: &VolumeRecord,
         image: &Path,
     ) -> Result<(), VolumeError> {
-        let _turn = self.locks.acquire(&record.volume_uid).await;
+        let _turn = self.turns.acquire(&record.volume_uid).await;
         let users = self.records.list()?.into_iter().filter(|other| other.backend == record.backend);
         if users.count() <= 1 {
             self.close(record, image).await?;

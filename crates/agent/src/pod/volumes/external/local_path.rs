@@ -16,6 +16,7 @@ use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::object;
 use xebec_model::persistent_volume::spec;
 use xebec_model::storage::EARLIER_CLAIM;
+use xebec_model::volume_move::count_moves;
 
 use super::use_marks::{UseMarks, missing_data};
 use crate::data_dir::DataDir;
@@ -77,7 +78,8 @@ impl LocalPathRoot {
         uses.check_disk(volume, &self.root, "root")?;
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
-        let has_had_data = mark.exists() || volume.annotation(EARLIER_CLAIM).is_some();
+        let has_had_data =
+            mark.exists() || volume.annotation(EARLIER_CLAIM).is_some() || count_moves(volume) > 0;
         if !folder.exists() && (has_had_data || self.is_older_than_marks(volume).map_err(&describe)?) {
             return Err(missing_data(volume, &folder, MissingDataCause::FolderGone));
         }

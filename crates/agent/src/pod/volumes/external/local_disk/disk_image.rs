@@ -55,7 +55,7 @@ pub(super) async fn create(
 }
 
 /// Takes the space for `size_bytes`, and again for what has been discarded. An image never shrinks.
-pub(super) async fn reserve(image: &Path, size_bytes: u64, eviction: &EvictionConfig) -> io::Result<()> {
+pub(crate) async fn reserve(image: &Path, size_bytes: u64, eviction: &EvictionConfig) -> io::Result<()> {
     let image = image.to_owned();
     let eviction = eviction.clone();
     spawn_blocking(move || reserve_blocking(image, size_bytes, &eviction)).await?

@@ -86,12 +86,14 @@ impl LocalDisks {
         volume_uid: &str,
         image: &Path,
     ) -> Result<bool, VolumeError> {
-        let _turn = self.locks.acquire(volume_uid).await;
-        if !self.records.get(pod.uid(), name)?.is_some_and(|record| record.is_in_place()) {
-            return Ok(false);
-        }
+        let _turn = self.turns.acquire(volume_uid).await;
+        let Some(record) = self.records.get_ready(pod.uid(), name)? else { return Ok(false) };
         let request = VolumeRequest::resolve(&self.client, pod, name).await?;
         if request.volume.uid() == volume_uid {
+            // An agent that was restarted in a mount namespace of its own does not have the mount.
+            if let Some(mount_point) = record.disk_mount_point() {
+                self.mount(&request.volume, image, mount_point).await?;
+            }
             self.expand(&request, image).await?;
         }
         Ok(true)

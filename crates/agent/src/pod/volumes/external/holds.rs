@@ -1,0 +1,159 @@
+//! Lets the agent itself use a built-in volume, and keeps pods from one that is being filled or moved.
+//!
+//! A *hold* sets a volume up as for a pod that does not exist. So its record counts wherever a pod's does, and the
+//! cleanup releases it once the hold is dropped, also by the agent's death.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::{sleep, timeout};
+use xebec_api::object::Object;
+use xebec_model::local_disk::{FolderContent, is_local_disk};
+use xebec_model::object::metadata::UID;
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::volume_move::closed_for;
+
+use super::records::VolumeLabel;
+use super::request::VolumeRequest;
+use super::{ExternalVolumes, local_disk};
+use crate::pod::volumes::error::VolumeError;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long an import waits for the release of a pod that has just ended.
+const RELEASE_PATIENCE: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HoldAccess {
+    /// Pods may use the volume too.
+    Shared,
+    /// No pod has the volume, and none gets it.
+    Exclusive,
+}
+
+/// By the UID in the hold's record: the UID of its volume, if it is exclusive.
+#[derive(Default)]
+pub(super) struct HeldVolumes(Mutex<HashMap<String, Option<String>>>);
+
+impl HeldVolumes {
+    pub(super) fn is_holder(&self, uid: &str) -> bool {
+        self.all().contains_key(uid)
+    }
+
+    fn is_exclusive(&self, volume_uid: &str) -> bool {
+        self.all().values().any(|held| held.as_deref() == Some(volume_uid))
+    }
+
+    fn all(&self) -> MutexGuard<'_, HashMap<String, Option<String>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(crate) struct VolumeHold {
+    volumes: Arc<ExternalVolumes>,
+    uid: String,
+    /// The folder that a pod would get.
+    pub(crate) files: PathBuf,
+}
+
+impl Drop for VolumeHold {
+    fn drop(&mut self) {
+        self.volumes.holds.all().remove(&self.uid);
+    }
+}
+
+impl ExternalVolumes {
+    /// Reads the volume again during the turn. So a set-up either ends before a move looks for pods, or sees the move.
+    pub(super) async fn take_turn_if_built_in(
+        &self,
+        volume: &mut Object,
+    ) -> Result<Option<OwnedMutexGuard<()>>, VolumeError> {
+        if FolderContent::from_volume(volume).is_none() {
+            return Ok(None);
+        }
+        let turn = self.turns.acquire(volume.uid()).await;
+        let current = self.client.get(VOLUMES, "", volume.name()).await?;
+        if current.uid() != volume.uid() {
+            return Err(VolumeError::Replaced(volume.name().to_owned()));
+        }
+        if let Some(node) = closed_for(&current) {
+            return Err(VolumeError::Moving { volume: volume.name().to_owned(), node: node.to_owned() });
+        }
+        if self.holds.is_exclusive(volume.uid()) {
+            return Err(VolumeError::BeingImported(volume.name().to_owned()));
+        }
+        *volume = current;
+        Ok(Some(turn))
+    }
+
+    pub(crate) async fn hold(
+        self: &Arc<Self>,
+        name: &str,
+        access: HoldAccess,
+    ) -> Result<VolumeHold, VolumeError> {
+        let mut volume = self.client.get(VOLUMES, "", name).await?;
+        if FolderContent::from_volume(&volume) == Some(FolderContent::RawImage) {
+            return Err(VolumeError::HasNoFiles(name.to_owned()));
+        }
+        let folder = self.own_folder(&volume)?;
+        if access == HoldAccess::Exclusive {
+            // The check during the turn reports a pod that stays.
+            let _ = timeout(RELEASE_PATIENCE, self.wait_until_unused(&volume)).await;
+        }
+        let _turn = self.take_turn_if_built_in(&mut volume).await?;
+        if access == HoldAccess::Exclusive && self.is_in_use(&folder)? {
+            return Err(VolumeError::InUse(name.to_owned()));
+        }
+        let uid = format!("hold-{:016x}", rand::random::<u64>());
+        let exclusive = (access == HoldAccess::Exclusive).then(|| volume.uid().to_owned());
+        self.holds.all().insert(uid.clone(), exclusive);
+        let mut hold = VolumeHold { volumes: self.clone(), uid, files: PathBuf::new() };
+        let mut pod = Object::default();
+        UID.set(&mut pod, hold.uid.as_str());
+        let request = VolumeRequest {
+            pod: Arc::new(pod),
+            name: "data".to_owned(),
+            volume,
+            claim: None,
+            read_only: false,
+            label: VolumeLabel::Unchanged,
+        };
+        request.check_node(&self.client, &self.node_name).await?;
+        let (record, _) = self.set_up_on_host(&request).await?;
+        hold.files = record.path;
+        Ok(hold)
+    }
+
+    /// The folder of a volume, after the checks that keep a pod from taking lost data for an empty volume.
+    pub(crate) fn provide_folder(&self, volume: &Object) -> Result<PathBuf, VolumeError> {
+        let folder = self.own_folder(volume)?;
+        self.local_path.provide(volume, &self.uses)?;
+        self.uses.check_disk(volume, &folder, volume.uid())?;
+        Ok(folder)
+    }
+
+    /// Returns once nothing writes to the volume. If it was closed before, that stays so.
+    pub(crate) async fn wait_until_unused(&self, volume: &Object) -> Result<(), VolumeError> {
+        let folder = self.own_folder(volume)?;
+        loop {
+            let turn = self.turns.acquire(volume.uid()).await;
+            let is_used =
+                self.is_in_use(&folder)? || is_local_disk(volume) && local_disk::is_attached(&folder).await?;
+            if !is_used {
+                return Ok(());
+            }
+            drop(turn);
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    fn own_folder(&self, volume: &Object) -> Result<PathBuf, VolumeError> {
+        self.local_path.folder(volume).ok_or_else(|| VolumeError::ForeignFolder(volume.name().to_owned()))
+    }
+
+    fn is_in_use(&self, folder: &Path) -> Result<bool, VolumeError> {
+        Ok(self.records.list()?.iter().any(|record| record.uses_folder(folder)))
+    }
+}

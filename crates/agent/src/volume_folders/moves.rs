@@ -1,0 +1,205 @@
+//! A node's two parts in the move of a volume. The leader connects them, see [`xebec_model::volume_move`].
+//!
+//! Neither part decides which copy is valid. The source changes no file, and is set aside once the volume has left
+//! this node. The target puts a whole copy in place, where it is an orphan until the volume names this node.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fs, io};
+
+use futures::{Stream, StreamExt as _};
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use xebec_api::object::Object;
+use xebec_file_tree::{TreeReceiver, TreeSender};
+use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_rpc::node::v1::{
+    ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse, TreeChanges,
+};
+use xebec_runtime::disk_usage;
+
+use super::plan::{FolderStep, LocalVolume};
+use super::{VolumeFolders, blocking, create_scratch};
+use crate::node::eviction_thresholds::EvictionConfig;
+use crate::pod::volumes::{VolumeError, local_disk};
+
+/// The parts that wait for the target's disk.
+const QUEUED_PARTS: usize = 4;
+/// How often the source shows that it still waits for pods, and so notices a leader that has left.
+const WAITING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// For each volume that is being received, the number of its newest attempt. An older one may have older data.
+#[derive(Default)]
+pub(super) struct NewestArrivals(Mutex<HashMap<String, u64>>);
+
+impl NewestArrivals {
+    fn all(&self) -> MutexGuard<'_, HashMap<String, u64>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// One attempt to receive a volume.
+struct FolderArrival<'a> {
+    newest: &'a NewestArrivals,
+    volume: LocalVolume,
+    number: u64,
+}
+
+impl FolderArrival<'_> {
+    fn is_newest(&self) -> bool {
+        self.newest.all().get(&self.volume.name) == Some(&self.number)
+    }
+}
+
+impl Drop for FolderArrival<'_> {
+    fn drop(&mut self) {
+        self.newest.all().retain(|_, number| *number != self.number);
+    }
+}
+
+impl VolumeFolders {
+    /// Makes a pass for each request.
+    pub(crate) async fn send_folder(
+        &self,
+        first: SendFolderRequest,
+        more: impl Stream<Item = SendFolderRequest> + Unpin,
+        answers: &mpsc::Sender<SendFolderResponse>,
+    ) -> Result<(), VolumeError> {
+        let volume = self.client.get(VOLUMES, "", &first.volume).await?;
+        let folder = self.pod_volumes.provide_folder(&volume)?;
+        let mut sender = TreeSender::new(&folder);
+        let total_bytes = blocking(move || Ok(disk_usage(&folder).bytes)).await?;
+        let mut requests = futures::stream::iter([first]).chain(more);
+        while let Some(request) = requests.next().await {
+            tracing::info!(volume = volume.name(), request.is_last, "sending a pass over a volume");
+            if request.is_last {
+                Box::pin(self.prepare_last_pass(volume.name(), answers)).await?;
+            }
+            let answers = answers.clone();
+            let mut send = move |changes: TreeChanges| {
+                let answer = SendFolderResponse { changes: Some(changes), total_bytes };
+                answers.blocking_send(answer).map_err(|_| io::ErrorKind::BrokenPipe.into())
+            };
+            sender = blocking(move || sender.send_pass(&mut send).map(|()| sender)).await?;
+        }
+        Ok(())
+    }
+
+    async fn prepare_last_pass(
+        &self,
+        name: &str,
+        answers: &mpsc::Sender<SendFolderResponse>,
+    ) -> Result<(), VolumeError> {
+        let outdated = || VolumeError::OutdatedMove(name.to_owned());
+        let volume = self.client.get(VOLUMES, "", name).await?;
+        let closed =
+            self.read_volume(&volume).filter(|it| it.owner.moved_to.is_some()).ok_or_else(outdated)?;
+        {
+            let _turn = self.turn.lock().await;
+            self.execute(FolderStep::Record(closed.folder())).await?;
+        }
+        loop {
+            match timeout(WAITING_INTERVAL, self.pod_volumes.wait_until_unused(&volume)).await {
+                Ok(outcome) => return outcome,
+                Err(_) => answers.send(SendFolderResponse::default()).await.map_err(|_| outdated())?,
+            }
+        }
+    }
+
+    /// Answers each pass once it is on the disk, and the last one once the folder is in place.
+    pub(crate) async fn receive_folder(
+        &self,
+        volume: &Object,
+        mut parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
+        answers: &mpsc::Sender<ReceiveFolderResponse>,
+    ) -> Result<(), VolumeError> {
+        let outdated = || VolumeError::OutdatedMove(volume.name().to_owned());
+        let local =
+            self.read_volume(volume).ok_or_else(|| VolumeError::ForeignFolder(volume.name().to_owned()))?;
+        let arrival = FolderArrival { newest: &self.arrivals, volume: local, number: rand::random() };
+        self.arrivals.all().insert(volume.name().to_owned(), arrival.number);
+        self.sweep_once().await;
+        let (queue, queued) = mpsc::channel(QUEUED_PARTS);
+        let writer = CopyWriter { eviction: self.eviction.clone(), parts: queued, answers: answers.clone() };
+        let root = self.root().to_owned();
+        let copy = spawn_blocking(move || writer.write(&root));
+        while let Some(part) = parts.next().await {
+            let is_end = part.is_last && part.changes.as_ref().is_some_and(|changes| changes.ends_pass);
+            if queue.send(part).await.is_err() || is_end {
+                break;
+            }
+        }
+        drop(queue);
+        let copy = copy.await.map_err(io::Error::other)??.ok_or_else(outdated)?;
+        let placed = Box::pin(self.put_in_place(&copy.files, &arrival)).await;
+        // After a refusal, it still has all the files.
+        blocking(move || copy.scratch.close()).await?;
+        placed?;
+        answers.send(ReceiveFolderResponse {}).await.map_err(|_| outdated())
+    }
+
+    async fn put_in_place(&self, copy: &Path, arrival: &FolderArrival<'_>) -> Result<(), VolumeError> {
+        let volume = &arrival.volume;
+        let image = copy.join(IMAGE_FILE);
+        if volume.owner.content != FolderContent::Files && fs::exists(&image)? {
+            local_disk::reserve(&image, 0, &self.eviction).await?;
+        }
+        let _turn = self.turn.lock().await;
+        let inventory = self.take_inventory(self.fetch_volumes().await?).await?;
+        if !arrival.is_newest() || inventory.volumes.iter().any(|own| own.name == volume.name) {
+            return Err(VolumeError::OutdatedMove(volume.name.clone()));
+        }
+        // It is from an attempt that the leader did not finish, or from before the volume left this node.
+        if let Some(earlier) = inventory.find_folder(volume) {
+            if inventory.unneeded().all(|folder| folder != earlier) {
+                return Err(VolumeError::InUse(volume.name.clone()));
+            }
+            self.execute(FolderStep::keep(earlier, self.clock.now())).await?;
+        }
+        tracing::info!(volume = volume.name, "putting the copy of a moving volume in place");
+        let copy = copy.to_owned();
+        let folder = volume.folder();
+        self.on_disk(move |store| store.adopt(&copy, &folder)).await
+    }
+}
+
+/// Writes the parts of a move on a thread of its own, where an unfinished copy is removed too.
+struct CopyWriter {
+    eviction: EvictionConfig,
+    parts: mpsc::Receiver<ReceiveFolderRequest>,
+    answers: mpsc::Sender<ReceiveFolderResponse>,
+}
+
+struct FinishedCopy {
+    scratch: TempDir,
+    files: PathBuf,
+}
+
+impl CopyWriter {
+    /// `None` if the parts end before the last pass does.
+    fn write(mut self, root: &Path) -> io::Result<Option<FinishedCopy>> {
+        let scratch = create_scratch(root)?;
+        let mut receiver = TreeReceiver::new(scratch.path())?;
+        while let Some(ReceiveFolderRequest { changes, is_last, .. }) = self.parts.blocking_recv() {
+            let changes = changes.unwrap_or_default();
+            let ends_pass = changes.ends_pass;
+            if self.eviction.usable_disk_bytes(root)? == 0 {
+                let message = "the copy would reach the node's eviction threshold: make room";
+                return Err(io::Error::new(io::ErrorKind::StorageFull, message));
+            }
+            receiver.apply(changes)?;
+            if ends_pass && is_last {
+                return Ok(Some(FinishedCopy { files: receiver.finish()?, scratch }));
+            }
+            if ends_pass && self.answers.blocking_send(ReceiveFolderResponse {}).is_err() {
+                break;
+            }
+        }
+        Ok(None)
+    }
+}

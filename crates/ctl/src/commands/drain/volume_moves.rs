@@ -1,0 +1,82 @@
+//! `drain --move-volumes`: moves the node's built-in volumes away, and with them their pods. One group moves at a
+//! time, so that only one application is stopped.
+
+use anyhow::{Result, bail};
+use xebec_api::object::Object;
+use xebec_client::ListParams;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::storage::{capacity_bytes, folder_node};
+use xebec_model::volume_move::{MOVE_TO, place_on_node};
+use xebec_model::{node, pod};
+
+use super::DrainArgs;
+use crate::commands::volume::move_group::MoveGroup;
+use crate::commands::volume::move_to_node::{list_built_in_volumes, move_group};
+use crate::output::Output;
+use crate::session::Session;
+
+/// `evicted` are the pods that the drain may stop. A volume that any other pod has stays.
+pub(super) async fn run(
+    session: &Session,
+    args: &DrainArgs,
+    source: &str,
+    evicted: &[&Object],
+    out: &mut Output,
+) -> Result<()> {
+    let volumes = list_built_in_volumes(session).await?;
+    let on_source = ListParams { field_selector: format!("spec.nodeName={source}"), ..ListParams::default() };
+    let pods = session.client.list(pod::KIND, "", &on_source).await?.items;
+    let mut nodes = session.client.list(node::KIND, "", &ListParams::default()).await?.items;
+    nodes.retain(|node| node.name() != source);
+
+    // All targets are chosen first, so that a drain that cannot end stops no pod.
+    let mut placed = volumes.clone();
+    let mut moves = Vec::new();
+    for group in MoveGroup::divide(source, &volumes, &pods) {
+        let claim = format!(
+            "{}/{}",
+            claim_ref::NAMESPACE.get(group.volumes[0]),
+            claim_ref::NAME.get(group.volumes[0])
+        );
+        let staying = group.pods.iter().find(|pod| evicted.iter().all(|it| it.uid() != pod.uid()));
+        if let Some(pod) = staying {
+            out.note(format!("Warning: claim {claim} stays, because its pod {} does", pod.name()))?;
+        } else if !group.pods.is_empty() || args.pod_selector.is_none() {
+            let target = choose_target(&group, &claim, &nodes, &placed)?;
+            for volume in placed.iter_mut().filter(|it| group.volumes.iter().any(|own| own.uid() == it.uid()))
+            {
+                place_on_node(volume, target, "");
+            }
+            moves.push((group, claim, target));
+        }
+    }
+    for (group, claim, target) in moves {
+        out.line(format!("moving claim {claim} to node {target}{}", args.dry_run.suffix()))?;
+        if !args.dry_run.is_enabled() {
+            move_group(session, &group, target, out).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The node of a move that is under way, or else the suitable one whose volumes are the smallest.
+fn choose_target<'a>(
+    group: &MoveGroup<'_>,
+    claim: &str,
+    nodes: &'a [Object],
+    volumes: &[Object],
+) -> Result<&'a str> {
+    let rank = |node: &&Object| {
+        let is_under_way = group.volumes.iter().any(|volume| volume.annotation(MOVE_TO) == Some(node.name()));
+        let on_node = volumes.iter().filter(|volume| folder_node(volume) == Some(node.name()));
+        (!is_under_way, on_node.map(capacity_bytes).sum::<i128>())
+    };
+    let suitable = nodes.iter().filter(|node| group.find_obstacle(node, volumes).is_none());
+    if let Some(node) = suitable.min_by_key(rank) {
+        return Ok(node.name());
+    }
+    let example = nodes
+        .iter()
+        .find_map(|node| Some(format!("{}: {}", node.name(), group.find_obstacle(node, volumes)?)));
+    bail!("no other node can take claim {claim} ({})", example.as_deref().unwrap_or("there is none"))
+}

@@ -1,0 +1,149 @@
+//! `volume move`: asks the leader for a move, and shows its progress. The move goes on without this command.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Args;
+use indicatif::HumanBytes;
+use serde_json::json;
+use tokio::time::sleep;
+use xebec_api::object::Object;
+use xebec_client::{ListParams, Patch};
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
+use xebec_model::storage::{LOCAL_PATH_NODE, folder_node};
+use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MovePhase, MoveStatus};
+use xebec_model::{node, pod};
+
+use super::move_group::MoveGroup;
+use super::parse_claim_name;
+use crate::output::Output;
+use crate::session::Session;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Args)]
+pub(crate) struct MoveVolumeArgs {
+    /// The claim's name; the other claims of its pods move too
+    #[arg(value_parser = parse_claim_name)]
+    claim: String,
+    /// The new node
+    #[arg(required_unless_present = "cancel")]
+    node: Option<String>,
+    /// Also stop pods without a controller, and use a node that does not seem to suit the pods
+    #[arg(long)]
+    force: bool,
+    /// End a move that is under way; the data stays where it was
+    #[arg(long, conflicts_with_all = ["node", "force"])]
+    cancel: bool,
+}
+
+pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Output) -> Result<()> {
+    let name = &args.claim;
+    let claim = session.client.get(CLAIMS, &session.namespace, name).await?;
+    let volume = spec::VOLUME_NAME.non_empty(&claim);
+    let volume = volume.with_context(|| {
+        format!("claim {name:?} has no volume yet: it gets one on the node of its first pod")
+    })?;
+    let volumes = list_built_in_volumes(session).await?;
+    let source = volumes.iter().find(|it| it.name() == volume).and_then(folder_node);
+    let source =
+        source.with_context(|| format!("claim {name:?} is not of a built-in class, so it is on no node"))?;
+    let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
+    let mut groups = MoveGroup::divide(source, &volumes, &pods).into_iter();
+    let group = groups.find(|group| group.volumes.iter().any(|it| it.name() == volume));
+    let group = group.with_context(|| format!("claim {name:?} is not bound, or ends with its pod"))?;
+    let Some(target) = &args.node else { return cancel(session, &group, out).await };
+    if source == target {
+        return Ok(out.line(format!("persistentvolumeclaim/{name} is on node {target} already"))?);
+    }
+    let node = session.client.get(node::KIND, "", target).await?;
+    if !args.force {
+        if let Some(obstacle) = group.find_obstacle(&node, &volumes) {
+            bail!("node {target} cannot take claim {name:?}: {obstacle} (use --force to override)");
+        }
+        if let Some(pod) = group.pods.iter().find(|pod| pod.controller_uid().is_none()) {
+            bail!(
+                "pod {} has no controller, so nothing would start it again (use --force to override)",
+                pod.name()
+            );
+        }
+    }
+    move_group(session, &group, target, out).await
+}
+
+pub(crate) async fn list_built_in_volumes(session: &Session) -> Result<Vec<Object>> {
+    let params = ListParams { label_selector: LOCAL_PATH_NODE.to_owned(), ..ListParams::default() };
+    Ok(session.client.list(VOLUMES, "", &params).await?.items)
+}
+
+async fn cancel(session: &Session, group: &MoveGroup<'_>, out: &mut Output) -> Result<()> {
+    let moving = Vec::from_iter(group.volumes.iter().filter(|volume| volume.annotation(MOVE_TO).is_some()));
+    ensure!(!moving.is_empty(), "the claim is not moving");
+    for volume in moving {
+        let patch = Patch::annotations(&json!({MOVE_TO: null, MOVE_STATUS: null}));
+        let volume = session.client.patch(VOLUMES, "", volume.name(), &patch).await?;
+        out.line(format!(
+            "{} stays on node {}",
+            claim_title(&volume),
+            folder_node(&volume).unwrap_or_default()
+        ))?;
+    }
+    Ok(())
+}
+
+/// Returns when all volumes have arrived.
+pub(crate) async fn move_group(
+    session: &Session,
+    group: &MoveGroup<'_>,
+    target: &str,
+    out: &mut Output,
+) -> Result<()> {
+    // A move that is under way goes on.
+    for volume in group.volumes.iter().filter(|volume| volume.annotation(MOVE_TO) != Some(target)) {
+        let patch = Patch::annotations(&json!({MOVE_TO: target, MOVE_STATUS: null}));
+        session.client.patch(VOLUMES, "", volume.name(), &patch).await?;
+    }
+    for volume in &group.volumes {
+        wait_for_arrival(session, volume, target, out).await?;
+        out.line(format!("{} moved to node {target}", claim_title(volume)))?;
+    }
+    Ok(())
+}
+
+async fn wait_for_arrival(session: &Session, volume: &Object, target: &str, out: &mut Output) -> Result<()> {
+    let title = claim_title(volume);
+    let mut progress = out.progress();
+    loop {
+        let volume = session.client.get(VOLUMES, "", volume.name()).await?;
+        let status = MoveStatus::from_volume(&volume);
+        if volume.annotation(MOVE_TO) != Some(target) {
+            progress.finish();
+            let cause = status.filter(|it| it.phase == MovePhase::Failed).map(|it| it.error);
+            let cause = cause.as_deref().unwrap_or("the move was canceled");
+            let node = folder_node(&volume).unwrap_or_default();
+            ensure!(node == target, "{title} stays on node {node}: {cause}");
+            return Ok(());
+        }
+        progress.update(out, format!("{title}: {}", describe(status)))?;
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn describe(status: Option<MoveStatus>) -> String {
+    let Some(MoveStatus { phase, copied_bytes, total_bytes, error }) = status else {
+        return "waiting for the leader".to_owned();
+    };
+    match phase {
+        MovePhase::Copied => "waiting for the other claims of its pods".to_owned(),
+        MovePhase::Stopping => "stopping its pods, and copying the rest".to_owned(),
+        _ if total_bytes > 0 => format!("copied {} of {}", HumanBytes(copied_bytes), HumanBytes(total_bytes)),
+        _ if !error.is_empty() => format!("trying again after: {error}"),
+        _ => "copying".to_owned(),
+    }
+}
+
+fn claim_title(volume: &Object) -> String {
+    format!("claim {}/{}", claim_ref::NAMESPACE.get(volume), claim_ref::NAME.get(volume))
+}

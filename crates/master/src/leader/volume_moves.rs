@@ -1,0 +1,171 @@
+//! Carries out the moves that PersistentVolumes ask for. See [`xebec_model::volume_move`].
+//!
+//! The data passes through the leader and the tunnels of both nodes. So it is authenticated and encrypted, and needs no
+//! connection between the nodes. The leader stores no progress: its successor begins anew.
+
+mod attempt;
+mod move_plan;
+mod transfer;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+use tonic::{Code, Status};
+use xebec_api::error::ApiError;
+use xebec_api::object::Object;
+use xebec_apiserver::store::decode_entry;
+use xebec_apiserver::{RequestContext, Target};
+use xebec_controllers::{EventRecord, EventType};
+use xebec_model::object::metadata::ANNOTATIONS;
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus};
+use xebec_state::{Key, State, json_scan};
+
+use crate::leader::LeaderTerm;
+
+const COMPONENT: &str = "volume-moves";
+/// The pause after each look at the state, so that other writes rarely wake this loop.
+const PAUSE: Duration = Duration::from_millis(200);
+const PARALLEL_MOVES: usize = 8;
+/// The pauses between the attempts. Together they outlast the restart of an agent or a master.
+const RETRY_SECONDS: [u64; 6] = [1, 2, 4, 8, 16, 32];
+
+#[derive(Debug, thiserror::Error)]
+enum MoveError {
+    /// Another attempt would fail too.
+    #[error("{0}")]
+    Refused(String),
+    #[error("{0}")]
+    Interrupted(String),
+}
+
+impl MoveError {
+    fn on_node(node: &str, status: &Status) -> Self {
+        match status.code() {
+            Code::Unimplemented => Self::Refused(format!("node {node} is too old for moves: upgrade it")),
+            Code::FailedPrecondition => Self::Refused(format!("node {node}: {}", status.message())),
+            _ => Self::Interrupted(format!("node {node}: {}", status.message())),
+        }
+    }
+}
+
+impl From<ApiError> for MoveError {
+    fn from(error: ApiError) -> Self {
+        Self::Interrupted(error.message)
+    }
+}
+
+/// What a volume asks for.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct MoveRequest {
+    volume: String,
+    uid: String,
+    target: String,
+}
+
+impl MoveRequest {
+    fn from_volume(volume: &Object) -> Option<Self> {
+        let target = volume.annotation(MOVE_TO)?.to_owned();
+        Some(Self { volume: volume.name().to_owned(), uid: volume.uid().to_owned(), target })
+    }
+}
+
+/// Runs until the term ends.
+pub(crate) async fn run(term: LeaderTerm) {
+    let mut revisions = term.context.revisions.clone();
+    let slots = Arc::new(Semaphore::new(PARALLEL_MOVES));
+    let mut running = BTreeMap::<MoveRequest, AbortOnDropHandle<()>>::new();
+    let mut seen_change = None;
+    loop {
+        let state = term.context.api.state();
+        let change = Some(state.changed_at(VOLUMES.plural));
+        if change != seen_change || running.values().any(AbortOnDropHandle::is_finished) {
+            seen_change = change;
+            let mut earlier = std::mem::take(&mut running);
+            for request in moving_volumes(&state).filter_map(|volume| MoveRequest::from_volume(&volume)) {
+                let task = earlier.remove(&request).filter(|task| !task.is_finished()).unwrap_or_else(|| {
+                    let volume_move = VolumeMove { term: term.clone(), request: request.clone() };
+                    AbortOnDropHandle::new(tokio::spawn(Box::pin(volume_move.run(slots.clone()))))
+                });
+                running.insert(request, task);
+            }
+        }
+        drop(state);
+        sleep(PAUSE).await;
+        if running.is_empty() && revisions.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+fn moving_volumes(state: &State) -> impl Iterator<Item = Object> {
+    let path = [ANNOTATIONS.path(), &[MOVE_TO]].concat();
+    let volumes = state.list(VOLUMES.plural, None).map(|(.., entry)| entry);
+    volumes.filter(move |entry| json_scan::find_rare(&entry.value, &path).is_some()).filter_map(decode_entry)
+}
+
+struct VolumeMove {
+    term: LeaderTerm,
+    request: MoveRequest,
+}
+
+impl VolumeMove {
+    async fn run(self, slots: Arc<Semaphore>) {
+        let _slot = slots.acquire().await;
+        let mut delays = RETRY_SECONDS.into_iter();
+        let mut status = MoveStatus::default();
+        loop {
+            let Err(error) = Box::pin(self.attempt(&mut status)).await else { return };
+            tracing::warn!(volume = self.request.volume, %error, "failed to move a volume");
+            let delay = if matches!(error, MoveError::Interrupted(_)) { delays.next() } else { None };
+            let phase = if delay.is_some() { MovePhase::Copying } else { MovePhase::Failed };
+            status = MoveStatus { phase, error: error.to_string(), ..MoveStatus::default() };
+            // This opens the volume to its pods again. If it fails, the next attempt writes it too.
+            let reported = self.write_status(&status).await;
+            match (delay, reported) {
+                (Some(seconds), _) => sleep(Duration::from_secs(seconds)).await,
+                (None, Ok(volume)) => {
+                    let message =
+                        format!("The volume does not move to node {}: {error}", self.request.target);
+                    return self.record(&volume, EventType::Warning, "VolumeMoveFailed", message).await;
+                }
+                (None, Err(_)) => return,
+            }
+        }
+    }
+
+    fn context(&self) -> RequestContext {
+        RequestContext::system(COMPONENT, self.term.number)
+    }
+
+    /// The volume, if it still asks for this move.
+    fn read_volume(&self) -> Result<Object, MoveError> {
+        let key = Key::new(VOLUMES.plural, "", &self.request.volume);
+        let volume = self.term.context.api.state().get(&key).and_then(decode_entry);
+        let volume = volume.filter(|volume| MoveRequest::from_volume(volume).as_ref() == Some(&self.request));
+        volume.ok_or_else(|| MoveError::Refused("the move was canceled".to_owned()))
+    }
+
+    async fn write_status(&self, status: &MoveStatus) -> Result<Object, MoveError> {
+        let mut volume = self.read_volume()?;
+        status.set(&mut volume);
+        if status.phase == MovePhase::Failed {
+            ANNOTATIONS.remove_key(&mut volume, MOVE_TO);
+        }
+        self.update(volume).await
+    }
+
+    /// Fails if the stored volume has another version.
+    async fn update(&self, volume: Object) -> Result<Object, MoveError> {
+        let target = Target::from_object(&volume)?;
+        Ok(self.term.context.api.update(&self.context(), &target, volume).await?)
+    }
+
+    async fn record(&self, volume: &Object, kind: EventType, reason: &str, message: String) {
+        self.term.record(EventRecord::new(volume, COMPONENT, kind, reason, message)).await;
+    }
+}

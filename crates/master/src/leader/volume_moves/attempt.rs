@@ -1,0 +1,130 @@
+//! One attempt at a move: copy while the pods run, close the volume, stop the pods, copy the rest, and commit.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+use xebec_api::error::Reason;
+use xebec_api::object::Object;
+use xebec_apiserver::Target;
+use xebec_controllers::EventType;
+use xebec_model::volume_move::{MovePhase, MoveStatus, after_move};
+
+use super::move_plan::MovePlan;
+use super::transfer::FolderTransfer;
+use super::{MoveError, VolumeMove};
+
+/// After a pass of this length, the last one is short too.
+const SHORT_PASS: Duration = Duration::from_millis(500);
+/// The pods may write faster than the passes send.
+const MAX_PASSES: u32 = 5;
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+const COMPANION_INTERVAL: Duration = Duration::from_millis(250);
+const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
+
+impl VolumeMove {
+    pub(super) async fn attempt(&self, status: &mut MoveStatus) -> Result<(), MoveError> {
+        let api = &self.term.context.api;
+        let target = self.request.target.as_str();
+        let plan = MovePlan::new(&api.state(), &self.read_volume()?, target)?;
+        let volume = self.write_status(status).await?;
+        let planned = after_move(&volume, target, &plan.root);
+        let mut transfer = FolderTransfer::open(api.outbound(), &plan.source, target, &planned).await?;
+
+        self.copy_while_pods_run(&mut transfer, status).await?;
+        status.error.clear();
+        while plan.has_unfinished_companion(&api.state(), &volume) {
+            status.phase = MovePhase::Copied;
+            self.write_status(status).await?;
+            sleep(COMPANION_INTERVAL).await;
+        }
+        if status.phase == MovePhase::Copied {
+            transfer.copy_whole_pass(false).await?;
+        }
+
+        status.phase = MovePhase::Stopping;
+        let closed = self.write_status(status).await?;
+        tokio::select! {
+            copied = transfer.copy_whole_pass(true) => copied?,
+            never = self.keep_evicting(&plan, &closed) => match never {},
+        }
+        // A pod that was scheduled just before the volume was closed would wait there for ever.
+        self.evict(&plan.pods(&api.state(), &closed)).await;
+        // It has the version of `closed`, so it fails if the volume was open for a moment.
+        let moved = self.update(after_move(&closed, target, &plan.root)).await?;
+        tracing::info!(volume = moved.name(), source = plan.source, target, "moved a volume");
+        let message = format!("The volume has moved from node {} to node {target}", plan.source);
+        self.record(&moved, EventType::Normal, "VolumeMoved", message).await;
+        Ok(())
+    }
+
+    async fn copy_while_pods_run(
+        &self,
+        transfer: &mut FolderTransfer,
+        status: &mut MoveStatus,
+    ) -> Result<(), MoveError> {
+        let mut reported_at = Instant::now();
+        let mut previous = Duration::MAX;
+        for pass in 0..MAX_PASSES {
+            let started_at = Instant::now();
+            transfer.begin_pass(false).await?;
+            while let Some(progress) = transfer.copy_part().await? {
+                status.total_bytes = progress.total_bytes;
+                if pass == 0 && reported_at.elapsed() >= REPORT_INTERVAL {
+                    status.copied_bytes = progress.visited_bytes.min(progress.total_bytes);
+                    // A conflict with another writer is not worth the copy.
+                    if let Err(error) = self.write_status(status).await {
+                        tracing::debug!(%error, "failed to report the progress of a move");
+                    }
+                    reported_at = Instant::now();
+                }
+            }
+            status.copied_bytes = status.total_bytes;
+            let duration = started_at.elapsed();
+            tracing::debug!(volume = self.request.volume, pass, ?duration, "copied a pass of a move");
+            if duration <= SHORT_PASS || duration >= previous {
+                break;
+            }
+            previous = duration;
+        }
+        Ok(())
+    }
+
+    /// Pods that come later cannot start, so they are left alone. Their controller would replace them again and again.
+    async fn keep_evicting(&self, plan: &MovePlan, volume: &Object) -> Infallible {
+        let pods = plan.pods(&self.term.context.api.state(), volume);
+        let mut is_reported = false;
+        while let Some(refusal) = self.evict(&pods).await {
+            if !std::mem::replace(&mut is_reported, true) {
+                self.record(volume, EventType::Warning, "VolumeMoveWaits", refusal).await;
+            }
+            sleep(EVICTION_RETRY_DELAY).await;
+        }
+        std::future::pending().await
+    }
+
+    /// Returns why a pod stays, such as a PodDisruptionBudget.
+    async fn evict(&self, pods: &[Object]) -> Option<String> {
+        let mut refusal = None;
+        for pod in pods.iter().filter(|pod| !pod.is_terminating()) {
+            let eviction = Object::from_typed(&json!({
+                "apiVersion": "policy/v1", "kind": "Eviction",
+                "metadata": {"namespace": pod.namespace(), "name": pod.name()},
+                "deleteOptions": {"preconditions": {"uid": pod.uid()}},
+            }));
+            let evicted = async {
+                let target = Target::from_object(pod)?.subresource("eviction");
+                self.term.context.api.create(&self.context(), &target, eviction).await
+            };
+            match evicted.await {
+                // The pod is gone, or its name is another pod's.
+                Err(error) if !matches!(error.reason, Reason::NotFound | Reason::Conflict) => {
+                    refusal = Some(format!("The move waits for pod {}: {error}", pod.name()));
+                }
+                _ => {}
+            }
+        }
+        refusal
+    }
+}

@@ -1,0 +1,74 @@
+//! `xctl volume import` and `export`. GNU tar writes and reads the archives, and rsync compares the trees.
+
+use std::fs;
+
+use xebec_tests::demo::Demo;
+
+use super::{run_in, try_xctl, xctl};
+
+const SAMPLE_FILES: &str = "
+mkdir -p tree/sub/empty && cd tree
+echo rows >sub/table && ln sub/table second-name && ln -s /etc/passwd link && mkfifo fifo
+echo odd >'.wh.line
+break' && truncate -s 3M sparse && head -c 2000000 /dev/urandom >random
+chown -R 999:998 . && chmod 2750 sub && chmod 700 .
+tar -S -czf ../tree.tgz . && tar -cf ../truncated.tar . && truncate -s 1M ../truncated.tar
+";
+
+fn claim(class: &str) -> String {
+    format!(
+        "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {class}}}, spec: {{storageClassName: {class},
+        accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 32Mi}}}}}}}}"
+    )
+}
+
+fn reader(claim: &str) -> String {
+    format!(
+        "{{apiVersion: v1, kind: Pod, metadata: {{name: reader}}, spec: {{terminationGracePeriodSeconds: 0,
+        volumes: [{{name: data, persistentVolumeClaim: {{claimName: {claim}}}}}],
+        containers: [{{name: main, image: 'xebec.local/busybox:1', command: [/bin/busybox, sleep, '1000'],
+          volumeMounts: [{{name: data, mountPath: /data}}]}}]}}}}"
+    )
+}
+
+pub(crate) fn an_archive_fills_an_empty_claim_and_comes_back_the_same(demo: &Demo) {
+    let folder = demo.dir().join("archives");
+    fs::create_dir(&folder).expect("created");
+    let preamble = format!(
+        r#"cd {}; xctl() {{ "$XEBEC_BIN" ctl --kubeconfig {} "$@"; }}"#,
+        folder.display(),
+        demo.kubeconfig().display()
+    );
+    let shell = |commands: &str| demo.run_documented_commands(&format!("{preamble}\n{commands}"));
+    let refusal = |commands: &str| format!("{:#}", shell(commands).expect_err("it is refused"));
+    shell(SAMPLE_FILES).expect("the files are created");
+    for class in ["local-path", "local-disk"] {
+        demo.apply(&claim(class));
+        let import = format!("xctl volume import pvc/{class}");
+        for (arguments, expected) in [
+            ("tree.tgz", "choose its node with --node"),
+            ("--node n2 truncated.tar", "the tar archive is truncated"),
+        ] {
+            let error = refusal(&format!("{import} {arguments}"));
+            assert!(error.contains(expected), "{error}");
+        }
+        shell(&format!("{import} <tree.tgz")).expect("the failed import has left it empty");
+        let error = refusal(&format!("{import} tree.tgz"));
+        assert!(error.contains("has files already"), "{error}");
+
+        demo.apply(&reader(class));
+        assert_eq!(run_in(demo, "reader", "busybox cat /data/second-name"), "rows");
+        let differences = shell(&format!(
+            "mkdir {class}; xctl volume export {class} | tar -xpf - -C {class}; rsync -aHcni --delete tree/ {class}"
+        ));
+        assert_eq!(differences.expect("exported").trim(), "", "{class}");
+        xctl(demo, "delete pod/reader");
+    }
+    xctl(demo, "delete pvc/local-path pvc/local-disk");
+}
+
+pub(crate) fn a_claim_is_not_exported_without_the_right_to_create_pods(demo: &Demo) {
+    xctl(demo, "create rolebinding viewer --clusterrole view --user viewer");
+    let error = try_xctl(demo, "volume export any --as viewer").expect_err("it is refused");
+    assert!(format!("{error:#}").contains(r#"cannot create resource "pods""#), "{error:#}");
+}
