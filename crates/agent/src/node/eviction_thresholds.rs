@@ -132,6 +132,15 @@ impl EvictionConfig {
         Ok(free.saturating_sub(self.min_free_disk(capacity)))
     }
 
+    /// Fails like a full disk unless more than `bytes` are usable.
+    pub(crate) fn check_disk_room(&self, path: &Path, bytes: u64) -> io::Result<()> {
+        if bytes < self.usable_disk_bytes(path)? {
+            return Ok(());
+        }
+        let message = "the data would take the node's disk to its eviction threshold: make room";
+        Err(io::Error::new(io::ErrorKind::StorageFull, message))
+    }
+
     fn highest_threshold(&self, capacity: u64, counts: impl Fn(&EvictionThreshold) -> bool) -> u64 {
         let thresholds = self.thresholds().into_iter().filter(counts);
         let highest =

@@ -9,6 +9,8 @@ use std::os::unix::fs::PermissionsExt;
 use tokio_util::sync::CancellationToken;
 use xebec_file_tree::write_archive;
 use xebec_files::rename_durably;
+use xebec_model::local_disk::is_local_disk;
+use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_runtime::image::unpack_volume;
 
 use super::{VolumeFolders, blocking, create_scratch};
@@ -46,7 +48,7 @@ impl VolumeFolders {
         tracing::info!(volume, "importing a volume");
         let cancel = CancellationToken::new();
         let _running = cancel.clone().drop_guard();
-        let volume = volume.to_owned();
+        let eviction = self.eviction.clone();
         let unpack = move || {
             let hold = hold;
             let scratch = create_scratch(hold.files.parent().ok_or(io::ErrorKind::NotFound)?)?;
@@ -54,7 +56,10 @@ impl VolumeFolders {
             fs::create_dir(&files)?;
             // As for a new volume, unless the archive describes its root.
             fs::set_permissions(&files, Permissions::from_mode(0o777))?;
-            unpack_volume(archive, &files, &volume, &cancel)?;
+            // A local disk has its room already.
+            let is_disk = is_local_disk(&hold.volume);
+            let check_room = || if is_disk { Ok(()) } else { eviction.check_disk_room(&files, 0) };
+            unpack_volume(archive, &files, claim_ref::NAMESPACE.get(&hold.volume), &cancel, &check_room)?;
             // It replaces only an empty folder.
             rename_durably(&files, &hold.files)
         };

@@ -16,6 +16,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_file_tree::{TreeReceiver, TreeSender};
+use xebec_files::create_folder;
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_rpc::node::v1::{
@@ -23,7 +24,8 @@ use xebec_rpc::node::v1::{
 };
 use xebec_runtime::disk_usage;
 
-use super::plan::{FolderStep, LocalVolume};
+use super::plan::{FolderInventory, FolderStep, LocalVolume};
+use super::store::{FolderOwner, VolumeFolder};
 use super::{VolumeFolders, blocking, create_scratch};
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::{VolumeError, local_disk};
@@ -51,8 +53,26 @@ struct FolderArrival<'a> {
 }
 
 impl FolderArrival<'_> {
-    fn is_newest(&self) -> bool {
-        self.newest.all().get(&self.volume.name) == Some(&self.number)
+    /// The outdated folder that is in the copy's place, if there is one.
+    ///
+    /// # Errors
+    /// If the copy must not be put in place.
+    fn find_replaced<'a>(
+        &self,
+        inventory: &'a FolderInventory,
+    ) -> Result<Option<&'a VolumeFolder>, VolumeError> {
+        let name = &self.volume.name;
+        let is_newest = self.newest.all().get(name) == Some(&self.number);
+        if !is_newest || inventory.volumes.iter().any(|own| own.name == *name) {
+            return Err(VolumeError::OutdatedMove(name.clone()));
+        }
+        let Some(earlier) = inventory.find_in_place(name) else { return Ok(None) };
+        // Any other folder is from a move that a restored backup has forgotten.
+        let is_outdated = earlier.owner.as_ref().is_some_and(|it| it.is_arriving || it.moved_to.is_some());
+        if !is_outdated || inventory.unneeded().all(|folder| folder != earlier) {
+            return Err(VolumeError::OrphanInTheWay(name.clone()));
+        }
+        Ok(Some(earlier))
     }
 }
 
@@ -71,6 +91,7 @@ impl VolumeFolders {
         answers: &mpsc::Sender<SendFolderResponse>,
     ) -> Result<(), VolumeError> {
         let volume = self.client.get(VOLUMES, "", &first.volume).await?;
+        self.pod_volumes.check_not_held(&volume).await?;
         let folder = self.pod_volumes.provide_folder(&volume)?;
         let mut sender = TreeSender::new(&folder);
         let total_bytes = blocking(move || Ok(disk_usage(&folder).bytes)).await?;
@@ -124,6 +145,7 @@ impl VolumeFolders {
         let arrival = FolderArrival { newest: &self.arrivals, volume: local, number: rand::random() };
         self.arrivals.all().insert(volume.name().to_owned(), arrival.number);
         self.sweep_once().await;
+        Box::pin(self.prepare_arrival(&arrival)).await?;
         let (queue, queued) = mpsc::channel(QUEUED_PARTS);
         let writer = CopyWriter { eviction: self.eviction.clone(), parts: queued, answers: answers.clone() };
         let root = self.root().to_owned();
@@ -143,6 +165,19 @@ impl VolumeFolders {
         answers.send(ReceiveFolderResponse {}).await.map_err(|_| outdated())
     }
 
+    /// Refuses what would otherwise fail only after the pods have stopped.
+    async fn prepare_arrival(&self, arrival: &FolderArrival<'_>) -> Result<(), VolumeError> {
+        arrival.find_replaced(&self.take_inventory(self.fetch_volumes().await?).await?)?;
+        if arrival.volume.owner.content == FolderContent::Files {
+            return Ok(());
+        }
+        let image_bytes = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
+        create_folder(self.root())?;
+        let check_room = || self.eviction.check_disk_room(self.root(), image_bytes);
+        self.make_room(|| check_room().is_err()).await?;
+        Ok(check_room()?)
+    }
+
     async fn put_in_place(&self, copy: &Path, arrival: &FolderArrival<'_>) -> Result<(), VolumeError> {
         let volume = &arrival.volume;
         let image = copy.join(IMAGE_FILE);
@@ -151,19 +186,13 @@ impl VolumeFolders {
         }
         let _turn = self.turn.lock().await;
         let inventory = self.take_inventory(self.fetch_volumes().await?).await?;
-        if !arrival.is_newest() || inventory.volumes.iter().any(|own| own.name == volume.name) {
-            return Err(VolumeError::OutdatedMove(volume.name.clone()));
-        }
-        // It is from an attempt that the leader did not finish, or from before the volume left this node.
-        if let Some(earlier) = inventory.find_folder(volume) {
-            if inventory.unneeded().all(|folder| folder != earlier) {
-                return Err(VolumeError::InUse(volume.name.clone()));
-            }
+        if let Some(earlier) = arrival.find_replaced(&inventory)? {
             self.execute(FolderStep::keep(earlier, self.clock.now())).await?;
         }
         tracing::info!(volume = volume.name, "putting the copy of a moving volume in place");
         let copy = copy.to_owned();
-        let folder = volume.folder();
+        let owner = FolderOwner { is_arriving: true, ..volume.owner.clone() };
+        let folder = VolumeFolder { owner: Some(owner), ..volume.folder() };
         self.on_disk(move |store| store.adopt(&copy, &folder)).await
     }
 }
@@ -188,10 +217,7 @@ impl CopyWriter {
         while let Some(ReceiveFolderRequest { changes, is_last, .. }) = self.parts.blocking_recv() {
             let changes = changes.unwrap_or_default();
             let ends_pass = changes.ends_pass;
-            if self.eviction.usable_disk_bytes(root)? == 0 {
-                let message = "the copy would reach the node's eviction threshold: make room";
-                return Err(io::Error::new(io::ErrorKind::StorageFull, message));
-            }
+            self.eviction.check_disk_room(root, 0)?;
             receiver.apply(changes)?;
             if ends_pass && is_last {
                 return Ok(Some(FinishedCopy { files: receiver.finish()?, scratch }));

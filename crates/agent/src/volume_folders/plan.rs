@@ -51,6 +51,7 @@ impl LocalVolume {
                 content: FolderContent::from_volume(volume).unwrap_or_default(),
                 moves: count_moves(volume),
                 moved_to: closed_for(volume).map(str::to_owned),
+                is_arriving: false,
                 deleted_at: None,
             },
             capacity_bytes: capacity_bytes(volume),
@@ -184,7 +185,9 @@ impl FolderInventory {
             return Some(FolderStep::Remove(folder.clone()));
         }
         // A host without a battery boots in the past, and its clock jumps later.
-        let owner = FolderOwner { deleted_at: Some(now.max(volume.phase_since)), ..volume.owner.clone() };
+        let deleted_at = Some(now.max(volume.phase_since));
+        // A move that has not ended by now never does.
+        let owner = FolderOwner { deleted_at, moved_to: None, ..volume.owner.clone() };
         let to = VolumeFolder { volume: volume.name.clone(), is_kept: true, owner: Some(owner) };
         Some(FolderStep::Keep { from: folder.clone(), to })
     }
@@ -202,8 +205,13 @@ impl FolderInventory {
         is_done.then(|| FolderStep::DeleteVolume { name: volume.name.clone(), uid: volume.uid.clone() })
     }
 
-    pub(super) fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
-        let found = self.folders.binary_search_by(|it| (it.is_kept, &it.volume).cmp(&(false, &volume.name)));
+    fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
+        self.find_in_place(&volume.name)
+    }
+
+    pub(super) fn find_in_place(&self, volume: &str) -> Option<&VolumeFolder> {
+        let found =
+            self.folders.binary_search_by(|it| (it.is_kept, it.volume.as_str()).cmp(&(false, volume)));
         found.ok().map(|index| &self.folders[index])
     }
 
@@ -215,8 +223,15 @@ impl FolderInventory {
                 // A copy that a move has left behind lacks all that was written since.
                 return !volume.is_to_be_deleted && owner.moves >= volume.owner.moves;
             }
-            volume.succeeds(owner)
-                && (folder.is_kept || self.volumes.iter().all(|it| it.name != folder.volume))
+            let is_given_up = || {
+                if folder.is_kept {
+                    // One that is still in place is newer.
+                    self.find_in_place(&folder.volume).is_none()
+                } else {
+                    self.volumes.iter().all(|it| it.name != folder.volume)
+                }
+            };
+            volume.succeeds(owner) && owner.moved_to.is_none() && !owner.is_arriving && is_given_up()
         })
     }
 }

@@ -39,6 +39,9 @@ pub(crate) struct FolderOwner {
     /// Set from the last pass of a move on. If the node then loses the volume, it has arrived there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) moved_to: Option<String>,
+    /// A move has put it in place, and the node has not seen its volume since. So no pod has written to it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_arriving: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deleted_at: Option<Timestamp>,
 }

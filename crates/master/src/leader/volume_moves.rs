@@ -30,7 +30,7 @@ use crate::leader::LeaderTerm;
 const COMPONENT: &str = "volume-moves";
 /// The pause after each look at the state, so that other writes rarely wake this loop.
 const PAUSE: Duration = Duration::from_millis(200);
-const PARALLEL_MOVES: usize = 8;
+const PARALLEL_COPIES: usize = 8;
 /// The pauses between the attempts. Together they outlast the restart of an agent or a master.
 const RETRY_SECONDS: [u64; 6] = [1, 2, 4, 8, 16, 32];
 
@@ -77,7 +77,7 @@ impl MoveRequest {
 /// Runs until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     let mut revisions = term.context.revisions.clone();
-    let slots = Arc::new(Semaphore::new(PARALLEL_MOVES));
+    let slots = Arc::new(Semaphore::new(PARALLEL_COPIES));
     let mut running = BTreeMap::<MoveRequest, AbortOnDropHandle<()>>::new();
     let mut seen_change = None;
     loop {
@@ -88,8 +88,9 @@ pub(crate) async fn run(term: LeaderTerm) {
             let mut earlier = std::mem::take(&mut running);
             for request in moving_volumes(&state).filter_map(|volume| MoveRequest::from_volume(&volume)) {
                 let task = earlier.remove(&request).filter(|task| !task.is_finished()).unwrap_or_else(|| {
-                    let volume_move = VolumeMove { term: term.clone(), request: request.clone() };
-                    AbortOnDropHandle::new(tokio::spawn(Box::pin(volume_move.run(slots.clone()))))
+                    let volume_move =
+                        VolumeMove { term: term.clone(), request: request.clone(), slots: slots.clone() };
+                    AbortOnDropHandle::new(tokio::spawn(Box::pin(volume_move.run())))
                 });
                 running.insert(request, task);
             }
@@ -111,11 +112,12 @@ fn moving_volumes(state: &State) -> impl Iterator<Item = Object> {
 struct VolumeMove {
     term: LeaderTerm,
     request: MoveRequest,
+    /// For the copies that are made while the pods run.
+    slots: Arc<Semaphore>,
 }
 
 impl VolumeMove {
-    async fn run(self, slots: Arc<Semaphore>) {
-        let _slot = slots.acquire().await;
+    async fn run(self) {
         let mut delays = RETRY_SECONDS.into_iter();
         let mut status = MoveStatus::default();
         loop {

@@ -68,19 +68,33 @@ pub(super) fn unpack_until(
 /// Unpacks the tar archive of a volume, compressed or not, into the empty directory `dir`.
 ///
 /// # Errors
-/// If the archive is damaged or ends early, if the disk is short, or after a cancellation.
+/// If the archive is damaged or ends early, after a cancellation, and the first error of `check_room`, which is called
+/// every few megabytes.
 pub fn unpack_volume(
     source: impl Read,
     dir: &Path,
     tenant: &str,
     cancel: &CancellationToken,
+    check_room: &dyn Fn() -> io::Result<()>,
 ) -> io::Result<()> {
     let mut plain = decompress(source, tenant, cancel)?;
-    let guarded = HeadroomReader { source: &mut plain, target: dir };
-    extract::extract_volume(BufReader::with_capacity(BUFFER_BYTES, guarded), dir)?;
+    let guarded = CheckedReader { source: &mut plain, check: check_room };
+    extract::extract_volume(BufReader::with_capacity(BUFFER_BYTES, guarded), dir, check_room)?;
     // The checksum of a compressed archive is at its end.
     io::copy(&mut plain, &mut io::sink())?;
     Ok(rustix::fs::syncfs(File::open(dir)?)?)
+}
+
+struct CheckedReader<'a, R> {
+    source: R,
+    check: &'a dyn Fn() -> io::Result<()>,
+}
+
+impl<R: Read> Read for CheckedReader<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        (self.check)()?;
+        self.source.read(buffer)
+    }
 }
 
 /// Moves a verified layer into the store. If a concurrent pull or import was faster, its copy stays,

@@ -7,6 +7,7 @@ use xebec_api::quantity::QuantityError;
 use xebec_client::ApiError;
 use xebec_model::messages::missing_data::MissingData;
 use xebec_runtime::RuntimeError;
+use xebec_shares::ShareExceeded;
 
 use super::bounded_files::ContentsError;
 use crate::plugins::PluginError;
@@ -98,6 +99,14 @@ pub(crate) enum VolumeError {
     NotEmpty(String),
     #[error("the move of PersistentVolume {0:?} was canceled, or has begun anew")]
     OutdatedMove(String),
+    #[error("an import or an export uses PersistentVolume {0:?}: wait for its end")]
+    Held(String),
+    #[error(transparent)]
+    TooManyHolds(#[from] ShareExceeded),
+    #[error(
+        "it has an orphaned folder of PersistentVolume {0:?}, which may have newer data: rescue or purge it"
+    )]
+    OrphanInTheWay(String),
 
     // Volumes that need no driver.
     #[error("hostPath {path:?} is not of type {kind}")]

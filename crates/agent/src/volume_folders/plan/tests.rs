@@ -128,6 +128,18 @@ fn the_source_of_a_move_is_kept_and_returns_only_for_a_volume_from_before_the_mo
 }
 
 #[test]
+fn an_undo_gets_the_last_valid_copy_whatever_moves_have_left_or_begun() {
+    let mut node = TestNode::with_kept_folder();
+    fs::write(node.disk.path().join(".kept/a/rows"), "stale").expect("written");
+    node.create_data();
+    let mut closed = released(volume("a", None));
+    closed.owner.moved_to = Some("n2".into());
+    node.volumes = vec![volume("b", Some("a")), closed];
+    assert_eq!(node.settle(1), "b");
+    assert_eq!(fs::read_to_string(node.disk.path().join("b/rows")).expect("a file"), "1");
+}
+
+#[test]
 fn a_node_follows_all_deletions_and_undos_of_its_absence() {
     let mut volumes = [("a", None), ("b", Some("a")), ("c", Some("b"))]
         .map(|(uid, earlier)| released(volume(uid, earlier)))

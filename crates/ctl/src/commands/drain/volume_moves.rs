@@ -1,10 +1,13 @@
 //! `drain --move-volumes`: moves the node's built-in volumes away, and with them their pods. One group moves at a
 //! time, so that only one application is stopped.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, bail};
 use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::pod::node_name;
 use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_move::{MOVE_TO, place_on_node};
 use xebec_model::{node, pod};
@@ -24,21 +27,27 @@ pub(super) async fn run(
     out: &mut Output,
 ) -> Result<()> {
     let volumes = list_built_in_volumes(session).await?;
-    let on_source = ListParams { field_selector: format!("spec.nodeName={source}"), ..ListParams::default() };
-    let pods = session.client.list(pod::KIND, "", &on_source).await?.items;
+    let mut pods = Vec::new();
+    // A pod without a node needs its volumes together too.
+    for node in [source, ""] {
+        let params = ListParams { field_selector: format!("spec.nodeName={node}"), ..ListParams::default() };
+        pods.extend(session.client.list(pod::KIND, "", &params).await?.items);
+    }
     let mut nodes = session.client.list(node::KIND, "", &ListParams::default()).await?.items;
     nodes.retain(|node| node.name() != source);
 
     // All targets are chosen first, so that a drain that cannot end stops no pod.
     let mut placed = volumes.clone();
     let mut moves = Vec::new();
-    for group in MoveGroup::divide(source, &volumes, &pods) {
+    for group in join_unused(MoveGroup::divide(source, &volumes, &pods)) {
         let claim = format!(
             "{}/{}",
             claim_ref::NAMESPACE.get(group.volumes[0]),
             claim_ref::NAME.get(group.volumes[0])
         );
-        let staying = group.pods.iter().find(|pod| evicted.iter().all(|it| it.uid() != pod.uid()));
+        let stays =
+            |pod: &&&Object| node_name(pod).is_some() && evicted.iter().all(|it| it.uid() != pod.uid());
+        let staying = group.pods.iter().find(stays);
         if let Some(pod) = staying {
             out.note(format!("Warning: claim {claim} stays, because its pod {} does", pod.name()))?;
         } else if !group.pods.is_empty() || args.pod_selector.is_none() {
@@ -57,6 +66,21 @@ pub(super) async fn run(
         }
     }
     Ok(())
+}
+
+/// Nothing tells which claims without a pod belong together, so those of a namespace stay together.
+fn join_unused(groups: Vec<MoveGroup<'_>>) -> Vec<MoveGroup<'_>> {
+    let mut unused = BTreeMap::<&str, Vec<&Object>>::new();
+    let mut joined = Vec::new();
+    for group in groups {
+        if group.pods.is_empty() {
+            unused.entry(claim_ref::NAMESPACE.get(group.volumes[0])).or_default().extend(group.volumes);
+        } else {
+            joined.push(group);
+        }
+    }
+    joined.extend(unused.into_values().map(|volumes| MoveGroup { volumes, pods: Vec::new() }));
+    joined
 }
 
 /// The node of a move that is under way, or else the suitable one whose volumes are the smallest.

@@ -28,13 +28,16 @@ impl VolumeMove {
         let api = &self.term.context.api;
         let target = self.request.target.as_str();
         let plan = MovePlan::new(&api.state(), &self.read_volume()?, target)?;
+        let slot = self.slots.acquire().await;
         let volume = self.write_status(status).await?;
         let planned = after_move(&volume, target, &plan.root);
         let mut transfer = FolderTransfer::open(api.outbound(), &plan.source, target, &planned).await?;
 
         self.copy_while_pods_run(&mut transfer, status).await?;
+        // Its companions may be waiting for a slot.
+        drop(slot);
         status.error.clear();
-        while plan.has_unfinished_companion(&api.state(), &volume) {
+        while plan.has_unfinished_companion(&api.state(), &volume)? {
             status.phase = MovePhase::Copied;
             self.write_status(status).await?;
             sleep(COMPANION_INTERVAL).await;

@@ -5,14 +5,15 @@ use xebec_apiserver::store::decode_entry;
 use xebec_model::local_disk::{is_local_disk, room_bytes};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
+use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::pod::is_terminal;
 use xebec_model::storage::{capacity_bytes, claim_names, folder_node};
-use xebec_model::volume_move::{MovePhase, MoveStatus};
+use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
-use xebec_model::{VolumePhase, node};
+use xebec_model::{VolumePhase, node, pod, volume};
 use xebec_state::{Key, State};
 
-use super::{MoveError, moving_volumes};
+use super::MoveError;
 
 pub(super) struct MovePlan {
     pub(super) source: String,
@@ -56,14 +57,37 @@ impl MovePlan {
     }
 
     /// Whether another volume of these pods is still being copied. They would wait for it once they are stopped.
-    pub(super) fn has_unfinished_companion(&self, state: &State, volume: &Object) -> bool {
-        let pods = self.pods(state, volume);
-        moving_volumes(state).any(|other| {
-            other.name() != volume.name()
-                && MoveStatus::from_volume(&other).is_some_and(|status| status.phase == MovePhase::Copying)
-                && pods.iter().any(|pod| uses(pod, &other))
-        })
+    ///
+    /// # Errors
+    /// If one does not move to the same node, so that its pod could run nowhere. Its move may be asked for a moment later.
+    pub(super) fn has_unfinished_companion(&self, state: &State, volume: &Object) -> Result<bool, MoveError> {
+        let mut is_unfinished = false;
+        for pod in self.pods(state, volume) {
+            for other in lasting_volumes(state, &pod).filter(|it| folder_node(it) == Some(&self.source)) {
+                if other.annotation(MOVE_TO) != volume.annotation(MOVE_TO) {
+                    let claim = claim_ref::NAME.get(&other);
+                    let cause =
+                        format!("pod {} also has the claim {claim}, which does not move with it", pod.name());
+                    return Err(MoveError::Interrupted(cause));
+                }
+                let phase = MoveStatus::from_volume(&other).map(|status| status.phase);
+                is_unfinished |= other.name() != volume.name()
+                    && !matches!(phase, Some(MovePhase::Copied | MovePhase::Stopping));
+            }
+        }
+        Ok(is_unfinished)
     }
+}
+
+/// The PersistentVolumes of a pod, without those that end with it.
+fn lasting_volumes(state: &State, pod: &Object) -> impl Iterator<Item = Object> {
+    let find = |resource: &str, namespace: &str, name: &str| {
+        state.get(&Key::new(resource, namespace, name)).and_then(decode_entry)
+    };
+    let claims =
+        pod::spec::VOLUMES.get(pod).filter_map(|it| volume::persistent_volume_claim::CLAIM_NAME.find(it));
+    let claims = claims.filter_map(move |name| find(CLAIMS.plural, pod.namespace(), name));
+    claims.filter_map(move |claim| find(VOLUMES.plural, "", spec::VOLUME_NAME.get(&claim)))
 }
 
 fn uses(pod: &Object, volume: &Object) -> bool {

@@ -19,6 +19,8 @@ pub(super) enum LayerError {
     TooManyFiles(u64),
     #[error("a whiteout must name an entry of its directory")]
     InvalidWhiteout,
+    #[error("a device file cannot be imported: leave it out with tar's --exclude")]
+    DeviceInVolume,
     #[error("zstd: {0}")]
     Zstd(&'static str),
     #[error("the pull was canceled")]

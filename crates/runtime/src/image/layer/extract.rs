@@ -1,7 +1,7 @@
 //! Creates the files of a tar stream, and converts its whiteouts to the format of overlayfs: `.wh.x` becomes a
 //! character device 0:0 named `x`, and `.wh..wh..opq` makes its folder opaque.
 //!
-//! The archive of a volume has no whiteouts, leaves no notes, and describes its root too.
+//! The archive of a volume has no whiteouts and no devices, leaves no notes, and describes its root too.
 //!
 //! The disk is the only record of earlier entries. Device files are created, but only a privileged container
 //! can open them: the others have their root mounted with `nodev`.
@@ -40,13 +40,18 @@ enum ArchiveUse {
 }
 
 pub(super) fn extract(source: impl BufRead, dir: &Path, max_files: u64) -> io::Result<()> {
-    let extractor = extract_entries(source, dir, max_files, ArchiveUse::Layer)?;
+    let extractor =
+        extract_entries(source, dir, max_files, ArchiveUse::Layer, &|| check_disk_headroom(dir, 0))?;
     extractor.dir.note_summary(extractor.summary)
 }
 
 /// No digest tells whether such an archive is whole, so it needs the mark of its end.
-pub(super) fn extract_volume(source: impl BufRead, dir: &Path) -> io::Result<()> {
-    let extractor = extract_entries(source, dir, u64::MAX, ArchiveUse::Volume)?;
+pub(super) fn extract_volume(
+    source: impl BufRead,
+    dir: &Path,
+    check_room: &dyn Fn() -> io::Result<()>,
+) -> io::Result<()> {
+    let extractor = extract_entries(source, dir, u64::MAX, ArchiveUse::Volume, check_room)?;
     if extractor.reader.has_end_mark { Ok(()) } else { Err(LayerError::Truncated.into()) }
 }
 
@@ -55,6 +60,7 @@ fn extract_entries<R: BufRead>(
     dir: &Path,
     max_files: u64,
     purpose: ArchiveUse,
+    check_room: &dyn Fn() -> io::Result<()>,
 ) -> io::Result<LayerExtractor<R>> {
     let mut extractor = LayerExtractor {
         purpose,
@@ -70,7 +76,7 @@ fn extract_entries<R: BufRead>(
     while let Some(entry) = extractor.reader.next_entry()? {
         if extractor.files >= checked_files + FILES_PER_DISK_CHECK {
             checked_files = extractor.files;
-            check_disk_headroom(dir, 0)?;
+            check_room()?;
         }
         extractor.extract_entry(&entry, &mut current).map_err(|error| {
             io::Error::new(error.kind(), format!("{:.200}: {error}", entry.path.to_string_lossy()))
@@ -132,6 +138,10 @@ impl<R: BufRead> LayerExtractor<R> {
             *current = self.open_or_imply(parent)?;
         }
         if self.purpose == ArchiveUse::Volume {
+            // Unlike the root of a container, a volume is mounted without `nodev`. 0:0 is a whiteout, and no device.
+            if matches!(entry.kind, EntryKind::BlockDevice(_) | EntryKind::CharacterDevice(1..)) {
+                return Err(LayerError::DeviceInVolume.into());
+            }
             self.create(entry, &current.fd, name)
         } else if name == OPAQUE_MARKER {
             make_opaque(&current.fd)

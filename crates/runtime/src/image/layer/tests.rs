@@ -23,11 +23,13 @@ fn the_archive_of_a_volume_has_no_whiteouts_and_must_be_whole() {
         Command::new("tar").args(["-cf-", "."]).current_dir(source.path()).output().expect("tar").stdout;
     let unpack = |archive: &[u8]| {
         let copy = TempDir::new().expect("tempdir");
-        unpack_volume(archive, copy.path(), "shop", &CancellationToken::new()).map(|()| copy)
+        unpack_volume(archive, copy.path(), "shop", &CancellationToken::new(), &|| Ok(())).map(|()| copy)
     };
     let copy = unpack(&archive).expect("unpacked");
     assert_eq!(fs::read(copy.path().join(".wh.file")).expect("a file"), [0; 512]);
     assert_eq!(fs::metadata(copy.path()).expect("a folder").mode() & 0o777, 0o750);
+    let device = Command::new("tar").args(["-cf-", "-C", "/dev", "null"]).output().expect("tar").stdout;
+    assert!(unpack(&device).expect_err("refused").to_string().starts_with("null: a device file"));
     // Two headers and the content: it ends between two entries.
     for length in [0, 3 * 512] {
         assert_eq!(

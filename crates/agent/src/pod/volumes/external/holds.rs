@@ -14,13 +14,17 @@ use xebec_api::object::Object;
 use xebec_model::local_disk::{FolderContent, is_local_disk};
 use xebec_model::object::metadata::UID;
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_model::volume_move::closed_for;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::volume_move::{MOVE_TO, closed_for};
+use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use super::records::VolumeLabel;
 use super::request::VolumeRequest;
 use super::{ExternalVolumes, local_disk};
 use crate::pod::volumes::error::VolumeError;
 
+/// Each occupies a thread for as long as its client likes.
+const MAX_HOLDS: usize = 32;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long an import waits for the release of a pod that has just ended.
 const RELEASE_PATIENCE: Duration = Duration::from_secs(5);
@@ -33,27 +37,44 @@ pub(crate) enum HoldAccess {
     Exclusive,
 }
 
-/// By the UID in the hold's record: the UID of its volume, if it is exclusive.
-#[derive(Default)]
-pub(super) struct HeldVolumes(Mutex<HashMap<String, Option<String>>>);
+pub(super) struct HeldVolumes {
+    /// By the UID in the hold's record.
+    by_holder: Mutex<HashMap<String, HeldVolume>>,
+    limit: SharedLimit,
+}
+
+struct HeldVolume {
+    volume_uid: String,
+    access: HoldAccess,
+    _permit: SharePermit,
+}
+
+impl Default for HeldVolumes {
+    fn default() -> Self {
+        let limit = SharedLimit::new("imports and exports", MAX_HOLDS, TenantShare::Half);
+        Self { by_holder: Mutex::default(), limit }
+    }
+}
 
 impl HeldVolumes {
     pub(super) fn is_holder(&self, uid: &str) -> bool {
         self.all().contains_key(uid)
     }
 
-    fn is_exclusive(&self, volume_uid: &str) -> bool {
-        self.all().values().any(|held| held.as_deref() == Some(volume_uid))
+    /// An exclusive hold is the only one of its volume.
+    fn find_access(&self, volume_uid: &str) -> Option<HoldAccess> {
+        self.all().values().find(|held| held.volume_uid == volume_uid).map(|held| held.access)
     }
 
-    fn all(&self) -> MutexGuard<'_, HashMap<String, Option<String>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn all(&self) -> MutexGuard<'_, HashMap<String, HeldVolume>> {
+        self.by_holder.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 pub(crate) struct VolumeHold {
     volumes: Arc<ExternalVolumes>,
     uid: String,
+    pub(crate) volume: Object,
     /// The folder that a pod would get.
     pub(crate) files: PathBuf,
 }
@@ -81,7 +102,7 @@ impl ExternalVolumes {
         if let Some(node) = closed_for(&current) {
             return Err(VolumeError::Moving { volume: volume.name().to_owned(), node: node.to_owned() });
         }
-        if self.holds.is_exclusive(volume.uid()) {
+        if self.holds.find_access(volume.uid()) == Some(HoldAccess::Exclusive) {
             return Err(VolumeError::BeingImported(volume.name().to_owned()));
         }
         *volume = current;
@@ -106,10 +127,15 @@ impl ExternalVolumes {
         if access == HoldAccess::Exclusive && self.is_in_use(&folder)? {
             return Err(VolumeError::InUse(name.to_owned()));
         }
+        if let Some(node) = volume.annotation(MOVE_TO) {
+            return Err(VolumeError::Moving { volume: name.to_owned(), node: node.to_owned() });
+        }
+        let permit = self.holds.limit.try_take(claim_ref::NAMESPACE.get(&volume), 1)?;
         let uid = format!("hold-{:016x}", rand::random::<u64>());
-        let exclusive = (access == HoldAccess::Exclusive).then(|| volume.uid().to_owned());
-        self.holds.all().insert(uid.clone(), exclusive);
-        let mut hold = VolumeHold { volumes: self.clone(), uid, files: PathBuf::new() };
+        let held = HeldVolume { volume_uid: volume.uid().to_owned(), access, _permit: permit };
+        self.holds.all().insert(uid.clone(), held);
+        let mut hold =
+            VolumeHold { volumes: self.clone(), uid, volume: volume.clone(), files: PathBuf::new() };
         let mut pod = Object::default();
         UID.set(&mut pod, hold.uid.as_str());
         let request = VolumeRequest {
@@ -124,6 +150,15 @@ impl ExternalVolumes {
         let (record, _) = self.set_up_on_host(&request).await?;
         hold.files = record.path;
         Ok(hold)
+    }
+
+    /// A move would stop the pods, and then wait for the hold. No new one begins once the move is asked for.
+    pub(crate) async fn check_not_held(&self, volume: &Object) -> Result<(), VolumeError> {
+        let _turn = self.turns.acquire(volume.uid()).await;
+        match self.holds.find_access(volume.uid()) {
+            Some(_) => Err(VolumeError::Held(volume.name().to_owned())),
+            None => Ok(()),
+        }
     }
 
     /// The folder of a volume, after the checks that keep a pod from taking lost data for an empty volume.
