@@ -45,5 +45,11 @@ if [ -d "$DEMO_DIR/single" ]; then
 fi
 for host in "${HOSTS[@]}"; do remove_host "$host"; done
 ip link del "$BRIDGE" 2>/dev/null || true
+# The raw device of a local disk has a second loop device on top.
+find "$DEMO_DIR"/*/data/{,node/}local-path -maxdepth 2 -name disk.img -exec losetup -nO NAME -j {} \; 2>/dev/null |
+    while read -r device; do
+        mapfile -t pins < <(losetup -nO NAME -j "$device")
+        losetup --detach "$device" "${pins[@]}"
+    done || true
 rm -rf "${DEMO_DIR:?}"
 done_step

@@ -47,6 +47,11 @@ pub(crate) fn is_mount_point(path: &Path) -> io::Result<bool> {
     Ok(!mount_points(&|mounted| mounted == path)?.is_empty())
 }
 
+/// The mount points in a folder.
+pub(crate) fn list_below(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    mount_points(&|mounted| mounted.starts_with(folder))
+}
+
 /// Puts a folder on a shared mount, unless it is on one, as it is under systemd.
 pub(crate) fn share(folder: &Path) -> io::Result<()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());

@@ -88,6 +88,7 @@ pub(crate) fn disk_ends_at_its_size_and_is_formatted_only_once(demo: &Demo) {
 
     let image = image_path(demo, "ledger");
     xctl(demo, "delete pod/ledger");
+    wait_until_detached(&image);
     fs::write(&image, vec![0; 1 << 20]).expect("the image is wiped");
     demo.apply(&manifest);
     wait_for_explanation(demo, "pod/ledger", "needs a repair");
@@ -102,6 +103,8 @@ pub(crate) fn disk_ends_at_its_size_and_is_formatted_only_once(demo: &Demo) {
 pub(crate) fn raw_device_grows_under_its_pod_within_the_room_of_the_node(demo: &Demo) {
     demo.apply(&claim_and_pod("raw", "local-disk", "16Mi", "Block"));
     run_in(demo, "raw", "echo first >/data");
+    // Otherwise its number would go to the next disk.
+    run_in(demo, "raw", "busybox losetup -d /data; busybox head -n 1 /data | busybox grep first");
     let request = |size: &str| {
         xctl(
             demo,

@@ -106,6 +106,12 @@ impl VolumeStore {
             // The host may have restarted since they were set up.
             self.external.records.clear_ready(bound.object.uid()).map_err(std::io::Error::other)?;
         }
+        let kubelet_dir = self.data_dir.kubelet_dir();
+        let mut host_paths = bound.volumes().filter_map(|volume| volume::host_path::PATH.find(volume));
+        if host_paths.any(|path| kubelet_dir.to_host(Path::new(path)).is_some()) {
+            // The sandbox copies the host's mounts, and follows only those that are shared by then.
+            kubelet_dir.prepare()?;
+        }
         for volume in bound.volumes() {
             if empty_dir::is_memory(volume) {
                 let path = self.data_dir.volume(bound.object.uid(), volume::NAME.get(volume));

@@ -58,15 +58,18 @@ impl VolumeFolders {
             self.disk_room.send_if_modified(|room| std::mem::replace(room, DiskRoom::Unsupported) != *room);
             return Ok(());
         }
-        self.make_room(|| self.lacks_promised_room()).await?;
+        let lacking_bytes = self.lacking_bytes();
+        // Kept folders do not go for a disk that would not fit anyway.
+        if lacking_bytes > 0 && lacking_bytes <= i128::from(self.kept_image_bytes().await?) {
+            self.make_room(|| self.lacking_bytes() > 0).await?;
+        }
         let usable_bytes = self.usable_bytes().map_err(VolumeError::at(self.root()))?;
-        let inventory = self.take_inventory(self.cached_volumes()).await?;
-        let has_image = |folder: &VolumeFolder| {
-            folder.owner.as_ref().is_some_and(|it| it.content != FolderContent::Files)
+        // An undo can give a volume an image that is larger than what the scheduler subtracts for it.
+        let counted_bytes = |disk: &LocalVolume| {
+            self.reserved_bytes(&disk.folder()).min(disk.capacity_bytes.try_into().unwrap_or(u64::MAX))
         };
-        let of_volumes = inventory.volumes.iter().map(LocalVolume::folder);
-        let folders = of_volumes.chain(inventory.dispensable().into_iter().cloned()).filter(has_image);
-        let image_bytes: u64 = folders.map(|folder| reserved_bytes(&self.store.path(&folder))).sum();
+        let image_bytes =
+            self.disks().iter().map(counted_bytes).sum::<u64>() + self.kept_image_bytes().await?;
         self.disk_room.send_if_modified(|room| {
             let next = room.after_measuring(usable_bytes + image_bytes);
             std::mem::replace(room, next) != next
@@ -74,20 +77,36 @@ impl VolumeFolders {
         Ok(())
     }
 
-    fn lacks_promised_room(&self) -> bool {
+    /// How much more the promised disks need than is free.
+    fn lacking_bytes(&self) -> i128 {
         // Measured first: an image that is reserved meanwhile must not count twice.
-        let Ok(usable_bytes) = self.usable_bytes() else { return false };
-        let missing_bytes = |volume: &LocalVolume| {
-            let reserved = reserved_bytes(&self.store.path(&volume.folder()));
+        let Ok(usable_bytes) = self.usable_bytes() else { return 0 };
+        let missing_bytes = |disk: &LocalVolume| {
+            let reserved = self.reserved_bytes(&disk.folder());
             // Without an image, the volume waits for a kept folder, or its data is lost.
-            if reserved == 0 && !volume.awaits_format {
+            if disk.is_to_be_deleted || reserved == 0 && !disk.awaits_format {
                 return 0;
             }
-            (volume.capacity_bytes - i128::from(reserved)).max(0)
+            (disk.capacity_bytes - i128::from(reserved)).max(0)
         };
-        let mut disks = self.cached_volumes();
-        disks.retain(|volume| volume.owner.content != FolderContent::Files && !volume.is_to_be_deleted);
-        disks.iter().map(missing_bytes).sum::<i128>() > i128::from(usable_bytes)
+        self.disks().iter().map(missing_bytes).sum::<i128>() - i128::from(usable_bytes)
+    }
+
+    async fn kept_image_bytes(&self) -> Result<u64, VolumeError> {
+        let inventory = self.take_inventory(self.cached_volumes()).await?;
+        Ok(inventory.dispensable().into_iter().map(|folder| self.reserved_bytes(folder)).sum())
+    }
+
+    fn disks(&self) -> Vec<LocalVolume> {
+        let mut volumes = self.cached_volumes();
+        volumes.retain(|volume| volume.owner.content != FolderContent::Files);
+        volumes
+    }
+
+    /// A pod can give any of its files the name of an image.
+    fn reserved_bytes(&self, folder: &VolumeFolder) -> u64 {
+        let has_image = folder.owner.as_ref().is_some_and(|owner| owner.content != FolderContent::Files);
+        if has_image { reserved_bytes(&self.store.path(folder)) } else { 0 }
     }
 
     /// The root is created with the first volume.

@@ -29,6 +29,20 @@ pub(super) enum RoomError {
         "node {node:?} has no room for another {needed} of local disks: request less, or make room there"
     )]
     TooLittle { node: String, needed: Quantity },
+    #[error(
+        "node {0:?} cannot have a local disk of this size: create the claim again with its annotations and its earlier size"
+    )]
+    UndoneTooLarge(String),
+}
+
+/// The image of an undone claim has its room already. But the claim may ask for a growth that was refused.
+pub(super) fn check_undone_size(view: &dyn ClusterView, node: &str, claim: &Object) -> Result<(), RoomError> {
+    let room_bytes = view.get(NODES, "", node).as_ref().and_then(room_bytes);
+    // A node offers up to a tenth less than it has.
+    if room_bytes.is_some_and(|room| requested_bytes(claim) > room + room / 8) {
+        return Err(RoomError::UndoneTooLarge(node.to_owned()));
+    }
+    Ok(())
 }
 
 pub(super) fn check_room(view: &dyn ClusterView, node: &str, needed_bytes: i128) -> Result<(), RoomError> {

@@ -108,10 +108,12 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         return warn(view, claim, "ProvisioningFailed", message, plan);
     }
     if is_local_disk(&volume) {
-        // The image of an undone claim has its room already.
-        if claim.annotation(EARLIER_CLAIM).is_none()
-            && let Err(lack) = local_disk::check_room(view, &node, image_bytes(requested_bytes(claim)))
-        {
+        if claim.annotation(EARLIER_CLAIM).is_some() {
+            // Its data is on this node, and on no other.
+            if let Err(lack) = local_disk::check_undone_size(view, &node, claim) {
+                return warn(view, claim, "ProvisioningFailed", lack.to_string(), plan);
+            }
+        } else if let Err(lack) = local_disk::check_room(view, &node, image_bytes(requested_bytes(claim))) {
             return give_node_up(view, claim, lack.to_string(), plan);
         }
         local_disk::give_image(&mut volume, claim);

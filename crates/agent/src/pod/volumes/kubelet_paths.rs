@@ -8,6 +8,7 @@
 //! Each is a bind mount, which every such pod would copy. So they are made only while a pod of the node mounts that
 //! folder. Shares and the volumes of CSI drivers are mounted there anyway.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
@@ -15,6 +16,7 @@ use std::{fs, io};
 use nix::mount::{MsFlags, mount};
 use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_files::if_found;
 use xebec_model::pod::{is_terminal, spec};
 use xebec_model::volume;
 
@@ -24,6 +26,8 @@ use crate::host_mounts;
 use crate::plugins::kubelet_dir::reaches_pod_folders;
 use crate::pod::static_pods::mirrored_uid;
 
+/// For each pod. The kernel allows a host 100,000 mounts.
+const MAX_SHOWN_VOLUMES: usize = 256;
 const EMPTY_DIR: &str = "empty-dir";
 pub(super) const LOCAL_VOLUME: &str = "local-volume";
 
@@ -66,14 +70,21 @@ impl KubeletPaths {
         kubelet_dir.prepare()?;
         // Velero refuses to start unless every running pod has a folder.
         fs::create_dir_all(kubelet_dir.pod(uid))?;
-        for volume in spec::VOLUMES.get(pod) {
+        let mut mounted = BTreeSet::from_iter(host_mounts::list_below(&kubelet_dir.pod(uid))?);
+        for volume in spec::VOLUMES.get(pod).take(MAX_SHOWN_VOLUMES) {
             let name = volume::NAME.get(volume);
-            if volume::EMPTY_DIR.is_set(volume) {
-                bind(&self.data_dir.volume(uid, name), &kubelet_dir.pod_volume(uid, EMPTY_DIR, name))?;
+            let (source, target) = if volume::EMPTY_DIR.is_set(volume) {
+                (self.data_dir.volume(uid, name), kubelet_dir.pod_volume(uid, EMPTY_DIR, name))
             } else if let Some(record) = self.records.get_ready(uid, name).map_err(io::Error::other)?
                 && let Some(shown) = shown_name(&record)
             {
-                bind(&record.path, &kubelet_dir.pod_volume(uid, LOCAL_VOLUME, shown))?;
+                (record.path.clone(), kubelet_dir.pod_volume(uid, LOCAL_VOLUME, shown))
+            } else {
+                continue;
+            };
+            // It does not exist until a container has needed it.
+            if source.is_dir() && mounted.insert(target.clone()) {
+                bind(&source, &target)?;
             }
         }
         Ok(())
@@ -83,26 +94,28 @@ impl KubeletPaths {
     pub(super) fn hide_claim(&self, uid: &str, record: &VolumeRecord) -> io::Result<()> {
         let Some(shown) = shown_name(record) else { return Ok(()) };
         let _turn = self.take_turn();
-        self.unbind(&self.data_dir.kubelet_dir().pod_volume(uid, LOCAL_VOLUME, shown))
+        let kubelet_dir = self.data_dir.kubelet_dir();
+        let target = kubelet_dir.pod_volume(uid, LOCAL_VOLUME, shown);
+        if target.exists() {
+            host_mounts::unmount_all(|path| path == target)?;
+            kubelet_dir.remove_if_empty(&target);
+        }
+        Ok(())
     }
 
     /// Is called once the pod's own volumes are removed.
     pub(super) fn hide_pod(&self, uid: &str) -> io::Result<()> {
         let kubelet_dir = self.data_dir.kubelet_dir();
         let _turn = self.take_turn();
-        for entry in fs::read_dir(kubelet_dir.pod_volume(uid, EMPTY_DIR, "")).into_iter().flatten() {
-            self.unbind(&entry?.path())?;
+        let folder = kubelet_dir.pod_volume(uid, EMPTY_DIR, "");
+        if let Some(entries) = if_found(fs::read_dir(&folder))? {
+            host_mounts::unmount_all(|path| path.starts_with(&folder))?;
+            for entry in entries {
+                kubelet_dir.remove_if_empty(&entry?.path());
+            }
         }
         // It may not exist, or still have a claim.
         let _ = fs::remove_dir(kubelet_dir.pod(uid));
-        Ok(())
-    }
-
-    fn unbind(&self, target: &Path) -> io::Result<()> {
-        if target.exists() {
-            host_mounts::unmount_all(|path| path == target)?;
-            self.data_dir.kubelet_dir().remove_if_empty(target);
-        }
         Ok(())
     }
 
@@ -125,11 +138,7 @@ fn shown_name(record: &VolumeRecord) -> Option<&str> {
     if record.volume_name.is_empty() { record.path.file_name()?.to_str() } else { Some(&record.volume_name) }
 }
 
-/// Does nothing for a volume that no container has needed yet.
 fn bind(source: &Path, target: &Path) -> io::Result<()> {
-    if !source.is_dir() || host_mounts::is_mount_point(target)? {
-        return Ok(());
-    }
     fs::create_dir_all(target)?;
     mount(Some(source), target, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
     // As a peer of its source, it would get every later mount below that.

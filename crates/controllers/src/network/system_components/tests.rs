@@ -230,6 +230,7 @@ fn disabled_parts_leave_and_return() {
         delete Deployment kube-dns
         update Service ingress
         delete StorageClass local-path
+        delete StorageClass local-disk
         delete IngressClass xebec
         delete Deployment ingress
     "#]]
@@ -242,6 +243,7 @@ fn disabled_parts_leave_and_return() {
     expect![[r#"
         update Service ingress
         create StorageClass local-path
+        create StorageClass local-disk
         create IngressClass xebec
         update Service ingress
         create Deployment ingress

@@ -83,7 +83,10 @@ fn the_local_disk_of_an_undone_claim_needs_no_room_and_is_never_formatted() {
     let mut cluster = with_local_path(cluster());
     put_claim(&mut cluster, "data", &json!({"storageClassName": "local-disk", "volumeMode": "Block"}));
     edit_claim(&mut cluster, &["metadata", "annotations", EARLIER_CLAIM], "old");
+    set_disk_room(&mut cluster, "1Mi");
     edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+    assert!(binding(&cluster, "data").ends_with("ProvisioningFailed"), "no such image can be there");
+    set_disk_room(&mut cluster, "2000Mi");
     assert_eq!(only_volume(&cluster).annotation("xebec.io/formatted"), Some("true"));
     assert!(binding(&cluster, "data").starts_with("Bound"));
 }

@@ -1,4 +1,4 @@
-//! Runs the host's programs for volumes. None outlives its caller.
+//! Runs the host's programs for volumes. A canceled call kills its program.
 
 use std::process::{Output, Stdio};
 use std::{env, io};

@@ -12,7 +12,7 @@ mod disk_image;
 mod growth;
 pub(super) mod loop_device;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
@@ -42,7 +42,7 @@ use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::volumes::error::VolumeError;
 use crate::volume_folders::store::INCOMING;
 
-const PROGRAMS: [&str; 4] = ["mkfs.ext4", "e2fsck", "resize2fs", "losetup"];
+const PROGRAMS: [&str; 5] = ["mkfs.ext4", "e2fsck", "resize2fs", "losetup", "flock"];
 
 /// Whether this host has what local disks need.
 pub(crate) fn is_supported() -> bool {
@@ -53,7 +53,7 @@ pub(crate) fn is_supported() -> bool {
 pub(crate) async fn detach_raw_devices(data_dir: &DataDir) -> io::Result<()> {
     for record in VolumeRecords::new(data_dir.volume_records()).list().map_err(io::Error::other)? {
         if let VolumeRecord { backend: VolumeBackend::LocalDisk { image }, is_block: true, .. } = record {
-            detach(&image).await?;
+            LoopDevice::detach_pinned(&image).await?;
         }
     }
     Ok(())
@@ -100,7 +100,7 @@ impl LocalDisks {
             return Err(missing_data(volume, folder, MissingDataCause::ImageGone));
         }
         if request.is_block() {
-            record.path = attach(&image).await.map_err(VolumeError::at(&image))?;
+            record.path = LoopDevice::attach_pinned(&image).await.map_err(VolumeError::at(&image))?.path;
             self.records.put(request.pod.uid(), &request.name, &record)?;
         } else {
             self.mount(volume, &image, &mount_point).await?;
@@ -167,32 +167,12 @@ impl LocalDisks {
     }
 
     async fn close(&self, record: &VolumeRecord, image: &Path) -> io::Result<()> {
-        let Some(mount_point) = record.disk_mount_point() else { return detach(image).await };
+        let Some(mount_point) = record.disk_mount_point() else {
+            return LoopDevice::detach_pinned(image).await;
+        };
         mount_program::unmount(mount_point).await?;
         self.kubelet_dir.remove_if_empty(mount_point);
         Ok(())
-    }
-}
-
-async fn attach(image: &Path) -> io::Result<PathBuf> {
-    match LoopDevice::find(image).await? {
-        // A container does not hold its device open. So this one could vanish, and return with another tenant's data.
-        Some(LoopDevice { path, is_autoclear: true }) => {
-            Err(io::Error::other(format!("a process still has its earlier device {} open", path.display())))
-        }
-        Some(device) => Ok(device.path),
-        None => {
-            let device = LoopDevice::attach(image).await?;
-            device.try_direct_io().await;
-            Ok(device.path)
-        }
-    }
-}
-
-async fn detach(image: &Path) -> io::Result<()> {
-    match LoopDevice::find(image).await? {
-        Some(device) if !device.is_autoclear => device.detach().await,
-        _ => Ok(()),
     }
 }
 

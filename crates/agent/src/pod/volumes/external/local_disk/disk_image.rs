@@ -70,11 +70,8 @@ fn reserve_blocking(image: PathBuf, size_bytes: u64, eviction: &EvictionConfig) 
         let found = file.metadata()?;
         let size_bytes = size_bytes.max(found.len());
         let needed_bytes = size_bytes.saturating_sub(allocated_bytes(&found));
-        if needed_bytes > 0 && needed_bytes > eviction.usable_disk_bytes(&image)? {
-            let needed_mib = needed_bytes.div_ceil(1 << 20);
-            let message =
-                format!("{needed_mib} MiB more would reach the node's eviction threshold: make room");
-            return Err(io::Error::new(io::ErrorKind::StorageFull, message));
+        if needed_bytes > 0 {
+            eviction.check_disk_room(&image, needed_bytes)?;
         }
         fallocate(&file, FallocateFlags::empty(), 0, size_bytes.try_into().map_err(io::Error::other)?)?;
     }
@@ -95,8 +92,9 @@ async fn format(image: &Path) -> io::Result<()> {
 
 /// Replays the journal, and makes the repairs that need no decision. The image must not be in use.
 pub(super) async fn check_file_system(image: &Path) -> io::Result<()> {
-    let mut command = Command::new("e2fsck");
-    command.args(["-p", "-E", "nodiscard"]).arg(image);
+    // The check of an agent that was killed may still run.
+    let mut command = Command::new("flock");
+    command.arg(image).args(["e2fsck", "-p", "-E", "nodiscard"]).arg(image);
     host_program::run(command, MAX_REPAIRED_CODE).await.map(drop)
 }
 

@@ -10,22 +10,51 @@ use crate::pod::volumes::external::host_program;
 
 pub(super) struct LoopDevice {
     pub(super) path: PathBuf,
-    /// The kernel detaches it when its last user leaves.
-    pub(super) is_autoclear: bool,
 }
 
 impl LoopDevice {
     pub(super) async fn find(image: &Path) -> io::Result<Option<Self>> {
-        let listing = losetup(&["--noheadings", "--output=NAME,AUTOCLEAR", "--associated"], image).await?;
-        let mut columns = listing.split_whitespace();
-        let Some(name) = columns.next() else { return Ok(None) };
-        Ok(Some(Self { path: name.into(), is_autoclear: columns.next() != Some("0") }))
+        let listing = losetup(&["--noheadings", "--output=NAME", "--associated"], image).await?;
+        Ok(listing.split_whitespace().next().map(|name| Self { path: name.into() }))
     }
 
-    /// The device stays until it is detached.
-    pub(super) async fn attach(image: &Path) -> io::Result<Self> {
-        let name = losetup(&["--find", "--show", "--nooverlap"], image).await?;
-        Ok(Self { path: name.trim().into(), is_autoclear: false })
+    /// Attaches an image for a pod that gets the device itself.
+    ///
+    /// Whoever can open a loop device can detach it. Its number would then go to another tenant's image, while the pod
+    /// still has access to that number. The kernel puts a detachment off while the device is open elsewhere. So a second
+    /// loop device, the *pin*, is put on top, which outlives the agent too.
+    pub(super) async fn attach_pinned(image: &Path) -> io::Result<Self> {
+        let device = match Self::find(image).await? {
+            Some(device) => device,
+            None => Self { path: losetup(&["--find", "--show"], image).await?.trim().into() },
+        };
+        if Self::find(&device.path).await?.is_none() {
+            losetup(&["--find", "--read-only"], &device.path).await?;
+        }
+        if Self::find(image).await?.is_none_or(|found| found.path != device.path) {
+            device.unpin().await?;
+            return Err(io::Error::other("its earlier loop device has just been detached"));
+        }
+        device.try_direct_io().await;
+        Ok(device)
+    }
+
+    /// Takes [`Self::attach_pinned`] back, as far as that has got.
+    pub(super) async fn detach_pinned(image: &Path) -> io::Result<()> {
+        let Some(device) = Self::find(image).await? else { return Ok(()) };
+        let pin = Self::find(&device.path).await?;
+        // In this order, its number stays its own until the last call.
+        for device in [device].into_iter().chain(pin) {
+            device.detach().await?;
+        }
+        Ok(())
+    }
+
+    async fn unpin(&self) -> io::Result<()> {
+        match Self::find(&self.path).await? {
+            Some(pin) => pin.detach().await,
+            None => Ok(()),
+        }
     }
 
     /// Spares the host a second copy of each page in its cache. Some file systems cannot do that.
@@ -39,7 +68,7 @@ impl LoopDevice {
         losetup(&["--set-capacity"], &self.path).await.map(drop)
     }
 
-    pub(super) async fn detach(self) -> io::Result<()> {
+    async fn detach(self) -> io::Result<()> {
         losetup(&["--detach"], &self.path).await.map(drop)
     }
 }
