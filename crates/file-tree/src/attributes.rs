@@ -14,6 +14,8 @@ use crate::entry::TreeEntry;
 
 /// The kernel's limit for the value of an extended attribute, and for the list of their names.
 const MAX_XATTR_BYTES: usize = 64 << 10;
+/// Most files have few names, or none.
+const USUAL_LIST_BYTES: usize = 128;
 /// The label belongs to the host, which gives each volume that of its pod.
 const SELINUX_LABEL: &[u8] = b"security.selinux";
 
@@ -65,14 +67,14 @@ pub(crate) fn apply(entry: &TreeEntry, attributes: &FileAttributes) -> io::Resul
 }
 
 fn xattr_names(entry: &TreeEntry) -> io::Result<Vec<Vec<u8>>> {
-    // Most files have none, and an empty buffer asks only for the length.
-    match rustix::fs::listxattr(entry.path(), &mut [0_u8; 0][..]) {
-        Ok(0) | Err(Errno::NOTSUP) => return Ok(Vec::new()),
-        Ok(_) => {}
-        Err(error) => return Err(error.into()),
-    }
-    let mut list = vec![0_u8; MAX_XATTR_BYTES];
-    let length = rustix::fs::listxattr(entry.path(), &mut list[..])?;
+    let mut list = vec![0_u8; USUAL_LIST_BYTES];
+    let length = loop {
+        match rustix::fs::listxattr(entry.path(), &mut list[..]) {
+            Err(Errno::RANGE) if list.len() < MAX_XATTR_BYTES => list.resize(MAX_XATTR_BYTES, 0),
+            Err(Errno::NOTSUP) => break 0,
+            length => break length?,
+        }
+    };
     let names = list[..length].split(|byte| *byte == 0);
     Ok(names.filter(|name| !name.is_empty() && *name != SELINUX_LABEL).map(<[u8]>::to_vec).collect())
 }
