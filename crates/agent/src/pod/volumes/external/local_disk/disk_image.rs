@@ -50,7 +50,10 @@ pub(super) async fn create(
         fs::remove_file(&unfinished)?;
         return Err(error);
     }
-    assert!(!image.exists(), "an image is never replaced");
+    // An administrator may have restored it meanwhile.
+    if image.try_exists()? {
+        return fs::remove_file(&unfinished);
+    }
     rename_durably(&unfinished, image)
 }
 
