@@ -23,7 +23,7 @@ pub fn write_archive(root: &Path, output: impl Write) -> io::Result<()> {
         tar: tar::Builder::new(AbandonableOutput { output, is_abandoned: false }),
         first_names: HashMap::new(),
     };
-    let written = writer.append(&TreeEntry::open_root(root)?, Path::new("."));
+    let written = writer.append(&TreeEntry::open_root(root)?, Path::new(""));
     // The builder marks the end also when it is dropped, and a reader would take the part for the whole.
     writer.tar.get_mut().is_abandoned = written.is_err();
     written?;
@@ -56,9 +56,10 @@ impl<W: Write> ArchiveWriter<W> {
         if entry.metadata.file_type().is_socket() {
             return Ok(());
         }
-        self.append_one(entry, path).map_err(at(path))?;
+        let name_in_archive = if path == "" { Path::new(".") } else { path };
+        self.append_one(entry, name_in_archive).map_err(at(name_in_archive))?;
         if entry.metadata.is_dir() {
-            check_depth(path.iter().count() - 1)?;
+            check_depth(path.iter().count())?;
             for name in entry.list().map_err(at(path))? {
                 let path = path.join(&name);
                 if let Some(child) = entry.find_child(&name).map_err(at(&path))? {
@@ -85,16 +86,21 @@ impl<W: Write> ArchiveWriter<W> {
             header.set_entry_type(EntryType::Link);
             self.find_first_name(entry, path).map(|first| first.as_os_str().as_bytes().to_vec())
         };
-        self.append_records(&attributes, link_target.as_deref())?;
+        let name = path.as_os_str().as_bytes();
+        let name_field = &mut header.as_old_mut().name;
+        let kept_bytes = name.len().min(name_field.len());
+        name_field[..kept_bytes].copy_from_slice(&name[..kept_bytes]);
+        let long_name = (kept_bytes < name.len()).then_some(name);
+        self.append_records(&attributes, long_name, link_target.as_deref())?;
         if link_target.is_some() {
-            return self.tar.append_data(&mut header, path, io::empty());
+            return self.append_header(header, io::empty());
         }
         if kind.is_file() {
             let size_bytes = entry.metadata.size();
             header.set_entry_type(EntryType::Regular);
             header.set_size(size_bytes);
             let content = entry.open_content(File::options().read(true))?.chain(io::repeat(0));
-            return self.tar.append_data(&mut header, path, content.take(size_bytes));
+            return self.append_header(header, content.take(size_bytes));
         }
         header.set_entry_type(match kind {
             kind if kind.is_dir() => EntryType::Directory,
@@ -104,7 +110,7 @@ impl<W: Write> ArchiveWriter<W> {
         });
         header.set_device_major(rustix::fs::major(entry.metadata.rdev()))?;
         header.set_device_minor(rustix::fs::minor(entry.metadata.rdev()))?;
-        self.tar.append_data(&mut header, path, io::empty())
+        self.append_header(header, io::empty())
     }
 
     /// `None` unless the entry is a further name of a file in the archive.
@@ -117,9 +123,20 @@ impl<W: Write> ArchiveWriter<W> {
         (first != path).then_some(first.as_path())
     }
 
-    /// The header has no room for these, and the crate would normalize the target of a link.
-    fn append_records(&mut self, attributes: &FileAttributes, link_target: Option<&[u8]>) -> io::Result<()> {
-        let mut records = Vec::from_iter(link_target.map(|target| ("linkpath".to_owned(), target)));
+    fn append_header(&mut self, mut header: Header, content: impl Read) -> io::Result<()> {
+        header.set_cksum();
+        self.tar.append(&header, content)
+    }
+
+    /// What the header has no room for. The crate would normalize the target of a link, and refuse some long names.
+    fn append_records(
+        &mut self,
+        attributes: &FileAttributes,
+        long_name: Option<&[u8]>,
+        link_target: Option<&[u8]>,
+    ) -> io::Result<()> {
+        let mut records = Vec::from_iter(long_name.map(|name| ("path".to_owned(), name)));
+        records.extend(link_target.map(|target| ("linkpath".to_owned(), target)));
         for xattr in &attributes.xattrs {
             let name = str::from_utf8(&xattr.name).ok().filter(|name| !name.contains('='));
             let name = name.ok_or_else(|| {

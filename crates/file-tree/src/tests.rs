@@ -183,6 +183,10 @@ fn gnu_tar_unpacks_an_archive_to_the_same_tree() {
         let copy = new_folder();
         let archive = tempfile::NamedTempFile::new().expect("a file");
         change_many(source.path(), &mut StdRng::seed_from_u64(seed), 80);
+        // Otherwise a time that is lost would mostly be the right one.
+        let mut find = Command::new("find");
+        find.arg(source.path()).args(["-exec", "touch", "-h", "-d", "@1000000000", "{}", "+"]);
+        assert!(find.status().expect("find is installed").success());
         write_archive(source.path(), archive.as_file()).expect("archived");
         let mut tar = Command::new("tar");
         tar.args(["--xattrs", "--xattrs-include=*", "--numeric-owner", "-xpf"]).arg(archive.path());
