@@ -63,8 +63,9 @@ impl KubeletPaths {
     }
 
     fn show(&self, pod: &Object) -> io::Result<()> {
-        // Anybody can write that annotation.
-        let uid = mirrored_uid(pod).filter(|uid| !uid.contains('/')).unwrap_or(pod.uid());
+        // Anybody can write that annotation, and only the end of a pod that has run here removes its folder.
+        let has_run_here = |uid: &&str| !uid.contains('/') && self.data_dir.pod_logs(uid).exists();
+        let uid = mirrored_uid(pod).filter(has_run_here).unwrap_or(pod.uid());
         let kubelet_dir = self.data_dir.kubelet_dir();
         let _turn = self.take_turn();
         kubelet_dir.prepare()?;
