@@ -120,7 +120,7 @@ impl VolumeFolders {
         while self.volumes.synced().await {
             let mut changes = self.volumes.changes();
             mounts.mark_unchanged();
-            let wait = match Box::pin(self.reconcile()).await {
+            let wait = match Box::pin(self.make_pass()).await {
                 Ok(0) => EXPIRY_INTERVAL,
                 Ok(_) => Duration::ZERO,
                 Err(error) => {
@@ -128,9 +128,6 @@ impl VolumeFolders {
                     RETRY_INTERVAL
                 }
             };
-            if let Err(error) = Box::pin(self.update_disk_room()).await {
-                tracing::warn!(%error, "failed to measure the room for local disks");
-            }
             tokio::select! {
                 _ = changes.recv() => {}
                 _ = mounts.changed() => {}
@@ -138,6 +135,20 @@ impl VolumeFolders {
             }
             sleep(PAUSE).await;
         }
+    }
+
+    /// Returns the number of steps.
+    async fn make_pass(&self) -> Result<usize, VolumeError> {
+        let inventory = self.take_inventory(self.cached_volumes()).await?;
+        let is_in_order = inventory.plan(self.retention, self.clock.now()).is_empty();
+        let outcome = if is_in_order { Ok(0) } else { self.reconcile().await };
+        // After any step, the next pass follows at once.
+        if !matches!(outcome, Ok(1..))
+            && let Err(error) = self.update_disk_room(&inventory).await
+        {
+            tracing::warn!(%error, "failed to measure the room for local disks");
+        }
+        outcome
     }
 
     async fn sweep_once(&self) {
@@ -223,9 +234,6 @@ impl VolumeFolders {
     /// Returns the number of steps. One that fails does not hold up the others.
     async fn reconcile(&self) -> Result<usize, VolumeError> {
         let plan = |inventory: FolderInventory| inventory.plan(self.retention, self.clock.now());
-        if plan(self.take_inventory(self.cached_volumes()).await?).is_empty() {
-            return Ok(0);
-        }
         let _turn = self.turn.lock().await;
         let steps = plan(self.take_inventory(self.fetch_volumes().await?).await?);
         let mut outcome = Ok(steps.len());

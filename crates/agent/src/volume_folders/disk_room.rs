@@ -9,7 +9,7 @@ use xebec_api::quantity::Quantity;
 use xebec_model::local_disk::FolderContent;
 
 use super::VolumeFolders;
-use super::plan::LocalVolume;
+use super::plan::{FolderInventory, LocalVolume};
 use super::store::VolumeFolder;
 use crate::pod::volumes::VolumeError;
 use crate::pod::volumes::local_disk::{is_supported, reserved_bytes};
@@ -53,14 +53,14 @@ impl DiskRoom {
 
 impl VolumeFolders {
     /// Makes room for the disks that the leader has promised, and measures what is left.
-    pub(super) async fn update_disk_room(&self) -> Result<(), VolumeError> {
+    pub(super) async fn update_disk_room(&self, inventory: &FolderInventory) -> Result<(), VolumeError> {
         if !is_supported() {
             self.disk_room.send_if_modified(|room| std::mem::replace(room, DiskRoom::Unsupported) != *room);
             return Ok(());
         }
         let lacking_bytes = self.lacking_bytes();
         // Kept folders do not go for a disk that would not fit anyway.
-        if lacking_bytes > 0 && lacking_bytes <= i128::from(self.kept_image_bytes().await?) {
+        if lacking_bytes > 0 && lacking_bytes <= i128::from(self.kept_image_bytes(inventory)) {
             self.make_room(|| self.lacking_bytes() > 0).await?;
         }
         let usable_bytes = self.usable_bytes().map_err(VolumeError::at(self.root()))?;
@@ -69,7 +69,7 @@ impl VolumeFolders {
             self.reserved_bytes(&disk.folder()).min(disk.capacity_bytes.try_into().unwrap_or(u64::MAX))
         };
         let image_bytes =
-            self.disks().iter().map(counted_bytes).sum::<u64>() + self.kept_image_bytes().await?;
+            self.disks().iter().map(counted_bytes).sum::<u64>() + self.kept_image_bytes(inventory);
         self.disk_room.send_if_modified(|room| {
             let next = room.after_measuring(usable_bytes + image_bytes);
             std::mem::replace(room, next) != next
@@ -92,9 +92,8 @@ impl VolumeFolders {
         self.disks().iter().map(missing_bytes).sum::<i128>() - i128::from(usable_bytes)
     }
 
-    async fn kept_image_bytes(&self) -> Result<u64, VolumeError> {
-        let inventory = self.take_inventory(self.cached_volumes()).await?;
-        Ok(inventory.dispensable().into_iter().map(|folder| self.reserved_bytes(folder)).sum())
+    fn kept_image_bytes(&self, inventory: &FolderInventory) -> u64 {
+        inventory.dispensable().into_iter().map(|folder| self.reserved_bytes(folder)).sum()
     }
 
     fn disks(&self) -> Vec<LocalVolume> {

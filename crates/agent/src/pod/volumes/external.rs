@@ -28,7 +28,7 @@ use xebec_shares::KeyedLocks;
 use self::csi::CsiVolumes;
 pub(crate) use self::csi::drivers::CsiDrivers;
 use self::holds::HeldVolumes;
-use self::local_disk::LocalDisks;
+use self::local_disk::{LocalDisks, SettledSizes};
 use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
@@ -96,6 +96,7 @@ impl ExternalVolumes {
             records: records.clone(),
             eviction: config.eviction.clone(),
             turns: turns.clone(),
+            settled: SettledSizes::default(),
         };
         Self {
             node_name: node_name.to_owned(),

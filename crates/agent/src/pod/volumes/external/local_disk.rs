@@ -29,6 +29,7 @@ use xebec_shares::KeyedLocks;
 
 use self::disk_image::DATA_FOLDER;
 pub(crate) use self::disk_image::{reserve, reserved_bytes};
+pub(super) use self::growth::SettledSizes;
 use self::loop_device::LoopDevice;
 use super::host_program;
 use super::mount_program::{self, HostMount};
@@ -70,6 +71,7 @@ pub(super) struct LocalDisks {
     pub(super) records: Arc<VolumeRecords>,
     pub(super) eviction: EvictionConfig,
     pub(super) turns: Arc<KeyedLocks>,
+    pub(super) settled: SettledSizes,
 }
 
 impl LocalDisks {
@@ -105,9 +107,13 @@ impl LocalDisks {
         } else {
             self.mount(volume, &image, &mount_point).await?;
         }
-        // The volume works at its old size. The claim shows the error, and it is tried again.
-        if let Err(error) = self.expand(request, &image).await {
-            tracing::warn!(volume = volume.name(), %error, "failed to expand volume");
+        match self.expand(request, &image).await {
+            Ok(()) => self.settled.add(volume),
+            // The volume works at its old size, and the claim shows the error.
+            Err(error) => {
+                tracing::warn!(volume = volume.name(), %error, "failed to expand volume");
+                self.settled.report_failure(volume);
+            }
         }
         Ok(record)
     }

@@ -1,102 +1,115 @@
 //! Brings the local disks that are in use to the size of their PersistentVolumes. One without a pod grows when the next
 //! pod starts.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::local_disk::is_local_disk;
-use xebec_model::storage::capacity_bytes;
+use xebec_model::storage::{capacity_bytes, uses_volume};
 
 use super::loop_device::LoopDevice;
 use super::{LocalDisks, disk_image, size_bytes};
 use crate::pod::volumes::error::VolumeError;
-use crate::pod::volumes::external::records::VolumeBackend;
+use crate::pod::volumes::external::records::{VolumeBackend, VolumeRecord};
 use crate::pod::volumes::external::request::VolumeRequest;
 use crate::pod::volumes::external::{ExternalVolumes, expansion};
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The capacity that each disk is known to have, by the UID of its volume.
-type KnownSizes = HashMap<String, i128>;
+/// The capacity of each disk that needs no growth now, by the UID of its volume.
+#[derive(Default)]
+pub(crate) struct SettledSizes {
+    by_uid: Mutex<HashMap<String, i128>>,
+    failures: Notify,
+}
+
+impl SettledSizes {
+    fn all(&self) -> MutexGuard<'_, HashMap<String, i128>> {
+        self.by_uid.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn has(&self, volume: &Object) -> bool {
+        self.all().get(volume.uid()) == Some(&capacity_bytes(volume))
+    }
+
+    pub(super) fn add(&self, volume: &Object) {
+        self.all().insert(volume.uid().to_owned(), capacity_bytes(volume));
+    }
+
+    /// Has the loop try again.
+    pub(super) fn report_failure(&self, volume: &Object) {
+        self.all().remove(volume.uid());
+        self.failures.notify_one();
+    }
+}
 
 impl ExternalVolumes {
     /// Never returns. `volumes` has the built-in volumes of this node.
     pub(crate) async fn grow_local_disks(self: Arc<Self>, pods: Arc<Cache>, volumes: Arc<Cache>) {
-        let mut known = KnownSizes::new();
-        let mut records = self.records.subscribe();
         while pods.synced().await && volumes.synced().await {
             let mut changes = volumes.changes();
-            records.mark_unchanged();
-            let outcome = Box::pin(self.disks.grow_all(&pods, &volumes, &mut known)).await;
-            if let Err(error) = outcome {
+            if let Err(error) = Box::pin(self.disks.grow_all(&pods, &volumes)).await {
                 tracing::warn!(%error, "failed to expand a local disk; retrying");
                 tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
             }
             tokio::select! {
                 _ = changes.recv() => {}
-                _ = records.changed() => {}
+                () = self.disks.settled.failures.notified() => {}
             }
         }
     }
 }
 
 impl LocalDisks {
-    async fn grow_all(
-        &self,
-        pods: &Cache,
-        volumes: &Cache,
-        known: &mut KnownSizes,
-    ) -> Result<(), VolumeError> {
-        let disks = volumes.list().into_iter().filter(|volume| is_local_disk(volume));
-        let wanted: KnownSizes =
-            disks.map(|volume| (volume.uid().to_owned(), capacity_bytes(&volume))).collect();
-        known.retain(|uid, bytes| wanted.get(uid) == Some(bytes));
-        if known.len() == wanted.len() {
-            return Ok(());
-        }
+    async fn grow_all(&self, pods: &Cache, volumes: &Cache) -> Result<(), VolumeError> {
+        let disks = Vec::from_iter(volumes.list().into_iter().filter(|volume| is_local_disk(volume)));
+        let uids: HashSet<&str> = disks.iter().map(|disk| disk.uid()).collect();
+        self.settled.all().retain(|uid, _| uids.contains(uid.as_str()));
         let mut outcome = Ok(());
-        for pod in pods.list() {
-            for (name, record) in self.records.list_pod(pod.uid())? {
-                if let VolumeBackend::LocalDisk { image } = &record.backend
-                    && let Some(bytes) = wanted.get(&record.volume_uid)
-                    && !known.contains_key(&record.volume_uid)
-                {
-                    match self.grow_if_open(&pod, &name, &record.volume_uid, image).await {
-                        Ok(true) => drop(known.insert(record.volume_uid, *bytes)),
-                        Ok(false) => {}
-                        Err(error) => outcome = Err(error),
-                    }
-                }
-            }
+        for disk in disks.iter().filter(|disk| !self.settled.has(disk)) {
+            outcome = outcome.and(self.grow_if_open(pods, disk).await);
         }
         outcome
     }
 
-    /// Returns `false` if the pod has not got as far as to open the disk.
-    async fn grow_if_open(
-        &self,
-        pod: &Arc<Object>,
-        name: &str,
-        volume_uid: &str,
-        image: &Path,
-    ) -> Result<bool, VolumeError> {
-        let _turn = self.turns.acquire(volume_uid).await;
-        let Some(record) = self.records.get_ready(pod.uid(), name)? else { return Ok(false) };
-        let request = VolumeRequest::resolve(&self.client, pod, name).await?;
-        if request.volume.uid() == volume_uid {
+    async fn grow_if_open(&self, pods: &Cache, disk: &Object) -> Result<(), VolumeError> {
+        let _turn = self.turns.acquire(disk.uid()).await;
+        if !self.settled.has(disk)
+            && let Some((request, record)) = self.find_user(pods, disk).await?
+            && let VolumeBackend::LocalDisk { image } = &record.backend
+        {
             // An agent that was restarted in a mount namespace of its own does not have the mount.
             if let Some(mount_point) = record.disk_mount_point() {
                 self.mount(&request.volume, image, mount_point).await?;
             }
             self.expand(&request, image).await?;
         }
-        Ok(true)
+        self.settled.add(disk);
+        Ok(())
+    }
+
+    /// The volume of any pod that has the disk open.
+    async fn find_user(
+        &self,
+        pods: &Cache,
+        disk: &Object,
+    ) -> Result<Option<(VolumeRequest, VolumeRecord)>, VolumeError> {
+        for pod in pods.list().iter().filter(|pod| uses_volume(pod, disk)) {
+            for (name, record) in self.records.list_pod(pod.uid())? {
+                if record.volume_uid == disk.uid() && self.records.get_ready(pod.uid(), &name)?.is_some() {
+                    let request = VolumeRequest::resolve(&self.client, pod, &name).await?;
+                    return Ok((request.volume.uid() == disk.uid()).then_some((request, record)));
+                }
+            }
+        }
+        Ok(None)
     }
 
     /// Grows an open disk, and tells a claim that waits for it. Each step may be repeated.
