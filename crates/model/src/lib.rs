@@ -47,6 +47,7 @@ pub mod storage;
 pub mod taint;
 pub mod tls_secret;
 pub mod trusted_proxies;
+pub mod volume_group;
 pub mod volume_move;
 pub mod well_known;
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
-use crate::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use crate::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes};
 use crate::{VolumeMode, persistent_volume};
 
 /// The name of the StorageClass.
@@ -70,6 +70,11 @@ pub fn awaits_format(volume: &Object) -> bool {
 #[must_use]
 pub fn image_bytes(requested_bytes: i128) -> i128 {
     requested_bytes.max(MIN_IMAGE_BYTES).saturating_add(MEBIBYTE - 1) / MEBIBYTE * MEBIBYTE
+}
+
+/// The room that the local disks among some volumes take.
+pub fn disk_bytes<'a>(volumes: impl IntoIterator<Item = &'a Object>) -> i128 {
+    volumes.into_iter().filter(|volume| is_local_disk(volume)).map(capacity_bytes).sum()
 }
 
 /// The value of a Node's [`LOCAL_DISK_ROOM`].

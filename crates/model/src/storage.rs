@@ -138,6 +138,19 @@ pub fn claim_names(pod: &Object) -> impl Iterator<Item = String> {
     pod::spec::VOLUMES.get(pod).filter_map(|volume| claim_name(pod, volume))
 }
 
+/// Whether a pod that has not finished has this claim of its namespace.
+#[must_use]
+pub fn uses_claim(pod: &Object, claim: &str) -> bool {
+    !pod::is_terminal(pod) && claim_names(pod).any(|name| name == claim)
+}
+
+/// Whether a pod that has not finished has the claim of a PersistentVolume.
+#[must_use]
+pub fn uses_volume(pod: &Object, volume: &Object) -> bool {
+    use persistent_volume::spec::claim_ref;
+    pod.namespace() == claim_ref::NAMESPACE.get(volume) && uses_claim(pod, claim_ref::NAME.get(volume))
+}
+
 /// The size that a claim asks for.
 #[must_use]
 pub fn requested_bytes(claim: &Object) -> i128 {

@@ -121,9 +121,9 @@ impl Folders for FolderService {
         let mut requests = request.into_inner();
         let first = requests.message().await?.unwrap_or_default();
         let folders = self.0.clone();
-        Ok(answer_with(
-            |answers| async move { folders.send_folder(first, until_error(requests), &answers).await },
-        ))
+        Ok(answer_with(|answers| async move {
+            folders.send_folder(&first.volume, until_error(requests), &answers).await
+        }))
     }
 
     async fn receive(

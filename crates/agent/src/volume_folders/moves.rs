@@ -86,16 +86,15 @@ impl VolumeFolders {
     /// Makes a pass for each request.
     pub(crate) async fn send_folder(
         &self,
-        first: SendFolderRequest,
-        more: impl Stream<Item = SendFolderRequest> + Unpin,
+        volume: &str,
+        mut requests: impl Stream<Item = SendFolderRequest> + Unpin,
         answers: &mpsc::Sender<SendFolderResponse>,
     ) -> Result<(), VolumeError> {
-        let volume = self.client.get(VOLUMES, "", &first.volume).await?;
+        let volume = self.client.get(VOLUMES, "", volume).await?;
         self.pod_volumes.check_not_held(&volume).await?;
         let folder = self.pod_volumes.provide_folder(&volume)?;
         let mut sender = TreeSender::new(&folder);
         let total_bytes = blocking(move || Ok(disk_usage(&folder).bytes)).await?;
-        let mut requests = futures::stream::iter([first]).chain(more);
         while let Some(request) = requests.next().await {
             tracing::info!(volume = volume.name(), request.is_last, "sending a pass over a volume");
             if request.is_last {

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::local_disk::{FORMATTED, image_bytes, room_bytes};
+use xebec_model::local_disk::{FORMATTED, disk_bytes, image_bytes, room_bytes};
 use xebec_model::object::metadata;
 use xebec_model::storage::{
     EARLIER_CLAIM, capacity_bytes, folder_node, local_path_node_label, requested_bytes,
@@ -49,8 +49,7 @@ pub(super) fn check_room(view: &dyn ClusterView, node: &str, needed_bytes: i128)
     let room_bytes = view.get(NODES, "", node).as_ref().and_then(room_bytes);
     let room_bytes = room_bytes.ok_or_else(|| RoomError::NotOffered(node.to_owned()))?;
     let disks = view.linked(&StorageLink::DisksOnNode(local_path_node_label(node)));
-    let promised_bytes: i128 = disks.iter().map(capacity_bytes).sum();
-    if promised_bytes + needed_bytes > room_bytes {
+    if disk_bytes(&disks) + needed_bytes > room_bytes {
         return Err(RoomError::TooLittle { node: node.to_owned(), needed: quantity(needed_bytes) });
     }
     Ok(())

@@ -1,7 +1,6 @@
 //! `volume`: lists the folders of built-in volumes, and purges those without a volume. Its children move their data.
 
 mod archive;
-pub(crate) mod move_group;
 pub(crate) mod move_to_node;
 
 use anyhow::{Result, bail, ensure};

@@ -109,6 +109,7 @@ fn moving_volumes(state: &State) -> impl Iterator<Item = Object> {
     volumes.filter(move |entry| json_scan::find_rare(&entry.value, &path).is_some()).filter_map(decode_entry)
 }
 
+#[derive(Clone)]
 struct VolumeMove {
     term: LeaderTerm,
     request: MoveRequest,

@@ -9,11 +9,11 @@ use xebec_client::ListParams;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::pod::node_name;
 use xebec_model::storage::{capacity_bytes, folder_node};
+use xebec_model::volume_group::VolumeGroup;
 use xebec_model::volume_move::{MOVE_TO, place_on_node};
 use xebec_model::{node, pod};
 
 use super::DrainArgs;
-use crate::commands::volume::move_group::MoveGroup;
 use crate::commands::volume::move_to_node::{list_built_in_volumes, move_group};
 use crate::output::Output;
 use crate::session::Session;
@@ -39,7 +39,7 @@ pub(super) async fn run(
     // All targets are chosen first, so that a drain that cannot end stops no pod.
     let mut placed = volumes.clone();
     let mut moves = Vec::new();
-    for group in join_unused(MoveGroup::divide(source, &volumes, &pods)) {
+    for group in join_unused(VolumeGroup::divide(source, &volumes, &pods)) {
         let claim = format!(
             "{}/{}",
             claim_ref::NAMESPACE.get(group.volumes[0]),
@@ -69,7 +69,7 @@ pub(super) async fn run(
 }
 
 /// Nothing tells which claims without a pod belong together, so those of a namespace stay together.
-fn join_unused(groups: Vec<MoveGroup<'_>>) -> Vec<MoveGroup<'_>> {
+fn join_unused(groups: Vec<VolumeGroup<'_>>) -> Vec<VolumeGroup<'_>> {
     let mut unused = BTreeMap::<&str, Vec<&Object>>::new();
     let mut joined = Vec::new();
     for group in groups {
@@ -79,13 +79,13 @@ fn join_unused(groups: Vec<MoveGroup<'_>>) -> Vec<MoveGroup<'_>> {
             joined.push(group);
         }
     }
-    joined.extend(unused.into_values().map(|volumes| MoveGroup { volumes, pods: Vec::new() }));
+    joined.extend(unused.into_values().map(|volumes| VolumeGroup { volumes, pods: Vec::new() }));
     joined
 }
 
 /// The node of a move that is under way, or else the suitable one whose volumes are the smallest.
 fn choose_target<'a>(
-    group: &MoveGroup<'_>,
+    group: &VolumeGroup<'_>,
     claim: &str,
     nodes: &'a [Object],
     volumes: &[Object],

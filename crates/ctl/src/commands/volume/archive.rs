@@ -17,12 +17,11 @@ use tonic::{Code, Status};
 use xebec_client::{ListParams, Patch, call_error};
 use xebec_files::AtomicFile;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::storage::SELECTED_NODE;
+use xebec_model::storage::{SELECTED_NODE, uses_claim};
 use xebec_model::{node, pod};
 use xebec_rpc::v1::volumes_client::VolumesClient;
 use xebec_rpc::v1::{ExportVolumeRequest, ImportVolumeRequest};
 
-use super::move_group::uses_claim;
 use super::parse_claim_name;
 use crate::output::Output;
 use crate::session::Session;

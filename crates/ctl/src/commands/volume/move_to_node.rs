@@ -13,10 +13,10 @@ use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::storage::{LOCAL_PATH_NODE, folder_node};
+use xebec_model::volume_group::VolumeGroup;
 use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MovePhase, MoveStatus};
 use xebec_model::{node, pod};
 
-use super::move_group::MoveGroup;
 use super::parse_claim_name;
 use crate::output::Output;
 use crate::session::Session;
@@ -51,7 +51,7 @@ pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Outp
     let source =
         source.with_context(|| format!("claim {name:?} is not of a built-in class, so it is on no node"))?;
     let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
-    let mut groups = MoveGroup::divide(source, &volumes, &pods).into_iter();
+    let mut groups = VolumeGroup::divide(source, &volumes, &pods).into_iter();
     let group = groups.find(|group| group.volumes.iter().any(|it| it.name() == volume));
     let group = group.with_context(|| format!("claim {name:?} is not bound, or ends with its pod"))?;
     let Some(target) = &args.node else { return cancel(session, &group, out).await };
@@ -78,7 +78,7 @@ pub(crate) async fn list_built_in_volumes(session: &Session) -> Result<Vec<Objec
     Ok(session.client.list(VOLUMES, "", &params).await?.items)
 }
 
-async fn cancel(session: &Session, group: &MoveGroup<'_>, out: &mut Output) -> Result<()> {
+async fn cancel(session: &Session, group: &VolumeGroup<'_>, out: &mut Output) -> Result<()> {
     let moving = Vec::from_iter(group.volumes.iter().filter(|volume| volume.annotation(MOVE_TO).is_some()));
     ensure!(!moving.is_empty(), "the claim is not moving");
     for volume in moving {
@@ -96,7 +96,7 @@ async fn cancel(session: &Session, group: &MoveGroup<'_>, out: &mut Output) -> R
 /// Returns when all volumes have arrived.
 pub(crate) async fn move_group(
     session: &Session,
-    group: &MoveGroup<'_>,
+    group: &VolumeGroup<'_>,
     target: &str,
     out: &mut Output,
 ) -> Result<()> {

@@ -27,8 +27,8 @@ impl VolumeMove {
     pub(super) async fn attempt(&self, status: &mut MoveStatus) -> Result<(), MoveError> {
         let api = &self.term.context.api;
         let target = self.request.target.as_str();
-        let plan = MovePlan::new(&api.state(), &self.read_volume()?, target)?;
         let slot = self.slots.acquire().await;
+        let plan = MovePlan::new(&api.state(), &self.read_volume()?, target)?;
         let volume = self.write_status(status).await?;
         let planned = after_move(&volume, target, &plan.root);
         let mut transfer = FolderTransfer::open(api.outbound(), &plan.source, target, &planned).await?;
@@ -48,14 +48,24 @@ impl VolumeMove {
 
         status.phase = MovePhase::Stopping;
         let closed = self.write_status(status).await?;
+        plan.check_room(&api.state(), &closed, target)?;
         tokio::select! {
             copied = transfer.copy_whole_pass(true) => copied?,
             never = self.keep_evicting(&plan, &closed) => match never {},
         }
-        // A pod that was scheduled just before the volume was closed would wait there for ever.
-        self.evict(&plan.pods(&api.state(), &closed)).await;
+        // The commit ends the request, and with it this task.
+        let commit = tokio::spawn(Box::pin(self.clone().commit(plan, closed)));
+        commit.await.map_err(|error| MoveError::Interrupted(error.to_string()))?
+    }
+
+    async fn commit(self, plan: MovePlan, closed: Object) -> Result<(), MoveError> {
+        let target = self.request.target.as_str();
         // It has the version of `closed`, so it fails if the volume was open for a moment.
         let moved = self.update(after_move(&closed, target, &plan.root)).await?;
+        // A pod that was scheduled just before the volume was closed would wait there for ever.
+        if let Some(refusal) = self.evict(&plan.pods(&self.term.context.api.state(), &moved)).await {
+            self.record(&moved, EventType::Warning, "VolumeMoveWaits", refusal).await;
+        }
         tracing::info!(volume = moved.name(), source = plan.source, target, "moved a volume");
         let message = format!("The volume has moved from node {} to node {target}", plan.source);
         self.record(&moved, EventType::Normal, "VolumeMoved", message).await;

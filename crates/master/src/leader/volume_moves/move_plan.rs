@@ -2,13 +2,12 @@
 
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
-use xebec_model::local_disk::{is_local_disk, room_bytes};
+use xebec_model::local_disk::{disk_bytes, is_local_disk, room_bytes};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::pod::is_terminal;
-use xebec_model::storage::{capacity_bytes, claim_names, folder_node};
-use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus};
+use xebec_model::storage::{capacity_bytes, folder_node, uses_volume};
+use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{VolumePhase, node, pod, volume};
 use xebec_state::{Key, State};
@@ -19,6 +18,8 @@ pub(super) struct MovePlan {
     pub(super) source: String,
     /// The target's folder of volumes.
     pub(super) root: String,
+    /// As the target has offered it before the copy, which takes from it.
+    room_bytes: i128,
 }
 
 impl MovePlan {
@@ -37,14 +38,27 @@ impl MovePlan {
         let root = node.annotation(LOCAL_PATH_ROOT);
         let root =
             root.ok_or_else(|| refused(format!("node {target} is too old for volumes: upgrade it")))?;
-        if is_local_disk(volume)
-            && promised_bytes(state, target) + capacity_bytes(volume) > room_bytes(&node).unwrap_or(0)
-        {
-            return Err(refused(format!(
-                "node {target} has no room for this local disk, or cannot have any"
-            )));
+        let room_bytes = room_bytes(&node).unwrap_or(0);
+        let plan = Self { source: source.to_owned(), root: root.to_owned(), room_bytes };
+        plan.check_room(state, volume, target)?;
+        Ok(plan)
+    }
+
+    /// Other disks count from the moment that they are closed for the target.
+    pub(super) fn check_room(&self, state: &State, volume: &Object, target: &str) -> Result<(), MoveError> {
+        if !is_local_disk(volume) {
+            return Ok(());
         }
-        Ok(Self { source: source.to_owned(), root: root.to_owned() })
+        let volumes = state.list(VOLUMES.plural, None).filter_map(|(.., entry)| decode_entry(entry));
+        let is_promised = |other: &Object| {
+            other.name() != volume.name() && [folder_node(other), closed_for(other)].contains(&Some(target))
+        };
+        let promised = Vec::from_iter(volumes.filter(is_promised));
+        if disk_bytes(&promised) + capacity_bytes(volume) > self.room_bytes {
+            let cause = format!("node {target} has no room for this local disk, or cannot have any");
+            return Err(MoveError::Refused(cause));
+        }
+        Ok(())
     }
 
     /// The pods on the source that have the volume's claim and have not finished.
@@ -53,7 +67,7 @@ impl MovePlan {
         let in_namespace =
             neighbors.filter(|(namespace, ..)| ***namespace == *claim_ref::NAMESPACE.get(volume));
         let pods = in_namespace.filter_map(|(.., entry)| decode_entry(entry));
-        pods.filter(|pod| !is_terminal(pod) && uses(pod, volume)).collect()
+        pods.filter(|pod| uses_volume(pod, volume)).collect()
     }
 
     /// Whether another volume of these pods is still being copied. They would wait for it once they are stopped.
@@ -88,15 +102,4 @@ fn lasting_volumes(state: &State, pod: &Object) -> impl Iterator<Item = Object> 
         pod::spec::VOLUMES.get(pod).filter_map(|it| volume::persistent_volume_claim::CLAIM_NAME.find(it));
     let claims = claims.filter_map(move |name| find(CLAIMS.plural, pod.namespace(), name));
     claims.filter_map(move |claim| find(VOLUMES.plural, "", spec::VOLUME_NAME.get(&claim)))
-}
-
-fn uses(pod: &Object, volume: &Object) -> bool {
-    pod.namespace() == claim_ref::NAMESPACE.get(volume)
-        && claim_names(pod).any(|claim| claim == claim_ref::NAME.get(volume))
-}
-
-fn promised_bytes(state: &State, node: &str) -> i128 {
-    let volumes = state.list(VOLUMES.plural, None).filter_map(|(.., entry)| decode_entry(entry));
-    let disks = volumes.filter(|volume| is_local_disk(volume) && folder_node(volume) == Some(node));
-    disks.map(|disk| capacity_bytes(&disk)).sum()
 }

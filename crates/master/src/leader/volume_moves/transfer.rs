@@ -16,20 +16,10 @@ use super::MoveError;
 const QUEUED_MESSAGES: usize = 4;
 
 pub(super) struct FolderTransfer {
-    volume: String,
     source: NodeCall<SendFolderRequest, SendFolderResponse>,
     target: NodeCall<ReceiveFolderRequest, ReceiveFolderResponse>,
-    pass: PassState,
-}
-
-#[derive(Clone, Copy)]
-enum PassState {
-    /// The call to the source has asked for it.
-    First,
-    Running {
-        is_last: bool,
-    },
-    Done,
+    /// The pass that is being copied.
+    pass: Option<SendFolderRequest>,
 }
 
 pub(super) struct PassProgress {
@@ -86,28 +76,24 @@ impl FolderTransfer {
         let answers = answers.map_err(|status| MoveError::on_node(target, &status))?.into_inner();
         let target = NodeCall { node: target.to_owned(), requests: parts, answers };
 
-        let (passes, stream) = start_with(SendFolderRequest { volume: volume.clone(), is_last: false });
+        let (passes, stream) = start_with(SendFolderRequest { volume, is_last: false });
         let answers = FoldersClient::new(outbound.node_channel(source).await?).send(stream).await;
         let answers = answers.map_err(|status| MoveError::on_node(source, &status))?.into_inner();
         let source = NodeCall { node: source.to_owned(), requests: passes, answers };
-        Ok(Self { volume, source, target, pass: PassState::First })
+        Ok(Self { source, target, pass: None })
     }
 
     pub(super) async fn begin_pass(&mut self, is_last: bool) -> Result<(), MoveError> {
-        match self.pass {
-            PassState::First => assert!(!is_last, "the pods run during the first pass"),
-            PassState::Running { .. } => unreachable!("a pass is copied to its end"),
-            PassState::Done => {
-                self.source.send(SendFolderRequest { volume: self.volume.clone(), is_last }).await?
-            }
-        }
-        self.pass = PassState::Running { is_last };
+        assert!(self.pass.is_none(), "a pass is copied to its end");
+        let pass = SendFolderRequest { volume: String::new(), is_last };
+        self.source.send(pass.clone()).await?;
+        self.pass = Some(pass);
         Ok(())
     }
 
     /// `None` once the target has the whole pass on its disk.
     pub(super) async fn copy_part(&mut self) -> Result<Option<PassProgress>, MoveError> {
-        let PassState::Running { is_last } = self.pass else { return Ok(None) };
+        let Some(SendFolderRequest { is_last, .. }) = self.pass else { return Ok(None) };
         let SendFolderResponse { changes, total_bytes } = self.source.receive().await?;
         let changes = changes.unwrap_or_default();
         let progress = PassProgress { visited_bytes: changes.visited_bytes, total_bytes };
@@ -117,7 +103,7 @@ impl FolderTransfer {
             .await?;
         if ends_pass {
             self.target.receive().await?;
-            self.pass = PassState::Done;
+            self.pass = None;
         }
         Ok(Some(progress))
     }

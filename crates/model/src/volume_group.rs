@@ -1,33 +1,36 @@
-//! The volumes that move together, because a pod needs them all on one node, and the nodes that can take them. Pure.
+//! The built-in volumes that move and are backed up together, because pods connect them.
 
 use xebec_api::object::Object;
-use xebec_model::local_disk::{is_local_disk, room_bytes};
-use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::persistent_volume::status;
-use xebec_model::pod::is_terminal;
-use xebec_model::storage::{KEEP_AFTER_DELETION, capacity_bytes, claim_names, folder_node};
-use xebec_model::taint::{placement_tolerations, taints};
-use xebec_model::{TaintEffect, VolumePhase, condition, node};
 
-pub(crate) struct MoveGroup<'a> {
-    pub(crate) volumes: Vec<&'a Object>,
+use crate::local_disk::{disk_bytes, room_bytes};
+use crate::node_affinity::NodeAffinity;
+use crate::persistent_volume::spec::claim_ref;
+use crate::persistent_volume::status;
+use crate::storage::{KEEP_AFTER_DELETION, folder_node, uses_volume};
+use crate::taint::{placement_tolerations, taints};
+use crate::{TaintEffect, VolumePhase, condition, node};
+
+/// Volumes of one node that no pod shares with any other volume.
+pub struct VolumeGroup<'a> {
+    /// The PersistentVolumes.
+    pub volumes: Vec<&'a Object>,
     /// Those that have any of the volumes.
-    pub(crate) pods: Vec<&'a Object>,
+    pub pods: Vec<&'a Object>,
 }
 
-impl<'a> MoveGroup<'a> {
+impl<'a> VolumeGroup<'a> {
     /// Divides the volumes that can leave a node into groups. That of an ephemeral volume ends with its pod instead.
-    pub(crate) fn divide(node: &str, volumes: &'a [Object], pods: &'a [Object]) -> Vec<Self> {
+    #[must_use]
+    pub fn divide(node: &str, volumes: &'a [Object], pods: &'a [Object]) -> Vec<Self> {
         let can_move = |volume: &&Object| {
             folder_node(volume) == Some(node)
                 && status::PHASE.is(volume, VolumePhase::Bound)
-                && !pods.iter().any(|pod| uses(pod, volume) && is_scratch_of(pod, volume))
+                && !pods.iter().any(|pod| uses_volume(pod, volume) && is_scratch_of(pod, volume))
         };
         let alone = |volume| Self { volumes: vec![volume], pods: Vec::new() };
         let mut groups = Vec::from_iter(volumes.iter().filter(can_move).map(alone));
         for pod in pods {
-            let is_of_pod = |group: &mut Self| group.volumes.iter().any(|volume| uses(pod, volume));
+            let is_of_pod = |group: &mut Self| group.volumes.iter().any(|volume| uses_volume(pod, volume));
             let mut joined = Self { volumes: Vec::new(), pods: vec![pod] };
             for group in groups.extract_if(.., is_of_pod) {
                 joined.volumes.extend(group.volumes);
@@ -42,7 +45,8 @@ impl<'a> MoveGroup<'a> {
 
     /// Why a node cannot take the group. `all_volumes` are those of the cluster. The scheduler checks more, such as
     /// free memory.
-    pub(crate) fn find_obstacle(&self, node: &Object, all_volumes: &[Object]) -> Option<String> {
+    #[must_use]
+    pub fn find_obstacle(&self, node: &Object, all_volumes: &[Object]) -> Option<String> {
         if !condition::is_true(node, "Ready") {
             return Some("it is not ready".to_owned());
         }
@@ -68,18 +72,6 @@ fn find_pod_obstacle(pod: &Object, node: &Object) -> Option<String> {
     Some(format!("pod {} does not tolerate its taint {}", pod.name(), taint.key))
 }
 
-fn disk_bytes<'a>(volumes: impl Iterator<Item = &'a Object>) -> i128 {
-    volumes.filter(|volume| is_local_disk(volume)).map(capacity_bytes).sum()
-}
-
-pub(super) fn uses_claim(pod: &Object, claim: &str) -> bool {
-    !is_terminal(pod) && claim_names(pod).any(|name| name == claim)
-}
-
-fn uses(pod: &Object, volume: &Object) -> bool {
-    pod.namespace() == claim_ref::NAMESPACE.get(volume) && uses_claim(pod, claim_ref::NAME.get(volume))
-}
-
 fn is_scratch_of(pod: &Object, volume: &Object) -> bool {
     volume.annotation(KEEP_AFTER_DELETION) == Some("false")
         && claim_ref::NAME.get(volume).starts_with(&format!("{}-", pod.name()))
@@ -88,9 +80,9 @@ fn is_scratch_of(pod: &Object, volume: &Object) -> bool {
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
-    use xebec_model::volume_move::place_on_node;
 
     use super::*;
+    use crate::volume_move::place_on_node;
 
     fn volume(claim: &str, node: &str) -> Object {
         let mut volume =
@@ -112,7 +104,7 @@ mod tests {
         let mut volumes = Vec::from(["a", "b", "c", "unused"].map(|claim| volume(claim, "n1")));
         volumes.push(volume("elsewhere", "n2"));
         let pods = [pod("p", &["a"]), pod("q", &["b", "c"]), pod("r", &["a", "c"]), pod("s", &["elsewhere"])];
-        let groups = MoveGroup::divide("n1", &volumes, &pods);
+        let groups = VolumeGroup::divide("n1", &volumes, &pods);
         let names = |objects: &[&Object]| Vec::from_iter(objects.iter().map(|it| it.name())).join(" ");
         let outline = groups.iter().map(|group| format!("{}: {}", names(&group.volumes), names(&group.pods)));
         assert_eq!(Vec::from_iter(outline), ["unused: ", "a b c: r p q"]);
