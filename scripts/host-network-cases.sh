@@ -77,6 +77,8 @@ dnsmasq_and_resolved_answer_pods() {
 network_manager_leaves_the_pods_alone() {
     on_both 'cp /etc/resolv.conf .; systemctl start NetworkManager'
     on 1 xctl delete pods -l app=peer
+    # The reboot's case looks for this mark of their preStop hook.
+    on_both 'rm /var/tmp/stopped'
     await_all_answers
     keeps_the_pods 'systemctl restart NetworkManager'
     on_both 'systemctl stop NetworkManager; cp --remove-destination resolv.conf /etc'
