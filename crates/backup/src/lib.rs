@@ -5,13 +5,17 @@
 //! master ◄── staging ── xctl cluster restore ◄── BackupFile ────┘
 //! ```
 //!
-//! Only `xctl` sees the passphrase.
+//! No master sees the passphrase of such a backup. For scheduled ones, the leader takes the place of `xctl`.
 
 mod archive;
 mod encryption;
 mod error;
+pub mod file_names;
+mod location;
 pub mod staging;
 
 pub use archive::{BackupContent, VerifiedArchive};
 pub use encryption::{BackupFile, BackupWriter, WrittenBackup, is_backup};
 pub use error::BackupError;
+pub use location::BackupLocation;
+pub use xebec_web_client::s3;

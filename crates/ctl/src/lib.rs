@@ -10,7 +10,6 @@
 
 mod cli;
 mod commands;
-mod http;
 mod manifest;
 mod output;
 mod selection;

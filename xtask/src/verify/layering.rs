@@ -37,8 +37,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("nss", &[]),
     ("shares", &[]),
     ("announcer", &["netlink"]),
-    ("backup", &["history", "state"]),
+    ("web-client", &["rpc"]),
+    ("backup", &["history", "state", "web-client"]),
     ("file-tree", &["rpc"]),
+    ("volume-backup", &["backup", "file-tree", "rpc"]),
     ("package", &["rpc"]),
     ("raft", &["history", "rpc", "schema", "state"]),
     ("runtime", &["netlink", "rpc", "schema", "shares"]),
@@ -78,6 +80,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "schema",
             "shares",
             "state",
+            "volume-backup",
         ],
     ),
     (
@@ -95,6 +98,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "schema",
             "service-routes",
             "shares",
+            "volume-backup",
         ],
     ),
     ("proxy", &["announcer", "client", "datagram", "metrics", "netlink", "service-routes", "shares"]),
@@ -102,7 +106,22 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("dns", &["client", "datagram", "metrics", "service-routes", "shares"]),
     ("session", &["client", "history", "kinds", "rpc", "schema", "why"]),
     ("page", &["client", "history", "kinds", "rpc", "session", "why"]),
-    ("ctl", &["backup", "client", "history", "kinds", "package", "page", "rpc", "schema", "session", "why"]),
+    (
+        "ctl",
+        &[
+            "backup",
+            "client",
+            "history",
+            "kinds",
+            "package",
+            "page",
+            "rpc",
+            "schema",
+            "session",
+            "web-client",
+            "why",
+        ],
+    ),
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.

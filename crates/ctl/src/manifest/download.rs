@@ -9,8 +9,7 @@ use reqwest::header::LOCATION;
 use reqwest::{Client, StatusCode, Url};
 use rustls::ClientConfig;
 use tokio::time::sleep;
-
-use crate::http::{self, host_name, without_wrappers};
+use xebec_web_client::http::{self, host_name, without_wrappers};
 
 /// Maximum number of requests for one URL.
 const MAX_ATTEMPTS: usize = 3;

@@ -1,9 +1,7 @@
 //! `cluster backup` streams the cluster's state from a master into an encrypted file. The file gets its
 //! name only once it is complete, on this host or in a bucket.
 
-mod bucket;
 mod folder;
-mod location;
 pub(crate) mod verify;
 
 use std::io::Write;
@@ -19,14 +17,14 @@ use futures::{Stream, TryFutureExt as _, TryStreamExt as _, stream};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 use tonic::Streaming;
-use xebec_backup::{BackupContent, BackupWriter, WrittenBackup};
+use xebec_backup::file_names::file_name;
+use xebec_backup::s3::MultipartUpload;
+use xebec_backup::{BackupContent, BackupLocation, BackupWriter, WrittenBackup};
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder};
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{BackupRequest, BackupResponse};
 
-use self::bucket::MultipartUpload;
-use self::location::BackupLocation;
 use super::passphrase::PassphraseArgs;
 use super::skip_outdated_master;
 use crate::output::{self, Output};
@@ -76,6 +74,10 @@ impl BackupCommand {
     }
 }
 
+fn parse_location(argument: &Path) -> Result<BackupLocation> {
+    BackupLocation::parse(argument, |variable| std::env::var(variable).ok())
+}
+
 fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
     text.parse().map_err(|_| "expected a number of 1 or more")
 }
@@ -118,11 +120,10 @@ async fn save_to_target(
     // Release 0.2.0 took the name of the subcommand for a file's.
     let target = args.target.as_deref().unwrap_or(Path::new("verify"));
     ensure!(target != Path::new("-"), "a backup cannot go to standard output: name a file or a folder");
-    let target = BackupLocation::parse(target)?;
+    let target = parse_location(target)?;
     let is_folder = target.is_folder();
     ensure!(is_folder || args.keep.is_none(), "--keep needs a folder: end {target} with a slash");
-    let name = folder::file_name(now);
-    let file = if is_folder { target.join(&name) } else { target.clone() };
+    let file = if is_folder { target.join(&file_name(now)) } else { target.clone() };
     let failure = || format!("cannot back up to {file}");
     ensure!(
         file.is_replaceable().await.with_context(failure)?,
@@ -137,7 +138,7 @@ async fn save_to_target(
     let size = HumanBytes(bytes);
     out.line(format!("saved {file}: {objects} objects at revision {revision}, {size}\nsha256 {sha256}"))?;
     match args.keep {
-        Some(keep) => folder::prune(&target, &name, keep, out).await,
+        Some(keep) => folder::prune(&target, now, keep, out).await,
         None => Ok(()),
     }
 }

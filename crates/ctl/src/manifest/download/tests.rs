@@ -10,9 +10,9 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
+use xebec_web_client::http::client_config;
 
 use super::*;
-use crate::http::client_config;
 
 const FILE: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\na: 1\n";
 

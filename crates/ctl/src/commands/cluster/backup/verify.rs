@@ -7,8 +7,7 @@ use anyhow::{Context as _, Result};
 use jiff::Timestamp;
 use xebec_backup::{BackupError, BackupFile, staging};
 
-use super::folder;
-use super::location::BackupLocation;
+use super::{folder, parse_location};
 use crate::commands::cluster::passphrase::PassphraseArgs;
 use crate::output::Output;
 
@@ -40,7 +39,7 @@ pub(crate) async fn read(
     passphrase: &PassphraseArgs,
     out: &mut Output,
 ) -> Result<VerifiedBackup> {
-    let mut location = BackupLocation::parse(source)?;
+    let mut location = parse_location(source)?;
     if location.is_folder() {
         location = folder::newest(&location).await.with_context(|| location.to_string())?;
     }

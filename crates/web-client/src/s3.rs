@@ -1,20 +1,20 @@
 //! A bucket of S3-compatible storage. The variables of AWS' tools name the server and the credentials.
 
 use std::io::{self, Write};
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::{Bytes, BytesMut};
 use md5::{Digest as _, Md5};
-use reqwest::header::{ETAG, HeaderMap};
+use reqwest::header::{ETAG, HeaderMap, RANGE};
 use reqwest::{Client, Method, Response, StatusCode, Url};
 use rusty_s3::actions::{ListObjectsV2, ListObjectsV2Response};
-use rusty_s3::{Credentials, S3Action as _, UrlStyle};
+use rusty_s3::{Credentials, S3Action, UrlStyle};
 use tokio::time::sleep;
 
 use crate::http;
-use crate::output::printable::printable;
 
 /// S3 takes 10,000 parts of at least 5 MiB.
 const PART_BYTES: usize = 8 << 20;
@@ -25,14 +25,35 @@ const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(3)];
 const CONTENT_MD5: &str = "content-md5";
 
-pub(super) struct Bucket {
+/// The variables that [`Bucket::open`] reads.
+pub const VARIABLES: [&str; 7] = [
+    "AWS_ACCESS_KEY_ID",
+    "AWS_SECRET_ACCESS_KEY",
+    "AWS_SESSION_TOKEN",
+    "AWS_REGION",
+    "AWS_DEFAULT_REGION",
+    "AWS_ENDPOINT_URL",
+    "AWS_ENDPOINT_URL_S3",
+];
+
+/// An entry of a listing.
+pub struct ListedFile {
+    /// The key of an object, or the name of a file.
+    pub name: String,
+    /// Its size.
+    pub size_bytes: u64,
+}
+
+/// The way to one bucket.
+pub struct Bucket {
     address: rusty_s3::Bucket,
     credentials: Credentials,
     client: Client,
 }
 
 impl Bucket {
-    pub(super) fn open(name: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
+    /// Sends no request yet.
+    pub fn open(name: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
         let is_name = name.starts_with(char::is_alphanumeric) && name.bytes().all(is_allowed);
         ensure!(is_name, "{name:?} is not the name of a bucket: write s3://BUCKET/FOLDER/");
@@ -61,26 +82,32 @@ impl Bucket {
         Ok(Self { address, credentials, client })
     }
 
-    pub(super) fn name(&self) -> &str {
+    /// The name of the bucket.
+    pub fn name(&self) -> &str {
         self.address.name()
     }
 
-    /// The keys that begin with `prefix`.
-    pub(super) async fn list(&self, prefix: &str) -> Result<Vec<String>> {
+    /// The objects whose keys begin with `prefix`.
+    pub async fn list(&self, prefix: &str) -> Result<Vec<ListedFile>> {
         let mut request = self.address.list_objects_v2(Some(&self.credentials));
         request.with_prefix(prefix);
         let mut keys = Vec::new();
         loop {
             let text = self.send(Method::GET, request.sign(SIGNATURE_LIFETIME), Bytes::new()).await?;
             let page = parse_list(&read_text(text).await?).context(NOT_S3)?;
-            keys.extend(page.contents.into_iter().map(|object| object.key));
+            keys.extend(
+                page.contents.into_iter().map(|object| ListedFile {
+                    name: object.key,
+                    size_bytes: object.size.unwrap_or_default(),
+                }),
+            );
             let Some(token) = page.next_continuation_token else { return Ok(keys) };
             request.with_continuation_token(token);
         }
     }
 
     /// Copies an object, or at least its first `enough_bytes`, to `file`.
-    pub(super) async fn download(&self, key: &str, file: &mut impl Write, enough_bytes: u64) -> Result<()> {
+    pub async fn download(&self, key: &str, file: &mut impl Write, enough_bytes: u64) -> Result<()> {
         let url = self.address.get_object(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
         let mut response = self.send(Method::GET, url, Bytes::new()).await?;
         let mut copied_bytes = 0;
@@ -94,12 +121,54 @@ impl Bucket {
         Ok(())
     }
 
-    pub(super) async fn remove(&self, key: &str) -> Result<()> {
+    /// The part of an object within `range`, or `None` if the object is missing.
+    pub async fn read(&self, key: &str, range: Range<u64>) -> Result<Option<Bytes>> {
+        let url = self.address.get_object(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
+        let mut headers = HeaderMap::new();
+        headers.insert(RANGE, format!("bytes={}-{}", range.start, range.end.saturating_sub(1)).parse()?);
+        let mut response = match self.send_with_headers(Method::GET, url, headers, Bytes::new()).await {
+            Err(error) if error.downcast_ref().is_some_and(StorageRefusal::is_not_found) => return Ok(None),
+            response => response?,
+        };
+        ensure!(range.start == 0 || response.status() == StatusCode::PARTIAL_CONTENT, NOT_S3);
+        let length = usize::try_from(range.end.saturating_sub(range.start))?;
+        let mut content = BytesMut::new();
+        while content.len() < length
+            && let Some(chunk) = response.chunk().await.map_err(|error| http::without_wrappers(&error))?
+        {
+            content.extend_from_slice(&chunk);
+        }
+        content.truncate(length);
+        Ok(Some(content.freeze()))
+    }
+
+    /// Creates or replaces an object with one request.
+    pub async fn write(&self, key: &str, content: Bytes) -> Result<()> {
+        let request = self.address.put_object(Some(&self.credentials), key);
+        self.put_with_checksum(request, content).await.map(drop)
+    }
+
+    /// A bucket with Object Lock demands a checksum. All servers know this one.
+    async fn put_with_checksum<'a>(
+        &self,
+        mut request: impl S3Action<'a>,
+        content: Bytes,
+    ) -> Result<Response> {
+        let checksum = BASE64_STANDARD.encode(Md5::digest(&content));
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_MD5, checksum.parse()?);
+        request.headers_mut().insert(CONTENT_MD5, checksum);
+        self.send_with_headers(Method::PUT, request.sign(SIGNATURE_LIFETIME), headers, content).await
+    }
+
+    /// Succeeds also if the object is missing.
+    pub async fn remove(&self, key: &str) -> Result<()> {
         let url = self.address.delete_object(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
         self.send(Method::DELETE, url, Bytes::new()).await.map(drop)
     }
 
-    pub(super) async fn begin_upload<'a>(&'a self, key: &'a str) -> Result<MultipartUpload<'a>> {
+    /// For an object of any size.
+    pub async fn begin_upload<'a>(&'a self, key: &'a str) -> Result<MultipartUpload<'a>> {
         let url = self.address.create_multipart_upload(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
         let text = read_text(self.send(Method::POST, url, Bytes::new()).await?).await?;
         let id = element(&text, "UploadId").context(NOT_S3)?.to_owned();
@@ -153,7 +222,7 @@ impl Bucket {
         if may_be_region
             && let Some(region) = region.filter(|it| !it.is_empty() && *it != self.address.region())
         {
-            refusal.cure = format!("set AWS_REGION={}, where the bucket is", printable(region));
+            refusal.cure = format!("set AWS_REGION={}, where the bucket is", region.escape_debug());
         }
         refusal
     }
@@ -177,12 +246,25 @@ fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     Some(xml.split_once(&format!("<{name}>"))?.1.split_once('<')?.0)
 }
 
+/// An answer with a status of failure.
 #[derive(Debug, thiserror::Error)]
 #[error("the storage answers {answer}: {cure}")]
-pub(super) struct StorageRefusal {
-    pub(super) status: StatusCode,
+pub struct StorageRefusal {
+    status: StatusCode,
     answer: String,
     cure: String,
+}
+
+impl StorageRefusal {
+    /// Whether the object or the bucket is missing.
+    pub fn is_not_found(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND
+    }
+
+    /// Whether the credentials lack the right.
+    pub fn is_forbidden(&self) -> bool {
+        self.status == StatusCode::FORBIDDEN
+    }
 }
 
 fn refusal(status: StatusCode, body: &str) -> StorageRefusal {
@@ -198,13 +280,13 @@ fn refusal(status: StatusCode, body: &str) -> StorageRefusal {
     let message = element(body, "Message").map(|message| format!(" ({message})")).unwrap_or_default();
     StorageRefusal {
         status,
-        answer: printable(&format!("{code}{message}")).into_owned(),
+        answer: format!("{code}{message}").replace(char::is_control, " "),
         cure: cure.to_owned(),
     }
 }
 
 /// An object that is being written. It appears only when it is finished.
-pub(super) struct MultipartUpload<'a> {
+pub struct MultipartUpload<'a> {
     bucket: &'a Bucket,
     key: &'a str,
     id: String,
@@ -214,14 +296,15 @@ pub(super) struct MultipartUpload<'a> {
 
 impl MultipartUpload<'_> {
     /// Some servers want all parts but the last to have one size.
-    pub(super) async fn send_full_parts(&mut self) -> Result<()> {
+    pub async fn send_full_parts(&mut self) -> Result<()> {
         while self.unsent.len() >= PART_BYTES {
             self.send_part(PART_BYTES).await?;
         }
         Ok(())
     }
 
-    pub(super) async fn finish(&mut self) -> Result<()> {
+    /// Sends the rest, and makes the object appear.
+    pub async fn finish(&mut self) -> Result<()> {
         self.send_full_parts().await?;
         if !self.unsent.is_empty() {
             self.send_part(self.unsent.len()).await?;
@@ -239,7 +322,7 @@ impl MultipartUpload<'_> {
     }
 
     /// Frees the parts, which would be billed for good.
-    pub(super) async fn abort(self) -> Result<()> {
+    pub async fn abort(self) -> Result<()> {
         let Bucket { address, credentials, .. } = self.bucket;
         let url =
             address.abort_multipart_upload(Some(credentials), self.key, &self.id).sign(SIGNATURE_LIFETIME);
@@ -250,14 +333,8 @@ impl MultipartUpload<'_> {
         let Bucket { address, credentials, .. } = self.bucket;
         let number = u16::try_from(self.etags.len() + 1).context("the backup has too many parts")?;
         let part = self.unsent.split_to(bytes).freeze();
-        // A bucket with Object Lock demands a checksum. All servers know this one.
-        let checksum = BASE64_STANDARD.encode(Md5::digest(&part));
-        let mut headers = HeaderMap::new();
-        headers.insert(CONTENT_MD5, checksum.parse()?);
-        let mut request = address.upload_part(Some(credentials), self.key, number, &self.id);
-        request.headers_mut().insert(CONTENT_MD5, checksum);
-        let url = request.sign(SIGNATURE_LIFETIME);
-        let response = self.bucket.send_with_headers(Method::PUT, url, headers, part).await?;
+        let request = address.upload_part(Some(credentials), self.key, number, &self.id);
+        let response = self.bucket.put_with_checksum(request, part).await?;
         let etag = response.headers().get(ETAG).and_then(|etag| etag.to_str().ok()).context(NOT_S3)?;
         self.etags.push(etag.to_owned());
         Ok(())

@@ -1,4 +1,4 @@
-//! Clients for servers outside the cluster. They trust the system's root certificates, and take proxies from
+//! HTTP clients. They trust the system's root certificates, and take proxies from
 //! the environment.
 
 use std::net::IpAddr;
@@ -13,10 +13,10 @@ use rustls::{ClientConfig, RootCertStore};
 const READ_TIMEOUT_MARGIN: Duration = Duration::from_millis(100);
 
 /// A client for the host of `url` that follows no redirects.
-pub(crate) fn client(url: &Url, tls: ClientConfig, idle_timeout: Duration) -> Result<Client> {
+pub fn client(url: &Url, tls: ClientConfig, idle_timeout: Duration) -> Result<Client> {
     let builder = Client::builder()
         .tls_backend_preconfigured(tls)
-        .user_agent(concat!("xctl/", env!("CARGO_PKG_VERSION")))
+        .user_agent(concat!("xebec/", env!("CARGO_PKG_VERSION")))
         .redirect(redirect::Policy::none())
         .connect_timeout(idle_timeout)
         .read_timeout(idle_timeout + READ_TIMEOUT_MARGIN);
@@ -27,7 +27,7 @@ pub(crate) fn client(url: &Url, tls: ClientConfig, idle_timeout: Duration) -> Re
 }
 
 /// Plain HTTP works without root certificates.
-pub(crate) fn tls_for(url: &Url) -> Result<ClientConfig> {
+pub fn tls_for(url: &Url) -> Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     if url.scheme() == "https" {
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -38,19 +38,20 @@ pub(crate) fn tls_for(url: &Url) -> Result<ClientConfig> {
     client_config(roots)
 }
 
-pub(crate) fn client_config(roots: RootCertStore) -> Result<ClientConfig> {
+/// TLS that trusts these roots.
+pub fn client_config(roots: RootCertStore) -> Result<ClientConfig> {
     let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider());
     let config = config.with_safe_default_protocol_versions()?;
     Ok(config.with_root_certificates(roots).with_no_client_auth())
 }
 
 /// The host of a URL, without the brackets around an IPv6 address.
-pub(crate) fn host_name(url: &Url) -> &str {
+pub fn host_name(url: &Url) -> &str {
     url.host_str().unwrap_or_default().trim_matches(['[', ']'])
 }
 
 /// The causes of an error, without the outer ones, which only say that a request or its body failed.
-pub(crate) fn without_wrappers(error: &reqwest::Error) -> anyhow::Error {
+pub fn without_wrappers(error: &reqwest::Error) -> anyhow::Error {
     let causes = Chain::new(error).skip_while(|cause| cause.is::<reqwest::Error>());
     let wrappers = usize::from(error.is_request() && !error.is_timeout());
     anyhow!(causes.skip(wrappers).map(ToString::to_string).collect::<Vec<_>>().join(": "))

@@ -1,0 +1,4 @@
+//! Clients for servers outside the cluster, which `xctl` and the masters share.
+
+pub mod http;
+pub mod s3;
