@@ -6,6 +6,7 @@
 //! work after a crash.
 
 mod container_cgroup;
+mod freezer;
 mod limits;
 mod node_cgroup;
 mod resize;
@@ -161,6 +162,8 @@ impl CgroupHierarchies {
 
     /// Kills every process in a cgroup and its descendants.
     pub(crate) fn kill(&self, path: &str) {
+        // On v1, a frozen process does not die.
+        self.thaw(path);
         for folder in self.folders(path) {
             if fs::write(folder.join("cgroup.kill"), "1").is_err() {
                 cgroup_tree(&folder).iter().for_each(|folder| kill_processes(folder));

@@ -17,6 +17,7 @@ mod id_range;
 mod mount_api;
 mod network;
 mod node;
+mod pause;
 mod resolv_conf;
 mod seccomp_profile;
 mod selinux;
@@ -43,6 +44,7 @@ pub use network::{
     remove_host_network,
 };
 pub use node::{NodeRuntime, RuntimeConfig, purge_sandboxes};
+pub use pause::{PAUSE_COMMAND, PodPause, pause_main};
 pub use resolv_conf::host_resolv_conf;
 pub use runtime::{
     ExecEvent, ExecHandle, ExecInput, ExecOptions, ExecOutcome, NodeNetwork, Runtime, RuntimeEvent,

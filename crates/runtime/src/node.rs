@@ -21,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -40,6 +41,7 @@ use crate::cgroup::{CgroupHierarchies, NodeCgroup, NodeLimits, pod_cgroup};
 use crate::id_range::IdRange;
 use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesConfig, private_dir};
 use crate::network::PodNetwork;
+use crate::pause::{NodePauses, PodPause};
 use crate::shim::protocol::{Request, Response};
 use crate::{
     ContainerSpec, ExecHandle, ExecOptions, ImageInfo, NodeNetwork, Resources, Runtime, RuntimeError,
@@ -83,6 +85,7 @@ struct SharedState {
     selinux_levels: Mutex<BTreeMap<String, String>>,
     /// Serializes the calls for each pod.
     locks: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    pauses: NodePauses,
     /// Warnings that were already logged.
     warned: Mutex<BTreeSet<String>>,
     events: broadcast::Sender<RuntimeEvent>,
@@ -120,6 +123,7 @@ impl NodeRuntime {
                 network: PodNetwork::open(&config.data_dir),
                 puller: ImagePuller::new(store.clone(), config.registries.clone()),
                 node_cgroup: NodeCgroup::new(&config.cgroup_root),
+                pauses: NodePauses::open(&config.cgroup_root),
                 config,
                 store,
                 hierarchies: CgroupHierarchies::detect(),
@@ -302,6 +306,14 @@ impl Runtime for NodeRuntime {
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError> {
         check_file_name("container id", id)?;
         self.remove(pod_uid, id).await
+    }
+
+    async fn pause_pods(&self, pod_uids: Vec<String>, limit: Duration) -> std::io::Result<PodPause> {
+        self.shared.pauses.begin(pod_uids, limit).await
+    }
+
+    fn was_paused_since(&self, pod_uid: &str, time: Instant) -> bool {
+        self.shared.pauses.ends_after(pod_uid, time)
     }
 
     async fn exec(

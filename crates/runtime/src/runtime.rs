@@ -1,9 +1,10 @@
 //! The interface between the agent and the container runtime, and the types of its streams.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,7 @@ use tokio::sync::{broadcast, mpsc};
 use xebec_api::ip::IpFamily;
 
 use crate::image::{Credentials, PullError};
-use crate::{ContainerSpec, ImageInfo, Resources, RuntimeError, Sandbox, SandboxSpec};
+use crate::{ContainerSpec, ImageInfo, PodPause, Resources, RuntimeError, Sandbox, SandboxSpec};
 
 /// The maximum output of [`Runtime::exec_sync`]. The rest is dropped.
 const EXEC_SYNC_OUTPUT_BYTES: usize = 64 * 1024;
@@ -56,6 +57,16 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Kills and removes a container with its mounts and cgroup. Its log is kept. Idempotent.
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError>;
+
+    /// Stops all processes of these pods, until the pause ends or `limit` has passed.
+    async fn pause_pods(&self, _pod_uids: Vec<String>, _limit: Duration) -> io::Result<PodPause> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Whether a pod was paused at any moment after `time`, or still is.
+    fn was_paused_since(&self, _pod_uid: &str, _time: Instant) -> bool {
+        false
+    }
 
     /// Runs a command in a container. Dropping the handle kills the command.
     async fn exec(

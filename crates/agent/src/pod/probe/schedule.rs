@@ -88,8 +88,16 @@ impl ContainerProber {
     /// Repeats an attempt that the node cannot run, once in each period. As with the kubelet, it does not count.
     async fn attempt(&self, kind: &'static str, probe: &Probe) -> Result<(), String> {
         let outcome = loop {
+            let started_at = std::time::Instant::now();
             match try_once(&self.target, &self.container, probe).await {
                 Ok(success) => break Ok(success),
+                Err(_) if self.target.runtime.was_paused_since(&self.target.pod_uid, started_at) => {
+                    tracing::debug!(
+                        run = self.target.run,
+                        kind,
+                        "a probe has failed during the pause of a backup"
+                    );
+                }
                 Err(ProbeError::Failed(message)) => break Err(message),
                 Err(ProbeError::NotRun(cause)) => {
                     self.warn(format!("{kind} probe could not run: {cause}")).await
