@@ -11,12 +11,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed={}", root.display());
     let files = [
         "xebec/v1/resources.proto",
+        "xebec/v1/backups.proto",
         "xebec/v1/cluster.proto",
         "xebec/v1/history.proto",
         "xebec/v1/nodes.proto",
         "xebec/v1/metrics.proto",
         "xebec/v1/pods.proto",
         "xebec/v1/volumes.proto",
+        "xebec/node/v1/backup_jobs.proto",
         "xebec/node/v1/csi_relay.proto",
         "xebec/node/v1/folders.proto",
         "xebec/node/v1/images.proto",

@@ -19,7 +19,8 @@ const USUAL_LIST_BYTES: usize = 128;
 /// The label belongs to the host, which gives each volume that of its pod.
 const SELINUX_LABEL: &[u8] = b"security.selinux";
 
-pub(crate) fn read(entry: &TreeEntry) -> io::Result<FileAttributes> {
+/// The owner and the mode are those of the moment at which the entry was opened.
+pub fn read(entry: &TreeEntry) -> io::Result<FileAttributes> {
     let mut xattrs = Vec::new();
     for name in xattr_names(entry)? {
         let mut value = vec![0; MAX_XATTR_BYTES];

@@ -12,15 +12,17 @@ use xebec_files::if_found;
 /// Each level holds a descriptor and a stack frame.
 pub(crate) const MAX_DEPTH: usize = 256;
 
-pub(crate) struct TreeEntry {
+/// An entry of a tree.
+pub struct TreeEntry {
     /// Only names the file. Opening a FIFO or a device for real would have effects.
     pub(crate) handle: File,
-    pub(crate) metadata: Metadata,
+    /// Of the moment at which it was opened.
+    pub metadata: Metadata,
 }
 
 impl TreeEntry {
     /// The path is the administrator's, so links in it are followed.
-    pub(crate) fn open_root(path: &Path) -> io::Result<Self> {
+    pub fn open_root(path: &Path) -> io::Result<Self> {
         Self::new(File::open(path)?)
     }
 
@@ -29,7 +31,7 @@ impl TreeEntry {
     }
 
     /// `None` if the folder has no such entry.
-    pub(crate) fn find_child(&self, name: &OsStr) -> io::Result<Option<Self>> {
+    pub fn find_child(&self, name: &OsStr) -> io::Result<Option<Self>> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let opened = rustix::fs::openat(&self.handle, name, flags, Mode::empty());
         if_found(opened.map_err(io::Error::from))?.map(|handle| Self::new(handle.into())).transpose()
@@ -40,7 +42,7 @@ impl TreeEntry {
     }
 
     /// The names in a folder, sorted.
-    pub(crate) fn list(&self) -> io::Result<Vec<OsString>> {
+    pub fn list(&self) -> io::Result<Vec<OsString>> {
         let entries = if_found(fs::read_dir(self.path()))?.into_iter().flatten();
         let mut names = entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
         names.sort_unstable();
@@ -49,14 +51,22 @@ impl TreeEntry {
         Ok(names)
     }
 
-    pub(crate) fn open_content(&self, options: &OpenOptions) -> io::Result<File> {
+    /// Looks at its metadata again.
+    pub fn refresh(&mut self) -> io::Result<()> {
+        self.metadata = self.handle.metadata()?;
+        Ok(())
+    }
+
+    /// Fails unless it is a regular file.
+    pub fn open_content(&self, options: &OpenOptions) -> io::Result<File> {
         if !self.metadata.is_file() {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file"));
         }
         options.open(self.path())
     }
 
-    pub(crate) fn link_target(&self) -> io::Result<Vec<u8>> {
+    /// Fails unless it is a symbolic link.
+    pub fn link_target(&self) -> io::Result<Vec<u8>> {
         Ok(rustix::fs::readlinkat(&self.handle, "", Vec::new())?.into_bytes())
     }
 
@@ -66,7 +76,8 @@ impl TreeEntry {
     }
 }
 
-pub(crate) fn check_depth(depth: usize) -> io::Result<()> {
+/// Fails for a folder that is too deep to be entered.
+pub fn check_depth(depth: usize) -> io::Result<()> {
     if depth > MAX_DEPTH {
         return Err(io::Error::other(format!("the volume has more than {MAX_DEPTH} levels of folders")));
     }
@@ -74,6 +85,6 @@ pub(crate) fn check_depth(depth: usize) -> io::Result<()> {
 }
 
 /// For `map_err`: names the file of an error.
-pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+pub fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{path:?}: {error}"))
 }

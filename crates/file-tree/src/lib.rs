@@ -3,6 +3,7 @@
 //! ```text
 //!   folder ─► TreeSender ─► TreeChanges ─► TreeReceiver ─► copy
 //!   folder ─► write_archive ─► tar
+//!   file ─► FileCopy ─► copy on the same host
 //! ```
 //!
 //! The files are a tenant's, and the changes come from another host. So every file is reached through the descriptor
@@ -17,5 +18,7 @@ mod sender;
 mod tests;
 
 pub use self::archive::write_archive;
+pub use self::attributes::read as read_attributes;
+pub use self::entry::{TreeEntry, at, check_depth};
 pub use self::receiver::TreeReceiver;
-pub use self::sender::TreeSender;
+pub use self::sender::{FileCopy, FileVersion, PassStart, TreeSender};

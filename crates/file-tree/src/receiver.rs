@@ -54,7 +54,13 @@ impl TreeReceiver {
     /// The root of the copy.
     #[must_use]
     pub fn root(&self) -> PathBuf {
-        self.scratch.join(COPY)
+        Self::root_in(&self.scratch)
+    }
+
+    /// The root of the copy that a receiver makes in `scratch`.
+    #[must_use]
+    pub fn root_in(scratch: &Path) -> PathBuf {
+        scratch.join(COPY)
     }
 
     /// A pass is on the disk when its last part has been applied.
@@ -182,7 +188,7 @@ impl TreeReceiver {
     }
 }
 
-fn clear(file: &File, FileRange { offset, length }: FileRange) -> io::Result<()> {
+pub(crate) fn clear(file: &File, FileRange { offset, length }: FileRange) -> io::Result<()> {
     if length > MAX_CLEARED_BYTES {
         return Err(invalid("clears too much"));
     }

@@ -5,6 +5,7 @@
 
 mod batch;
 mod content;
+mod file_copy;
 mod file_version;
 
 use std::collections::HashMap;
@@ -20,7 +21,8 @@ use xebec_rpc::node::v1::{HardLink, SpecialFile, TreeChanges, open_file};
 
 use self::batch::ChangeBatch;
 use self::content::SentFile;
-use self::file_version::{FileVersion, PassStart};
+pub use self::file_copy::FileCopy;
+pub use self::file_version::{FileVersion, PassStart};
 use crate::attributes;
 use crate::entry::{TreeEntry, at, check_depth};
 

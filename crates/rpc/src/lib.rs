@@ -10,7 +10,7 @@ pub mod v1 {
 /// Generated from `proto/xebec/node/v1`: the API of agents, called through tunnels.
 pub mod node {
     /// Version 1.
-    #[allow(missing_docs, unreachable_pub)]
+    #[allow(missing_docs, unreachable_pub, clippy::large_enum_variant)]
     pub mod v1 {
         tonic::include_proto!("xebec.node.v1");
     }

@@ -16,17 +16,19 @@ use crate::entry::TreeEntry;
 const SETTLING_SECONDS: u64 = 2;
 const TMPFS_MAGIC: rustix::fs::FsWord = 0x0102_1994;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct FileVersion(u64);
+/// Equal for two looks at an entry only if it has not changed between them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct FileVersion(u64);
 
+/// The moment at which a pass over a tree has begun.
 #[derive(Clone, Copy)]
-pub(super) struct PassStart {
+pub struct PassStart {
     pub(super) unix_seconds: u64,
 }
 
 impl PassStart {
     /// Cleans all pages of the root's file system, so that every later write sets a time after this one.
-    pub(super) fn after_sync(root: &TreeEntry) -> io::Result<Self> {
+    pub fn after_sync(root: &TreeEntry) -> io::Result<Self> {
         let unix_seconds = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         rustix::fs::syncfs(&root.handle)?;
         // Pages in memory are never cleaned, so there every file counts as new.
@@ -37,7 +39,7 @@ impl PassStart {
     }
 
     /// `None` for a file that is so new that only its content can tell.
-    pub(super) fn version(self, file: &Metadata) -> Option<FileVersion> {
+    pub fn version(self, file: &Metadata) -> Option<FileVersion> {
         let changed_at = u64::try_from(file.ctime()).unwrap_or_default();
         if changed_at + SETTLING_SECONDS > self.unix_seconds {
             return None;

@@ -1,0 +1,22 @@
+//! Backs the files of volumes up into a restic repository, and restores them.
+//!
+//! ```text
+//!   a volume ◄─► worker ◄─ pipe ─► agent ◄─ tunnel ─► RunningJob ◄─► RepositoryStorage ◄─► folder or bucket
+//!                ╰─────── on a node ───╯              ╰───────── on a master ────────╯
+//! ```
+//!
+//! The *worker* is a process that lasts for one job. It knows the format and the key, but not where the repository is.
+//! So no node has the credentials of the target, and none can change or remove a file there. A master runs the jobs
+//! that need no volume in a worker of its own.
+
+mod job;
+mod storage;
+#[cfg(test)]
+mod tests;
+mod worker;
+mod worker_channel;
+
+pub use self::job::{JobEvent, RunningJob};
+pub use self::storage::{FENCED_TIME, RepositoryStorage, StorageAccess, StorageFence};
+pub use self::worker::worker_main;
+pub use self::worker_channel::{MAX_MESSAGE_BYTES, WORKER_COMMAND, WorkerChannel};

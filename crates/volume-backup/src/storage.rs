@@ -1,0 +1,179 @@
+//! The files of a repository at its target, in restic's layout, and what a worker may do to them.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use ring::digest::{SHA256, digest};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use xebec_backup::BackupLocation;
+use xebec_rpc::node::v1::storage_call::Action;
+use xebec_rpc::node::v1::{RepositoryFileKind as FileKind, StorageAnswer, StorageCall};
+
+use crate::worker_channel::MAX_MESSAGE_BYTES;
+
+/// A change that has passed the fence is given up after this long.
+pub const FENCED_TIME: Duration = Duration::from_secs(15);
+/// The answer fits into a message.
+const MAX_READ_BYTES: u64 = MAX_MESSAGE_BYTES as u64 - 1024;
+const CONFIG: &str = "config";
+const ID_DIGITS: usize = 64;
+
+/// Fails unless this master may still change the repository.
+pub type StorageFence = Arc<dyn Fn() -> BoxFuture<'static, Result<()>> + Send + Sync>;
+
+/// What a worker may do.
+#[derive(Clone)]
+pub enum StorageAccess {
+    /// Read all but the keys, with which it could guess at the passphrase.
+    Read,
+    /// Also add packs and indexes.
+    Append,
+    /// Also add snapshots and remove files, while the fence allows it.
+    Lead(StorageFence),
+    /// Read everything, and add the key and the configuration of a new repository.
+    Open,
+}
+
+/// A repository, as one worker may use it.
+pub struct RepositoryStorage {
+    /// Its folder.
+    pub root: BackupLocation,
+    /// What the worker may do.
+    pub access: StorageAccess,
+}
+
+impl RepositoryStorage {
+    /// A disk that is not mounted looks like an empty folder.
+    ///
+    /// # Errors
+    /// If the target cannot be read, or has no repository.
+    pub async fn check_exists(&self) -> Result<()> {
+        let root = &self.root;
+        let config = root.join(CONFIG).read(0..1).await.with_context(|| root.to_string())?;
+        ensure!(
+            config.is_some(),
+            "{root} has no repository: mount its disk, on every master, or enable backups again"
+        );
+        Ok(())
+    }
+
+    /// The size of each snapshot's file, by its ID.
+    ///
+    /// # Errors
+    /// If the target cannot be read.
+    pub async fn list_snapshots(&self) -> Result<HashMap<String, u32>> {
+        self.check_exists().await?;
+        self.list(FileKind::Snapshot).await.with_context(|| self.root.to_string())
+    }
+
+    pub(crate) async fn answer(&self, call: StorageCall) -> Result<StorageAnswer> {
+        let kind = FileKind::try_from(call.kind)?;
+        let is_open = matches!(self.access, StorageAccess::Open);
+        ensure!(kind != FileKind::Key || is_open, "the worker may not use the repository's keys");
+        let mut answer = StorageAnswer { number: call.number, ..StorageAnswer::default() };
+        let action = call.action.context("the worker is newer than this master: upgrade it")?;
+        if let Action::List(_) = action {
+            if kind == FileKind::Config && !is_open {
+                self.check_exists().await?;
+            }
+            answer.sizes = self.list(kind).await.with_context(|| self.root.to_string())?;
+            return Ok(answer);
+        }
+        let file = self.locate(kind, &call.id)?;
+        let outcome = match action {
+            Action::Read(range) => {
+                let start = u64::from(range.offset);
+                let length = u64::from(range.length).min(MAX_READ_BYTES);
+                file.read(start..start + length).await.map(|content| answer.content = content)
+            }
+            Action::Write(content) => self.write(kind, &call.id, &file, content).await,
+            Action::Remove(_) => self.remove(kind, &file).await,
+            Action::List(_) => unreachable!("it was answered above"),
+        };
+        outcome.with_context(|| self.root.to_string())?;
+        Ok(answer)
+    }
+
+    async fn list(&self, kind: FileKind) -> Result<HashMap<String, u32>> {
+        let Some(folder) = folder_name(kind) else {
+            let config = self.root.join(CONFIG).read(0..1).await?;
+            return Ok(config.into_iter().map(|_| ("0".repeat(ID_DIGITS), 0)).collect());
+        };
+        let depth = usize::from(kind == FileKind::Pack);
+        let files = self.root.join(&format!("{folder}/")).list("", depth).await?;
+        let sizes = files.iter().filter_map(|file| {
+            let id = file.name.rsplit('/').next().filter(|name| is_id(name))?;
+            Some((id.to_owned(), file.size_bytes.try_into().ok()?))
+        });
+        Ok(sizes.collect())
+    }
+
+    async fn write(&self, kind: FileKind, id: &str, file: &BackupLocation, content: Bytes) -> Result<()> {
+        let fence = match (&self.access, kind) {
+            (StorageAccess::Open, FileKind::Config) => {
+                ensure!(file.read(0..1).await?.is_none(), "the repository has just been created: try again");
+                return file.write(content).await;
+            }
+            (StorageAccess::Open, FileKind::Key) => None,
+            (StorageAccess::Append | StorageAccess::Lead(_), FileKind::Pack | FileKind::Index) => None,
+            (StorageAccess::Lead(fence), FileKind::Snapshot) => Some(fence),
+            _ => bail!("the worker may not write this file"),
+        };
+        // So a file is only ever replaced by itself.
+        let hashed = content.clone();
+        let hash = spawn_blocking(move || hex::encode(digest(&SHA256, &hashed))).await?;
+        ensure!(hash == id, "a file from the worker does not have the hash of its name");
+        let Some(fence) = fence else { return file.write(content).await };
+        self.check_exists().await?;
+        behind_fence(fence, file.write(content)).await
+    }
+
+    async fn remove(&self, kind: FileKind, file: &BackupLocation) -> Result<()> {
+        match (&self.access, kind) {
+            (StorageAccess::Lead(fence), FileKind::Pack | FileKind::Index | FileKind::Snapshot) => {
+                behind_fence(fence, file.remove()).await
+            }
+            _ => bail!("the worker may not remove this file"),
+        }
+    }
+
+    fn locate(&self, kind: FileKind, id: &str) -> Result<BackupLocation> {
+        let Some(folder) = folder_name(kind) else { return Ok(self.root.join(CONFIG)) };
+        ensure!(is_id(id), "the worker names a file by what is no ID");
+        let path = if kind == FileKind::Pack {
+            format!("{folder}/{}/{id}", &id[..2])
+        } else {
+            format!("{folder}/{id}")
+        };
+        Ok(self.root.join(&path))
+    }
+}
+
+async fn behind_fence(fence: &StorageFence, change: impl Future<Output = Result<()>>) -> Result<()> {
+    let fenced = async {
+        fence().await?;
+        Box::pin(change).await
+    };
+    timeout(FENCED_TIME, fenced)
+        .await
+        .with_context(|| format!("a change has taken more than {FENCED_TIME:?}"))?
+}
+
+fn folder_name(kind: FileKind) -> Option<&'static str> {
+    match kind {
+        FileKind::Config => None,
+        FileKind::Key => Some("keys"),
+        FileKind::Snapshot => Some("snapshots"),
+        FileKind::Index => Some("index"),
+        FileKind::Pack => Some("data"),
+    }
+}
+
+fn is_id(text: &str) -> bool {
+    text.len() == ID_DIGITS && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}

@@ -1,0 +1,305 @@
+//! Jobs on a repository in a folder, with the worker on a thread. restic and rsync judge the results.
+
+use std::collections::HashSet;
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use jiff::Timestamp;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use tempfile::TempDir;
+use xebec_backup::BackupLocation;
+use xebec_file_tree::TreeReceiver;
+use xebec_rpc::node::v1::storage_call::Action;
+use xebec_rpc::node::v1::worker_job::Task;
+use xebec_rpc::node::v1::{
+    BackupSource, BackupTask, DescribeTask, JobResult, JobStep, OpenTask, PruneTask, PublishTask,
+    RepositoryFileKind, RepositoryKey, RestoreTask, StepOutcome, StorageCall, WorkerJob,
+};
+use xebec_rpc::v1::VolumeBackup;
+use xebec_tests::child_process::expect_success;
+use xebec_tests::random_tree::{assert_equal_trees, change_many};
+use xebec_tests::skips::root_or_skip;
+use xebec_tests::waiting::eventually;
+
+use crate::{JobEvent, RepositoryStorage, RunningJob, StorageAccess, WorkerChannel};
+
+const PASSPHRASE: &str = "three masts";
+
+struct TestRepository {
+    folder: TempDir,
+    key: RepositoryKey,
+}
+
+fn new_folder() -> TempDir {
+    tempfile::tempdir_in("/dev/shm").expect("a folder")
+}
+
+fn leading(is_leader: bool) -> StorageAccess {
+    StorageAccess::Lead(Arc::new(move || {
+        Box::pin(async move {
+            ensure!(is_leader, "deposed");
+            Ok(())
+        })
+    }))
+}
+
+impl TestRepository {
+    async fn create() -> Self {
+        let mut repository = Self { folder: new_folder(), key: RepositoryKey::default() };
+        repository.key = repository.open(PASSPHRASE).await.expect("created");
+        repository
+    }
+
+    async fn open(&self, passphrase: &str) -> Result<RepositoryKey> {
+        let task = Task::Open(OpenTask { passphrase: passphrase.to_owned() });
+        Ok(self.run(task, StorageAccess::Open).await?.key.unwrap_or_default())
+    }
+
+    fn storage(&self, access: StorageAccess) -> RepositoryStorage {
+        RepositoryStorage { root: BackupLocation::Local(self.folder.path().to_owned()), access }
+    }
+
+    fn start(&self, task: Task, access: StorageAccess, scratch: &Path) -> RunningJob {
+        let scratch = scratch.display().to_string();
+        let job = WorkerJob { key: Some(self.key.clone()), scratch, min_free_bytes: 0, task: Some(task) };
+        let (near, far) = UnixStream::pair().expect("a pair of sockets");
+        let input = far.try_clone().expect("cloned");
+        std::thread::spawn(move || crate::worker::serve(input, far, || ()));
+        near.set_nonblocking(true).expect("set");
+        let (output, input) = tokio::net::UnixStream::from_std(near).expect("registered").into_split();
+        RunningJob::new(WorkerChannel::over_pipes(job, input, output), self.storage(access))
+    }
+
+    async fn run(&self, task: Task, access: StorageAccess) -> Result<JobResult> {
+        self.start(task, access, Path::new("")).finish().await
+    }
+
+    /// `take_step` stands for the agent and the pods. It returns the step's failure.
+    async fn back_up(
+        &self,
+        volume: &Path,
+        parent: Option<&VolumeBackup>,
+        mut take_step: impl FnMut(JobStep) -> &'static str,
+    ) -> Result<VolumeBackup> {
+        let backup = VolumeBackup {
+            namespace: "shop".to_owned(),
+            claim: "data".to_owned(),
+            time: Timestamp::now().to_string(),
+            ..VolumeBackup::default()
+        };
+        let source = BackupSource {
+            volume: String::new(),
+            folder: volume.display().to_string(),
+            parent_id: parent.map(|parent| parent.id.clone()).unwrap_or_default(),
+            backup: Some(backup),
+        };
+        let task = Task::BackUp(BackupTask { sources: vec![source], pause_limit_millis: 1 });
+        let scratch = new_folder();
+        let mut job = self.start(task, StorageAccess::Append, scratch.path());
+        let backups = loop {
+            match job.next_event().await? {
+                JobEvent::Progress(_) => {}
+                JobEvent::Step(step) => {
+                    job.finish_step(StepOutcome { failure: take_step(step).to_owned() }).await
+                }
+                JobEvent::Done(result) => break result.backups,
+            }
+        };
+        Ok(self.run(Task::Publish(PublishTask { backups }), leading(true)).await?.backups.remove(0))
+    }
+
+    async fn restore(&self, backup: &VolumeBackup) -> Result<(TempDir, PathBuf)> {
+        let scratch = new_folder();
+        let task = Task::Restore(RestoreTask { backup: Some(backup.clone()), ..RestoreTask::default() });
+        self.start(task, StorageAccess::Read, scratch.path()).finish().await?;
+        let root = TreeReceiver::root_in(scratch.path());
+        Ok((scratch, root))
+    }
+
+    async fn prune(&self, expired: &[&VolumeBackup], access: StorageAccess) -> Result<()> {
+        let expired_ids = expired.iter().map(|backup| backup.id.clone()).collect();
+        let task = PruneTask { expired_ids, grace_seconds: 0, parts: 1, checked_part: 0 };
+        self.run(Task::Prune(task), access).await.map(drop)
+    }
+
+    fn restic(&self, args: &[&str]) -> String {
+        let mut restic = Command::new("restic");
+        restic.args(["--no-cache", "--no-lock", "--repo"]).arg(self.folder.path());
+        expect_success(restic.args(args).env("RESTIC_PASSWORD", PASSPHRASE))
+    }
+
+    /// The largest first.
+    fn packs(&self) -> Vec<PathBuf> {
+        let list =
+            |folder: PathBuf| fs::read_dir(folder).expect("listed").map(|entry| entry.expect("read").path());
+        let mut packs = Vec::from_iter(list(self.folder.path().join("data")).flat_map(list));
+        packs.sort_by_key(|pack| std::cmp::Reverse(pack.metadata().expect("a file").len()));
+        packs
+    }
+}
+
+fn write_noise(path: &Path, seed: u64, bytes: usize) {
+    let mut noise = vec![0; bytes];
+    rand::RngCore::fill_bytes(&mut StdRng::seed_from_u64(seed), &mut noise);
+    fs::write(path, noise).expect("written");
+}
+
+#[tokio::test]
+async fn a_backup_has_the_tree_as_it_was_in_the_pause() {
+    if !root_or_skip("files of other users") {
+        return;
+    }
+    let repository = TestRepository::create().await;
+    let volume = new_folder();
+    let mut parent = None;
+    for seed in 0..4 {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let expected = new_folder();
+        change_many(volume.path(), &mut rng, 60);
+        let write_on = |step| {
+            change_many(volume.path(), &mut rng, 15);
+            if step == JobStep::PausePods {
+                expect_success(Command::new("cp").arg("-aT").arg(volume.path()).arg(expected.path()));
+            }
+            ""
+        };
+        let backup = repository.back_up(volume.path(), parent.as_ref(), write_on).await.expect("backed up");
+        assert_eq!(backup.inconsistency, "");
+        let (_scratch, restored) = repository.restore(&backup).await.expect("restored");
+        assert_equal_trees(expected.path(), &restored, seed);
+        let by_restic = new_folder();
+        repository.restic(&["restore", &backup.id, "--target", &by_restic.path().display().to_string()]);
+        assert_equal_trees(expected.path(), &by_restic.path().join("shop/data"), seed);
+        parent = Some(backup);
+    }
+    repository.restic(&["check", "--read-data"]);
+}
+
+#[tokio::test]
+async fn a_volume_at_rest_is_not_paused_and_a_write_through_mmap_counts() {
+    const WRITER: &str = "import mmap, sys
+file = open(sys.argv[1], 'r+b'); memory = mmap.mmap(file.fileno(), 0)
+for line in sys.stdin: memory[:1] = line[:1].encode(); print(flush=True)";
+    let repository = TestRepository::create().await;
+    // On a disk, where a file's time can be trusted.
+    let volume = tempfile::tempdir_in("/var/tmp").expect("a folder");
+    fs::create_dir_all(volume.path().join("old/deep")).expect("created");
+    write_noise(&volume.path().join("old/deep/noise"), 1, 1 << 20);
+    let mapped = volume.path().join("mapped");
+    File::create(&mapped).and_then(|file| file.set_len(3 << 20)).expect("created");
+    let mut writer = Command::new("python3");
+    writer.args(["-c", WRITER]).arg(&mapped).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut writer = writer.spawn().expect("python3 is installed");
+    let mut answers = BufReader::new(writer.stdout.take().expect("piped")).lines();
+    let mut input = writer.stdin.take().expect("piped");
+    let mut write = move |letter: char| {
+        writeln!(input, "{letter}").expect("sent");
+        answers.next().expect("an answer").expect("read");
+    };
+    write('a');
+    eventually("the files to settle", Duration::from_secs(10), || {
+        ensure!(Timestamp::now().as_second() > mapped.metadata()?.ctime() + 2);
+        Ok(())
+    });
+    let mut steps = Vec::new();
+    let note = |step| {
+        steps.push(step);
+        ""
+    };
+    let first = repository.back_up(volume.path(), None, note).await.expect("backed up");
+    assert_eq!(steps, [JobStep::RunPreHooks, JobStep::RunPostHooks]);
+
+    let write_on = |step| {
+        match step {
+            JobStep::RunPreHooks => write('b'),
+            JobStep::PausePods => write('c'),
+            _ => write('d'),
+        }
+        ""
+    };
+    let second = repository.back_up(volume.path(), Some(&first), write_on).await.expect("backed up");
+    assert!(second.added_bytes < 100_000, "{second:?}");
+    for (backup, letter) in [(first, b'a'), (second, b'c')] {
+        let (_scratch, restored) = repository.restore(&backup).await.expect("restored");
+        assert_eq!(fs::read(restored.join("mapped")).expect("read")[0], letter);
+        assert!(restored.join("mapped").metadata().expect("a file").blocks() <= 8, "holes stay holes");
+        assert_equal_trees(&volume.path().join("old"), &restored.join("old"), 0);
+    }
+    drop(write);
+    writer.wait().expect("it ends with its input");
+}
+
+#[tokio::test]
+async fn a_backup_says_what_has_failed_and_pruning_keeps_the_others_whole() {
+    let repository = TestRepository::create().await;
+    assert!(
+        repository.open("wrong").await.is_err_and(|error| error.to_string().contains("another passphrase"))
+    );
+    let volume = new_folder();
+    write_noise(&volume.path().join("table"), 1, 300_000);
+    // The file has the bytes of the folder's list.
+    fs::create_dir(volume.path().join("empty")).expect("created");
+    fs::write(volume.path().join("twin"), "{\"nodes\":[]}\n").expect("written");
+    let overrun = |step| if step == JobStep::ResumePods { "too long" } else { "" };
+    let first = repository.back_up(volume.path(), None, overrun).await.expect("backed up");
+    write_noise(&volume.path().join("table"), 2, 200_000);
+    let second = repository.back_up(volume.path(), Some(&first), |_| "").await.expect("backed up");
+    let ids = vec![first.id.clone(), second.id.clone()];
+    let described =
+        repository.run(Task::Describe(DescribeTask { ids }), StorageAccess::Read).await.expect("read");
+    assert_eq!(described.backups, [first.clone(), second.clone()]);
+    assert_eq!([&first.inconsistency, &second.inconsistency], ["too long", ""]);
+
+    let error = repository.prune(&[&first], leading(false)).await.expect_err("it is fenced");
+    assert!(format!("{error:#}").ends_with("deposed"), "{error:#}");
+    repository.restore(&first).await.expect("it is still there");
+    let largest = repository.packs().remove(0);
+    repository.prune(&[&first], leading(true)).await.expect("pruned");
+    assert!(largest.exists(), "the first pruning only takes it out of the index");
+    repository.restic(&["check", "--read-data"]);
+    repository.prune(&[], leading(true)).await.expect("pruned");
+    let blobs = repository.restic(&["list", "blobs"]);
+    let ids = HashSet::<&str>::from_iter(blobs.lines().filter_map(|line| line.split(' ').nth(1)));
+    assert_eq!(ids.len(), blobs.lines().count(), "no tree has the ID of a chunk: {blobs}");
+    assert!(!largest.exists());
+    let (_scratch, restored) = repository.restore(&second).await.expect("restored");
+    assert_equal_trees(volume.path(), &restored, 0);
+
+    let pack = File::options().write(true).open(&repository.packs()[0]).expect("opened");
+    pack.write_all_at(b"rot", 1000).expect("written");
+    let error = repository.prune(&[], leading(true)).await.expect_err("the check reads it");
+    assert!(error.to_string().starts_with("the repository is damaged"), "{error:#}");
+    assert!(repository.restore(&second).await.is_err());
+
+    File::create(volume.path().join("hollow")).and_then(|file| file.set_len(1 << 50)).expect("created");
+    let error = repository.back_up(volume.path(), None, |_| "").await.expect_err("it is refused");
+    assert!(error.to_string().contains("more than 1 TiB of holes"), "{error:#}");
+}
+
+#[tokio::test]
+async fn a_node_only_adds_files_that_have_the_hash_of_their_name() {
+    use RepositoryFileKind::{Config, Key, Pack, Snapshot};
+    const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+    let repository = TestRepository { folder: new_folder(), key: RepositoryKey::default() };
+    let storage = repository.storage(StorageAccess::Append);
+    for (kind, id, action, is_allowed) in [
+        (Pack, ABC, Action::Write("abc".into()), true),
+        (Pack, ABC, Action::Write("other".into()), false),
+        (Pack, ABC, Action::Remove(true), false),
+        (Pack, "../config", Action::Read(Default::default()), false),
+        (Snapshot, ABC, Action::Write("abc".into()), false),
+        (Config, ABC, Action::Write("abc".into()), false),
+        (Key, ABC, Action::List(true), false),
+    ] {
+        let call = StorageCall { number: 1, kind: kind.into(), id: id.to_owned(), action: Some(action) };
+        assert_eq!(storage.answer(call.clone()).await.is_ok(), is_allowed, "{call:?}");
+    }
+}
