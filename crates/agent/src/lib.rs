@@ -38,6 +38,7 @@ mod registries;
 mod run;
 mod runtime;
 mod session;
+mod volume_backups;
 mod volume_folders;
 
 pub use cluster_caches::cluster_selections;

@@ -71,6 +71,7 @@ use crate::session::image_service::ImageService;
 use crate::session::node_service::NodeService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
+use crate::volume_backups::BackupJobs;
 use crate::volume_folders::VolumeFolders;
 
 /// How long a stop may take.
@@ -122,7 +123,10 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         node: node_service(&config, &runtime, Some(pods.clone()), &clock, &stop),
         stats: StatsService { runtime: runtime.clone(), pods: Some(pods.clone()), metrics },
         images: ImageService::new(&config),
-        folders: Some(FolderService(folders)),
+        folders: Some(FolderService {
+            backups: BackupJobs { folders: folders.clone(), runtime: runtime.clone(), pods: pods.clone() },
+            folders,
+        }),
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
     };

@@ -8,12 +8,13 @@ mod archives;
 pub(crate) mod disk_room;
 mod moves;
 mod plan;
+mod restores;
 mod sizes;
 pub(crate) mod store;
 
 use std::collections::HashSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +41,7 @@ use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
+use crate::host_mounts;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::is_on_other_disk;
 use crate::pod::volumes::{ExternalVolumes, VolumeError};
@@ -56,14 +58,14 @@ pub(crate) struct VolumeFolders {
     pub(crate) sizes: FolderSizes,
     pub(crate) retention: SignedDuration,
     pub(crate) disk_room: watch::Sender<DiskRoom>,
-    eviction: EvictionConfig,
+    pub(crate) eviction: EvictionConfig,
     label_selector: String,
     client: Client,
     clock: Clock,
     events: EventRecorder,
     node_name: String,
     own_node: Arc<Cache>,
-    pod_volumes: Arc<ExternalVolumes>,
+    pub(crate) pod_volumes: Arc<ExternalVolumes>,
     /// The built-in volumes of this node.
     pub(crate) volumes: Arc<Cache>,
     /// Held from a look at the folders to the last change that follows from it.
@@ -147,6 +149,20 @@ impl VolumeFolders {
             && let Err(error) = self.update_disk_room(&inventory).await
         {
             tracing::warn!(%error, "failed to measure the room for local disks");
+        }
+        outcome
+    }
+
+    /// Gives `work` an empty folder on the disk of the volumes, and removes it with all its files and mounts.
+    pub(crate) async fn with_scratch<T, F>(&self, work: impl FnOnce(PathBuf) -> F) -> anyhow::Result<T>
+    where
+        F: Future<Output = anyhow::Result<T>>,
+    {
+        self.sweep_once().await;
+        let scratch = self.on_disk(|store| create_scratch(&store.root)).await?.keep();
+        let outcome = Box::pin(work(scratch.clone())).await;
+        if let Err(error) = blocking(move || host_mounts::unmount_and_remove(&scratch)).await {
+            tracing::warn!(%error, "failed to remove the copies of a backup or a restore");
         }
         outcome
     }

@@ -146,7 +146,7 @@ impl Authorizer {
     }
 
     /// Like [`Authorizer::allows`], without what a node may do for the pods that it runs now.
-    pub(crate) fn allows_by_role(&self, state: &State, user: &User, attributes: &AccessRequest<'_>) -> bool {
+    pub fn allows_by_role(&self, state: &State, user: &User, attributes: &AccessRequest<'_>) -> bool {
         user.is_in(MASTERS_GROUP)
             || ingress_account::allows_request(user, attributes) && self.grants(state).allow(user, attributes)
     }

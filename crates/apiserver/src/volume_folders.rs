@@ -10,8 +10,10 @@ use tokio::time::timeout;
 use tonic::Code;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_api::time::rfc3339;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
 use xebec_model::storage::{capacity_bytes, local_path_node_label, node_label};
+use xebec_model::volume_backup::BackupStatus;
 use xebec_model::{VolumePhase, node, persistent_volume_claim};
 use xebec_rpc::node::v1::ListFoldersRequest;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
@@ -65,6 +67,10 @@ impl HostVolumes {
                 claim: spec::claim_ref::NAME.get(&volume).to_owned(),
                 claim_uid: spec::claim_ref::UID.get(&volume).to_owned(),
                 capacity_bytes: u64::try_from(capacity_bytes(&volume)).unwrap_or(u64::MAX),
+                last_backup: BackupStatus::from_volume(&volume)
+                    .last
+                    .map(|it| rfc3339(it.time))
+                    .unwrap_or_default(),
                 ..VolumeFolder::default()
             };
             Some(HostVolume { row, path: path.into() })
@@ -214,7 +220,7 @@ impl ApiServer {
     }
 
     /// A node's own rights to its volumes do not count.
-    pub(crate) async fn authorize_by_role(
+    pub async fn authorize_by_role(
         &self,
         ctx: &RequestContext,
         access: &AccessRequest<'_>,

@@ -2,6 +2,7 @@
 
 use xebec_api::object::Object;
 use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
+use xebec_model::volume_restore::source_backup;
 use xebec_model::{
     VolumeBindingMode, VolumeMode, persistent_volume_claim, persistent_volume_claim_spec as spec,
     storage_class,
@@ -42,15 +43,14 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
     if storage_class::VOLUME_BINDING_MODE.is(class, VolumeBindingMode::Immediate) {
         return unmet("the volumeBindingMode Immediate", "class", "with WaitForFirstConsumer");
     }
-    let of_claim = [
-        spec::SELECTOR.untyped(),
-        spec::DATA_SOURCE.untyped(),
-        spec::DATA_SOURCE_REF.untyped(),
-        spec::VOLUME_ATTRIBUTES_CLASS_NAME.untyped(),
-    ];
-    let of_claim = of_claim.map(|field| (spec.at(field), "claim"));
+    let mut of_claim = vec![spec::SELECTOR.untyped()];
+    if source_backup(claim).is_none() {
+        of_claim.extend([spec::DATA_SOURCE.untyped(), spec::DATA_SOURCE_REF.untyped()]);
+    }
+    of_claim.push(spec::VOLUME_ATTRIBUTES_CLASS_NAME.untyped());
+    let of_claim = of_claim.into_iter().map(|field| (spec.at(field), "claim"));
     let of_class = [storage_class::PARAMETERS.untyped(), storage_class::MOUNT_OPTIONS.untyped()]
         .map(|field| (FieldRef::in_object(class, field), "class"));
-    let (field, object) = of_claim.into_iter().chain(of_class).find(|(field, _)| !field.is_empty())?;
+    let (field, object) = of_claim.chain(of_class).find(|(field, _)| !field.is_empty())?;
     unmet(&field.path, object, "without that field")
 }

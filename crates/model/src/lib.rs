@@ -22,6 +22,7 @@
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
+pub mod abilities;
 pub mod built_in_ingress;
 pub mod built_in_part;
 pub mod condition;
@@ -47,8 +48,10 @@ pub mod storage;
 pub mod taint;
 pub mod tls_secret;
 pub mod trusted_proxies;
+pub mod volume_backup;
 pub mod volume_group;
 pub mod volume_move;
+pub mod volume_restore;
 pub mod well_known;
 
 #[allow(

@@ -1,6 +1,5 @@
 //! Xebec's own packages: what one contains, how a host installs one, and the services that it brings.
 
-pub mod abilities;
 mod contents;
 #[cfg(target_os = "linux")]
 mod installer;

@@ -121,9 +121,20 @@ fn main() -> ExitCode {
         _ => {}
     }
     let mut args = std::env::args_os().skip(1);
-    if args.next().is_some_and(|arg| arg == "shim") {
-        let code = xebec_runtime::shim_main(args, trim_memory::trim);
-        return ExitCode::from(u8::try_from(code).unwrap_or(1));
+    // The processes that the binary starts itself.
+    match args.next().as_ref().and_then(|arg| arg.to_str()) {
+        Some("shim") => {
+            let code = xebec_runtime::shim_main(args, trim_memory::trim);
+            return ExitCode::from(u8::try_from(code).unwrap_or(1));
+        }
+        Some(xebec_runtime::PAUSE_COMMAND) => {
+            xebec_runtime::pause_main(args.map(|arg| arg.to_string_lossy().into_owned()));
+            return ExitCode::SUCCESS;
+        }
+        Some(xebec_volume_backup::WORKER_COMMAND) => {
+            return process::exit_code(xebec_volume_backup::worker_main());
+        }
+        _ => {}
     }
     match XebecCommand::parse() {
         XebecCommand::Master { config } => {

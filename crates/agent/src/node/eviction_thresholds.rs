@@ -132,6 +132,12 @@ impl EvictionConfig {
         Ok(free.saturating_sub(self.min_free_disk(capacity)))
     }
 
+    /// The highest threshold for the disk that has `path`.
+    pub(crate) fn min_free_bytes(&self, path: &Path) -> io::Result<u64> {
+        let disk = statvfs(path)?;
+        Ok(self.min_free_disk(disk.blocks().saturating_mul(disk.fragment_size())))
+    }
+
     /// Fails like a full disk unless more than `bytes` are usable.
     pub(crate) fn check_disk_room(&self, path: &Path, bytes: u64) -> io::Result<()> {
         if bytes < self.usable_disk_bytes(path)? {

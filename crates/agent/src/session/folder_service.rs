@@ -1,4 +1,4 @@
-//! `xebec.node.v1.Folders`: lists, purges, archives and moves the folders of this node's local-path volumes.
+//! `xebec.node.v1.Folders`: lists, purges, archives, moves and backs up the folders of this node's local-path volumes.
 
 use std::future::ready;
 use std::io;
@@ -15,14 +15,16 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_rpc::node::v1::folders_server::Folders;
 use xebec_rpc::node::v1::{
-    ExportFolderRequest, ImportFolderRequest, ListFoldersRequest, ListFoldersResponse, ReceiveFolderRequest,
-    ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
+    ExportFolderRequest, FindDataRequest, FindDataResponse, FromWorker, ImportFolderRequest,
+    ListFoldersRequest, ListFoldersResponse, ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest,
+    SendFolderResponse, ToWorker,
 };
 use xebec_rpc::v1::volume_folder::State;
 use xebec_rpc::v1::{self, ArchivePart, ImportVolumeResponse, PurgeVolumeRequest, PurgeVolumeResponse};
 
 use super::unavailable;
 use crate::pod::volumes::VolumeError;
+use crate::volume_backups::BackupJobs;
 use crate::volume_folders::VolumeFolders;
 use crate::volume_folders::store::VolumeFolder;
 
@@ -32,12 +34,15 @@ const QUEUED_ANSWERS: usize = 4;
 type AnswerStream<T> = BoxStream<'static, Result<T, Status>>;
 
 #[derive(Clone)]
-pub(crate) struct FolderService(pub(crate) Arc<VolumeFolders>);
+pub(crate) struct FolderService {
+    pub(crate) folders: Arc<VolumeFolders>,
+    pub(crate) backups: BackupJobs,
+}
 
 impl FolderService {
     fn describe(&self, folder: VolumeFolder) -> v1::VolumeFolder {
-        let path = self.0.store.path(&folder);
-        let kept_until = folder.deleted_at().and_then(|time| time.checked_add(self.0.retention).ok());
+        let path = self.folders.store.path(&folder);
+        let kept_until = folder.deleted_at().and_then(|time| time.checked_add(self.folders.retention).ok());
         let state = if kept_until.is_some() { State::Kept } else { State::Orphaned };
         let owner = folder.owner.unwrap_or_default();
         v1::VolumeFolder {
@@ -47,8 +52,9 @@ impl FolderService {
             namespace: owner.namespace,
             claim: owner.claim,
             claim_uid: owner.claim_uid,
-            used_bytes: self.0.sizes.used_bytes(&path),
+            used_bytes: self.folders.sizes.used_bytes(&path),
             kept_until: kept_until.map(rfc3339).unwrap_or_default(),
+            is_replaced: owner.is_replaced,
             moved_to: owner.moved_to.unwrap_or_default(),
             ..v1::VolumeFolder::default()
         }
@@ -60,18 +66,22 @@ impl Folders for FolderService {
     type ExportStream = AnswerStream<ArchivePart>;
     type SendStream = AnswerStream<SendFolderResponse>;
     type ReceiveStream = AnswerStream<ReceiveFolderResponse>;
+    type RunJobStream = AnswerStream<FromWorker>;
 
     async fn list(
         &self,
         request: Request<ListFoldersRequest>,
     ) -> Result<Response<ListFoldersResponse>, Status> {
         let ListFoldersRequest { namespace, with_sizes } = request.into_inner();
-        let mut folders = self.0.list().await.map_err(unavailable)?;
+        let mut folders = self.folders.list().await.map_err(unavailable)?;
         if !namespace.is_empty() {
             folders.retain(|folder| folder.owner.as_ref().is_none_or(|owner| owner.namespace == namespace));
         }
         if with_sizes {
-            self.0.sizes.refresh(folders.iter().map(|folder| self.0.store.path(folder)).collect()).await;
+            self.folders
+                .sizes
+                .refresh(folders.iter().map(|folder| self.folders.store.path(folder)).collect())
+                .await;
         }
         let folders = folders.into_iter().map(|folder| self.describe(folder)).collect();
         Ok(Response::new(ListFoldersResponse { folders }))
@@ -82,7 +92,7 @@ impl Folders for FolderService {
         request: Request<PurgeVolumeRequest>,
     ) -> Result<Response<PurgeVolumeResponse>, Status> {
         let path = request.into_inner().path;
-        let folders = self.0.clone();
+        let folders = self.folders.clone();
         // A task of its own keeps its turn until the folder is gone, also if the caller leaves.
         let removal = tokio::spawn(async move { folders.purge(Path::new(&path)).await });
         if removal.await.map_err(unavailable)?.map_err(unavailable)? {
@@ -98,7 +108,7 @@ impl Folders for FolderService {
         request: Request<ExportFolderRequest>,
     ) -> Result<Response<Self::ExportStream>, Status> {
         let volume = request.into_inner().volume;
-        let folders = self.0.clone();
+        let folders = self.folders.clone();
         Ok(answer_with(|parts| async move { folders.export(&volume, PartWriter(parts)).await }))
     }
 
@@ -110,7 +120,7 @@ impl Folders for FolderService {
         let first = parts.message().await?.unwrap_or_default();
         let more = parts.map(|part| part.map(|part| part.data).map_err(io::Error::other));
         let archive = SyncIoBridge::new(StreamReader::new(stream::iter([Ok(first.data)]).chain(more)));
-        Box::pin(self.0.import(&first.volume, archive)).await.map_err(refusal)?;
+        Box::pin(self.folders.import(&first.volume, archive)).await.map_err(refusal)?;
         Ok(Response::new(ImportVolumeResponse {}))
     }
 
@@ -120,7 +130,7 @@ impl Folders for FolderService {
     ) -> Result<Response<Self::SendStream>, Status> {
         let mut requests = request.into_inner();
         let first = requests.message().await?.unwrap_or_default();
-        let folders = self.0.clone();
+        let folders = self.folders.clone();
         Ok(answer_with(|answers| async move {
             folders.send_folder(&first.volume, until_error(requests), &answers).await
         }))
@@ -133,10 +143,30 @@ impl Folders for FolderService {
         let mut parts = request.into_inner();
         let volume = Object::from_json(&parts.message().await?.unwrap_or_default().volume);
         let volume = volume.map_err(|error| Status::invalid_argument(format!("volume: {error}")))?;
-        let folders = self.0.clone();
+        let folders = self.folders.clone();
         Ok(answer_with(|answers| async move {
             folders.receive_folder(&volume, until_error(parts), &answers).await
         }))
+    }
+
+    async fn run_job(
+        &self,
+        request: Request<Streaming<ToWorker>>,
+    ) -> Result<Response<Self::RunJobStream>, Status> {
+        let backups = self.backups.clone();
+        Ok(answer_with(|answers| async move {
+            backups.run(until_error(request.into_inner()), answers).await;
+            Ok(())
+        }))
+    }
+
+    async fn find_data(
+        &self,
+        request: Request<FindDataRequest>,
+    ) -> Result<Response<FindDataResponse>, Status> {
+        let is_present =
+            Box::pin(self.folders.has_data(&request.into_inner().volume)).await.map_err(refusal)?;
+        Ok(Response::new(FindDataResponse { is_present }))
     }
 }
 

@@ -14,6 +14,7 @@ use xebec_rpc::node::v1::packages_server::PackagesServer;
 use xebec_rpc::node::v1::stats_server::StatsServer;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
+use xebec_volume_backup::MAX_MESSAGE_BYTES as MAX_JOB_MESSAGE_BYTES;
 
 use super::csi_relay::CsiRelayService;
 use super::folder_service::FolderService;
@@ -55,7 +56,10 @@ impl TunnelServer {
             .add_service(CsiRelayServer::new(self.csi))
             .add_service(ImagesServer::new(self.images))
             .add_service(PackagesServer::new(self.packages))
-            .add_optional_service(self.folders.map(FoldersServer::new))
+            .add_optional_service(
+                self.folders
+                    .map(|it| FoldersServer::new(it).max_decoding_message_size(MAX_JOB_MESSAGE_BYTES)),
+            )
             .serve_with_incoming(connections);
         let pump = async move {
             while let Some(frame) = incoming.message().await? {

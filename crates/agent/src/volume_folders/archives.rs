@@ -25,7 +25,7 @@ impl VolumeFolders {
         volume: &str,
         output: impl Write + Send + 'static,
     ) -> Result<(), VolumeError> {
-        let hold = Box::pin(self.pod_volumes.hold(volume, HoldAccess::Shared)).await?;
+        let hold = Box::pin(self.pod_volumes.hold(volume, HoldAccess::Shared)).await?.with_files()?;
         tracing::info!(volume, "exporting a volume");
         // The whole hold moves to the thread, which may outlive this call.
         let write = move || {
@@ -40,7 +40,7 @@ impl VolumeFolders {
         volume: &str,
         archive: impl Read + Send + 'static,
     ) -> Result<(), VolumeError> {
-        let hold = Box::pin(self.pod_volumes.hold(volume, HoldAccess::Exclusive)).await?;
+        let hold = Box::pin(self.pod_volumes.hold(volume, HoldAccess::Exclusive)).await?.with_files()?;
         if fs::read_dir(&hold.files)?.next().is_some() {
             return Err(VolumeError::NotEmpty(volume.to_owned()));
         }

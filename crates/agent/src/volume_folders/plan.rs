@@ -52,6 +52,7 @@ impl LocalVolume {
                 moves: count_moves(volume),
                 moved_to: closed_for(volume).map(str::to_owned),
                 is_arriving: false,
+                is_replaced: false,
                 deleted_at: None,
             },
             capacity_bytes: capacity_bytes(volume),
@@ -205,6 +206,15 @@ impl FolderInventory {
         is_done.then(|| FolderStep::DeleteVolume { name: volume.name.clone(), uid: volume.uid.clone() })
     }
 
+    pub(super) fn is_in_use(&self, folder: &VolumeFolder) -> bool {
+        self.in_use.contains(folder)
+    }
+
+    /// Whether the data of a volume is in place, or comes back.
+    pub(super) fn has_data(&self, volume: &LocalVolume) -> bool {
+        self.find_folder(volume).or_else(|| self.find_source(volume)).is_some()
+    }
+
     fn find_folder(&self, volume: &LocalVolume) -> Option<&VolumeFolder> {
         self.find_in_place(&volume.name)
     }
@@ -231,7 +241,8 @@ impl FolderInventory {
                     self.volumes.iter().all(|it| it.name != folder.volume)
                 }
             };
-            volume.succeeds(owner) && owner.moved_to.is_none() && !owner.is_arriving && is_given_up()
+            let is_outdated = owner.moved_to.is_some() || owner.is_arriving || owner.is_replaced;
+            volume.succeeds(owner) && !is_outdated && is_given_up()
         })
     }
 }

@@ -5,7 +5,8 @@
 //!   .owners/VOLUME         its record, as JSON
 //!   .kept/VOLUME/          the data of a deleted claim
 //!   .kept/.owners/VOLUME   its record, with the time of the deletion
-//!   .incoming/             the unfinished copies of moves and imports
+//!   .kept/VOLUME.replaced-ORDER/   what a restore has replaced
+//!   .incoming/             the unfinished copies of moves, imports, backups and restores
 //! ```
 //!
 //! A record is outside its folder, because databases want an empty one. It is written before a folder arrives, and
@@ -42,6 +43,9 @@ pub(crate) struct FolderOwner {
     /// A move has put it in place, and the node has not seen its volume since. So no pod has written to it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_arriving: bool,
+    /// A restore has taken its place, so it never comes back by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_replaced: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deleted_at: Option<Timestamp>,
 }
@@ -167,6 +171,6 @@ pub(super) fn is_volume_name(name: &str) -> bool {
     xebec_api::name::dns_subdomain(name).is_ok()
 }
 
-fn is_mount_point(path: &Path) -> io::Result<bool> {
+pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
     Ok(!path.is_symlink() && host_mounts::is_mount_point(&fs::canonicalize(path)?)?)
 }

@@ -81,6 +81,7 @@ impl DeletedClaim {
                 let has_owner = folder.claim_uid == self.data_owner || users.peek().is_some();
                 has_owner
                     && folder.moved_to.is_empty()
+                    && !folder.is_replaced
                     && users.all(|volume| volume.claim_uid == self.data_owner && !volume.node.is_empty())
             };
             match listing {

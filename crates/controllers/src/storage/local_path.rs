@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
+use xebec_model::abilities::{VOLUME_RESTORE, agent_lacks};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes, is_local_disk};
 use xebec_model::object::metadata;
@@ -17,6 +18,7 @@ use xebec_model::storage::{
     PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim, requested_bytes,
 };
 use xebec_model::volume_move::place_on_node;
+use xebec_model::volume_restore::{BackupChoice, RestoreOrder, source_backup};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{
     container, persistent_volume as pv, persistent_volume_claim as pvc, storage_class, workload,
@@ -106,6 +108,15 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
     if view.get(VOLUMES, "", volume.name()).is_some() {
         let message = format!("volume {:?} exists, but is no longer reserved for this claim", volume.name());
         return warn(view, claim, "ProvisioningFailed", message, plan);
+    }
+    // An undone claim gets the data that it had last.
+    if let (Some(backup), None) = (source_backup(claim), claim.annotation(EARLIER_CLAIM)) {
+        if stored.as_ref().is_some_and(|node| agent_lacks(node, VOLUME_RESTORE)) {
+            let message = format!("node {node:?} is too old to restore a backup: upgrade it");
+            return give_node_up(view, claim, message, plan);
+        }
+        let order = RestoreOrder::new("0".to_owned(), BackupChoice::Named(backup.to_owned()));
+        RestoreOrder { is_empty: true, ..order }.set(&mut volume);
     }
     if is_local_disk(&volume) {
         if claim.annotation(EARLIER_CLAIM).is_some() {

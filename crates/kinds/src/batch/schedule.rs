@@ -41,6 +41,14 @@ impl CronSchedule {
         Ok(Self { recurrence: recurrence.map_err(|error| format!("spec.schedule: {error}"))?, zone })
     }
 
+    /// Reads a schedule in UTC.
+    ///
+    /// # Errors
+    /// Its defect.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        Ok(Self { recurrence: syntax::parse(text)?, zone: TimeZone::UTC })
+    }
+
     pub(crate) fn check_syntax(text: &str) -> Result<(), String> {
         syntax::parse(text).map(drop)
     }

@@ -11,6 +11,7 @@ use xebec_model::persistent_volume::{self, spec, status};
 use xebec_model::storage::folder_node;
 use xebec_model::storage::{VOLUME_PROTECTION, class_name};
 use xebec_model::volume_move::closed_for;
+use xebec_model::volume_restore::RestoreOrder;
 use xebec_model::{
     PersistentVolumeSpec, ReclaimPolicy, SecretReference, VolumeMode, VolumePhase, node_selector_term,
     object, persistent_volume_spec, secret_reference, volume_node_affinity,
@@ -77,8 +78,9 @@ impl Strategy for PersistentVolume {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        if closed_for(old).is_some_and(|target| folder_node(new) == Some(target)) {
-            // The last step of a move gives the volume its new node and path.
+        let restored_on = RestoreOrder::find_active(old).and_then(|order| order.node);
+        if closed_for(old).or(restored_on.as_deref()).is_some_and(|target| folder_node(new) == Some(target)) {
+            // The last step of a move, or the first of a restore, gives the volume its new node and path.
             return validate_unchanged(new, old, &[spec::VOLUME_MODE]);
         }
         let mut errors = Vec::new();

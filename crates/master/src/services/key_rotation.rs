@@ -8,9 +8,9 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
+use xebec_model::abilities::{self, KEY_ROTATION};
 use xebec_model::well_known::ACCOUNT_TOKEN_SECRET;
-use xebec_model::{container_status, node, pod, secret};
-use xebec_package::abilities::{self, ABILITIES_ANNOTATION, KEY_ROTATION};
+use xebec_model::{container_status, pod, secret};
 use xebec_raft::FeatureLevel;
 use xebec_rpc::raft::v1::RotationStatus;
 use xebec_state::{Operation, State, TransactionReply, json_scan};
@@ -105,8 +105,7 @@ impl MasterContext {
 }
 
 fn cannot_follow_rotation(node: &Object) -> bool {
-    let version = node::status::node_info::CONTAINER_RUNTIME_VERSION.get(node);
-    abilities::agent_lacks(KEY_ROTATION, version, node.annotation(ABILITIES_ANNOTATION).unwrap_or_default())
+    abilities::agent_lacks(node, KEY_ROTATION)
 }
 
 /// Most programs read `ca.crt` once. Xebec's own read it for each connection.
@@ -208,7 +207,7 @@ mod tests {
             ("no agent yet", "", "", false),
         ] {
             let node = json!({
-                "metadata": {"annotations": {ABILITIES_ANNOTATION: declaration}},
+                "metadata": {"annotations": {abilities::ABILITIES_ANNOTATION: declaration}},
                 "status": {"nodeInfo": {"containerRuntimeVersion": version}},
             });
             assert_eq!(cannot_follow_rotation(&Object::from_typed(&node)), is_refused, "{case}");

@@ -81,13 +81,21 @@ pub(crate) enum VolumeError {
     #[error("volume uses the ReadWriteOncePod access mode and is already in use by another pod")]
     UsedByOtherPod,
 
-    // Moves and imports.
+    // Moves, imports and restores.
     #[error("PersistentVolume {0:?} has just been replaced")]
     Replaced(String),
     #[error("PersistentVolume {volume:?} is moving to node {node:?}")]
     Moving { volume: String, node: String },
     #[error("PersistentVolume {0:?} is being filled by an import")]
     BeingImported(String),
+    #[error(
+        "PersistentVolume {0:?} is being restored from a backup: `xctl why` of its claim tells how far that is"
+    )]
+    BeingRestored(String),
+    #[error("the restore of PersistentVolume {0:?} was canceled, or has begun anew")]
+    OutdatedRestore(String),
+    #[error("{0} is a link or has a disk mounted, so it cannot be replaced: restore into a new claim")]
+    Irreplaceable(PathBuf),
     #[error("a pod uses PersistentVolume {0:?}: stop it first")]
     InUse(String),
     #[error("PersistentVolume {0:?} has volumeMode Block, and so no files: read it from a pod")]
@@ -99,7 +107,7 @@ pub(crate) enum VolumeError {
     NotEmpty(String),
     #[error("the move of PersistentVolume {0:?} was canceled, or has begun anew")]
     OutdatedMove(String),
-    #[error("an import or an export uses PersistentVolume {0:?}: wait for its end")]
+    #[error("a backup, an import or an export uses PersistentVolume {0:?}: wait for its end")]
     Held(String),
     #[error(transparent)]
     TooManyHolds(#[from] ShareExceeded),

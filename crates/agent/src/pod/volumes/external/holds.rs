@@ -3,7 +3,7 @@
 //! A *hold* sets a volume up as for a pod that does not exist. So its record counts wherever a pod's does, and the
 //! cleanup releases it once the hold is dropped, also by the agent's death.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,6 +16,7 @@ use xebec_model::object::metadata::UID;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::volume_move::{MOVE_TO, closed_for};
+use xebec_model::volume_restore::RestoreOrder;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use super::records::VolumeLabel;
@@ -51,7 +52,7 @@ struct HeldVolume {
 
 impl Default for HeldVolumes {
     fn default() -> Self {
-        let limit = SharedLimit::new("imports and exports", MAX_HOLDS, TenantShare::Half);
+        let limit = SharedLimit::new("backups, imports and exports", MAX_HOLDS, TenantShare::Half);
         Self { by_holder: Mutex::default(), limit }
     }
 }
@@ -75,8 +76,19 @@ pub(crate) struct VolumeHold {
     volumes: Arc<ExternalVolumes>,
     uid: String,
     pub(crate) volume: Object,
-    /// The folder that a pod would get.
+    /// The folder that a pod would get, or that with the image of a raw device.
     pub(crate) files: PathBuf,
+    pub(crate) raw_device: Option<PathBuf>,
+}
+
+impl VolumeHold {
+    /// Refuses a raw device.
+    pub(crate) fn with_files(self) -> Result<Self, VolumeError> {
+        match self.raw_device {
+            Some(_) => Err(VolumeError::HasNoFiles(self.volume.name().to_owned())),
+            None => Ok(self),
+        }
+    }
 }
 
 impl Drop for VolumeHold {
@@ -102,6 +114,9 @@ impl ExternalVolumes {
         if let Some(node) = closed_for(&current) {
             return Err(VolumeError::Moving { volume: volume.name().to_owned(), node: node.to_owned() });
         }
+        if RestoreOrder::find_active(&current).is_some_and(|order| order.closes_volume()) {
+            return Err(VolumeError::BeingRestored(volume.name().to_owned()));
+        }
         if self.holds.find_access(volume.uid()) == Some(HoldAccess::Exclusive) {
             return Err(VolumeError::BeingImported(volume.name().to_owned()));
         }
@@ -115,9 +130,6 @@ impl ExternalVolumes {
         access: HoldAccess,
     ) -> Result<VolumeHold, VolumeError> {
         let mut volume = self.client.get(VOLUMES, "", name).await?;
-        if FolderContent::from_volume(&volume) == Some(FolderContent::RawImage) {
-            return Err(VolumeError::HasNoFiles(name.to_owned()));
-        }
         let folder = self.own_folder(&volume)?;
         if access == HoldAccess::Exclusive {
             // The check during the turn reports a pod that stays.
@@ -134,8 +146,13 @@ impl ExternalVolumes {
         let uid = format!("hold-{:016x}", rand::random::<u64>());
         let held = HeldVolume { volume_uid: volume.uid().to_owned(), access, _permit: permit };
         self.holds.all().insert(uid.clone(), held);
-        let mut hold =
-            VolumeHold { volumes: self.clone(), uid, volume: volume.clone(), files: PathBuf::new() };
+        let mut hold = VolumeHold {
+            volumes: self.clone(),
+            uid,
+            volume: volume.clone(),
+            files: PathBuf::new(),
+            raw_device: None,
+        };
         let mut pod = Object::default();
         UID.set(&mut pod, hold.uid.as_str());
         let request = VolumeRequest {
@@ -148,7 +165,8 @@ impl ExternalVolumes {
         };
         request.check_node(&self.client, &self.node_name).await?;
         let (record, _) = self.set_up_on_host(&request).await?;
-        hold.files = record.path;
+        hold.raw_device = record.is_block.then(|| record.path.clone());
+        hold.files = if record.is_block { folder } else { record.path };
         Ok(hold)
     }
 
@@ -161,12 +179,42 @@ impl ExternalVolumes {
         }
     }
 
+    /// Keeps further pods from the volumes, for as long as the guards live.
+    pub(crate) async fn take_turns(&self, holds: &[VolumeHold]) -> Vec<OwnedMutexGuard<()>> {
+        let mut turns = Vec::new();
+        for uid in BTreeSet::from_iter(holds.iter().map(|hold| hold.volume.uid())) {
+            turns.push(self.turns.acquire(uid).await);
+        }
+        turns
+    }
+
+    /// The UIDs of the pods that may write to any of the volumes.
+    pub(crate) fn find_writers(&self, holds: &[VolumeHold]) -> Result<Vec<String>, VolumeError> {
+        let folders =
+            holds.iter().map(|hold| self.own_folder(&hold.volume)).collect::<Result<Vec<_>, _>>()?;
+        let mut writers = Vec::new();
+        for uid in self.records.pods()?.into_iter().filter(|uid| !self.holds.is_holder(uid)) {
+            let mut records = self.records.list_pod(&uid)?.into_iter();
+            if records.any(|(_, record)| !record.read_only && folders.iter().any(|it| record.uses_folder(it)))
+            {
+                writers.push(uid);
+            }
+        }
+        Ok(writers)
+    }
+
+    /// Fails if the disk of the volumes is missing, or that of this one.
+    pub(crate) fn check_disks(&self, volume: &Object) -> Result<(), VolumeError> {
+        let folder = self.own_folder(volume)?;
+        self.local_path.check_root(volume, &self.uses)?;
+        self.uses.check_disk(volume, &folder, volume.uid())
+    }
+
     /// The folder of a volume, after the checks that keep a pod from taking lost data for an empty volume.
     pub(crate) fn provide_folder(&self, volume: &Object) -> Result<PathBuf, VolumeError> {
-        let folder = self.own_folder(volume)?;
+        self.check_disks(volume)?;
         self.local_path.provide(volume, &self.uses)?;
-        self.uses.check_disk(volume, &folder, volume.uid())?;
-        Ok(folder)
+        self.own_folder(volume)
     }
 
     /// Returns once nothing writes to the volume. If it was closed before, that stays so.

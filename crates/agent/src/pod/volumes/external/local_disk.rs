@@ -27,8 +27,7 @@ use xebec_model::persistent_volume::{KIND as VOLUMES, spec};
 use xebec_model::storage::capacity_bytes;
 use xebec_shares::KeyedLocks;
 
-use self::disk_image::DATA_FOLDER;
-pub(crate) use self::disk_image::{reserve, reserved_bytes};
+pub(crate) use self::disk_image::{DATA_FOLDER, reserve, reserved_bytes};
 pub(super) use self::growth::SettledSizes;
 use self::loop_device::LoopDevice;
 use super::host_program;
@@ -58,6 +57,21 @@ pub(crate) async fn detach_raw_devices(data_dir: &DataDir) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Creates an empty ext4 for a volume in another folder than its own, and mounts it.
+pub(crate) async fn mount_new_image(
+    volume: &Object,
+    folder: &Path,
+    mount_point: &Path,
+    eviction: &EvictionConfig,
+) -> Result<(), VolumeError> {
+    let image = folder.join(IMAGE_FILE);
+    disk_image::create(&image, size_bytes(volume), FolderContent::Ext4Image, eviction).await?;
+    let source = image.display().to_string();
+    HostMount { fs_type: "ext4".to_owned(), source, options: vec!["loop".to_owned()] }
+        .mount_at(mount_point)
+        .await
 }
 
 /// Whether the kernel may still write to the image in a folder, as for a container with a copy of the host's mounts.
@@ -182,6 +196,6 @@ impl LocalDisks {
     }
 }
 
-fn size_bytes(volume: &Object) -> u64 {
+pub(crate) fn size_bytes(volume: &Object) -> u64 {
     capacity_bytes(volume).try_into().unwrap_or(u64::MAX)
 }

@@ -16,6 +16,7 @@ use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::object;
 use xebec_model::persistent_volume::spec;
 use xebec_model::storage::EARLIER_CLAIM;
+use xebec_model::volume_backup::BackupStatus;
 use xebec_model::volume_move::count_moves;
 
 use super::use_marks::{UseMarks, missing_data};
@@ -72,14 +73,20 @@ impl LocalPathRoot {
         }
     }
 
+    pub(super) fn check_root(&self, volume: &Object, uses: &UseMarks) -> Result<(), VolumeError> {
+        uses.check_disk(volume, &self.root, "root")
+    }
+
     /// Creates the folder of a local-path volume, but only once: a database must not take a loss for a first start.
     pub(super) fn provide(&self, volume: &Object, uses: &UseMarks) -> Result<(), VolumeError> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
-        uses.check_disk(volume, &self.root, "root")?;
+        self.check_root(volume, uses)?;
         let mark = self.marks.join(volume.name());
         let describe = VolumeError::at(&folder);
-        let has_had_data =
-            mark.exists() || volume.annotation(EARLIER_CLAIM).is_some() || count_moves(volume) > 0;
+        let has_had_data = mark.exists()
+            || volume.annotation(EARLIER_CLAIM).is_some()
+            || count_moves(volume) > 0
+            || BackupStatus::from_volume(volume).last.is_some();
         if !folder.exists() && (has_had_data || self.is_older_than_marks(volume).map_err(&describe)?) {
             return Err(missing_data(volume, &folder, MissingDataCause::FolderGone));
         }

@@ -17,7 +17,7 @@ use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::external::host_program;
 
-pub(super) const DATA_FOLDER: &str = "data";
+pub(crate) const DATA_FOLDER: &str = "data";
 const UNFINISHED_FILE: &str = "disk.img.new";
 /// Discards, and the zeros that the kernel would write later, punch holes into the reserved file.
 const FORMAT_OPTIONS: &str = "nodiscard,lazy_itable_init=0,lazy_journal_init=0";

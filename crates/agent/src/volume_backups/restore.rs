@@ -1,0 +1,87 @@
+//! Builds a new folder for a volume from a backup, while its pods run, and then has it put in place.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, bail, ensure};
+use tokio::task::spawn_blocking;
+use xebec_api::object::Object;
+use xebec_file_tree::TreeReceiver;
+use xebec_files::rename_durably;
+use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
+use xebec_rpc::node::v1::worker_job::Task;
+use xebec_rpc::node::v1::{JobStep, RestoreTask, WorkerJob};
+use xebec_volume_backup::WorkerChannel;
+
+use super::BackupJobs;
+use super::leader_link::{LeaderLink, WorkerEvent};
+use crate::host_mounts;
+use crate::pod::volumes::local_disk::{self, DATA_FOLDER};
+
+impl BackupJobs {
+    pub(super) async fn restore(
+        &self,
+        leader: &mut LeaderLink,
+        mut job: WorkerJob,
+        task: RestoreTask,
+    ) -> Result<()> {
+        let name = task.volume.clone();
+        let order_id = task.order_id.clone();
+        let Some(volume) = Box::pin(self.folders.prepare_restore(&name, &order_id)).await? else {
+            return Ok(());
+        };
+        tracing::info!(volume = name, order_id, "restoring a volume");
+        job.task = Some(Task::Restore(task));
+        let run = |scratch: PathBuf| async move {
+            let copy = Box::pin(self.build_folder(leader, job, &volume, &scratch)).await?;
+            leader.take_step(JobStep::CloseVolume).await?;
+            leader.while_present(Box::pin(self.folders.wait_for_closed(&name, &order_id))).await??;
+            Ok(Box::pin(self.folders.adopt_restored(&name, &order_id, &copy)).await?)
+        };
+        self.folders.with_scratch(run).await
+    }
+
+    async fn build_folder(
+        &self,
+        leader: &mut LeaderLink,
+        mut job: WorkerJob,
+        volume: &Object,
+        scratch: &Path,
+    ) -> Result<PathBuf> {
+        let eviction = &self.folders.eviction;
+        let content = FolderContent::from_volume(volume).unwrap_or_default();
+        if content != FolderContent::Ext4Image {
+            job.min_free_bytes = eviction.min_free_bytes(scratch)?;
+            let copy = copy_files(leader, job, scratch).await?;
+            if content == FolderContent::RawImage {
+                let image = copy.join(IMAGE_FILE);
+                ensure!(
+                    fs::symlink_metadata(&image).is_ok_and(|it| it.is_file()),
+                    "the backup has no {IMAGE_FILE}"
+                );
+                local_disk::reserve(&image, local_disk::size_bytes(volume), eviction).await?;
+            }
+            return Ok(copy);
+        }
+        let folder = scratch.join("folder");
+        let mount_point = scratch.join("mount");
+        fs::create_dir(&folder)?;
+        Box::pin(local_disk::mount_new_image(volume, &folder, &mount_point, eviction)).await?;
+        let copy = copy_files(leader, job, &mount_point).await?;
+        spawn_blocking(move || {
+            rename_durably(&copy, &mount_point.join(DATA_FOLDER))?;
+            host_mounts::unmount_all(|path| path == mount_point)
+        })
+        .await??;
+        Ok(folder)
+    }
+}
+
+/// Returns the folder with the files.
+async fn copy_files(leader: &mut LeaderLink, mut job: WorkerJob, scratch: &Path) -> Result<PathBuf> {
+    job.scratch = scratch.display().to_string();
+    match leader.relay(&mut WorkerChannel::spawn(job)?).await? {
+        WorkerEvent::Done(_) => Ok(TreeReceiver::root_in(scratch)),
+        WorkerEvent::Step(step) => bail!("a restore has no step {step:?}"),
+    }
+}

@@ -1,0 +1,107 @@
+//! The backups of a claim, as the claim asks for them and as its PersistentVolume records them.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use xebec_api::object::Object;
+
+use crate::object::metadata::ANNOTATIONS;
+use crate::storage::is_ephemeral_claim;
+
+/// The annotation of a claim that opts out of scheduled backups with `false`.
+pub const BACKUP: &str = "xebec.io/backup";
+/// The annotation of a claim with the longest pause of its pods. With `0` they are never paused.
+pub const BACKUP_PAUSE_SECONDS: &str = "xebec.io/backup-pause-seconds";
+/// The leader's annotation of a volume with a [`BackupStatus`].
+pub const BACKUP_STATUS: &str = "xebec.io/backup-status";
+
+const DEFAULT_PAUSE_SECONDS: u64 = 10;
+const MAX_PAUSE_SECONDS: u64 = 300;
+
+/// The value of [`BACKUP_STATUS`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct BackupStatus {
+    /// The newest backup.
+    pub last: Option<LastBackup>,
+    /// What went wrong in the last attempt, which may still have made a backup.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub error: String,
+    /// A scheduled backup should have ended long ago.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_overdue: bool,
+    /// How often users have asked for a backup.
+    pub requests: u64,
+    /// The value of `requests` when the last attempt began.
+    pub served_requests: u64,
+    /// What the backup that a user waits for has read so far.
+    pub read_bytes: u64,
+}
+
+/// A volume's newest backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LastBackup {
+    /// The ID of its snapshot.
+    pub id: String,
+    /// When it began.
+    pub time: Timestamp,
+    /// The last cluster that knew the data to be on its node. A restored cluster has another ID.
+    pub cluster_id: String,
+}
+
+impl BackupStatus {
+    /// Empty for a volume without one.
+    #[must_use]
+    pub fn from_volume(volume: &Object) -> Self {
+        volume.annotation(BACKUP_STATUS).and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
+    }
+
+    /// Stores it in a volume.
+    pub fn set(&self, volume: &mut Object) {
+        let json = serde_json::to_string(self).expect("it has only numbers and strings");
+        ANNOTATIONS.insert(volume, BACKUP_STATUS, json);
+    }
+
+    /// Whether a user waits for a backup.
+    #[must_use]
+    pub fn is_requested(&self) -> bool {
+        self.requests > self.served_requests
+    }
+
+    /// Why the volume has no good and recent backup.
+    #[must_use]
+    pub fn problem(&self) -> Option<&str> {
+        if self.error.is_empty() {
+            self.is_overdue.then_some("its backup is overdue")
+        } else {
+            Some(&self.error)
+        }
+    }
+}
+
+/// Whether a claim is backed up on the schedule.
+#[must_use]
+pub fn is_scheduled(claim: &Object) -> bool {
+    claim.annotation(BACKUP) != Some("false") && !is_ephemeral_claim(claim)
+}
+
+/// A value of [`BACKUP_PAUSE_SECONDS`] that is not allowed.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the claim's annotation {BACKUP_PAUSE_SECONDS} is invalid: give a number from 0 to {MAX_PAUSE_SECONDS}"
+)]
+pub struct InvalidPause;
+
+/// How long a backup may pause the pods of a claim.
+///
+/// # Errors
+/// If its annotation is no such time.
+pub fn pause_limit(claim: &Object) -> Result<Duration, InvalidPause> {
+    match claim.annotation(BACKUP_PAUSE_SECONDS).map_or(Ok(DEFAULT_PAUSE_SECONDS), |text| text.trim().parse())
+    {
+        Ok(seconds @ ..=MAX_PAUSE_SECONDS) => Ok(Duration::from_secs(seconds)),
+        _ => Err(InvalidPause),
+    }
+}
