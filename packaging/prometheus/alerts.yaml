@@ -60,6 +60,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Nobody has taken a backup for two days."
+      - alert: XebecBackupFails
+        expr: max by (job) (xebec_backup_problems) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A scheduled backup has failed or is overdue. `xctl backups status` says which, and why."
       - alert: XebecCAExpires
         expr: min by (job) (xebec_certificate_expiration_timestamp_seconds{certificate=~"ca|server-ca"}) - time() < 90 * 86400
         labels: {severity: warning}

@@ -29,13 +29,16 @@ mod scheduler_metrics;
 mod scheduling;
 mod state_changes;
 mod view;
+mod volume_backups;
 mod volume_moves;
+pub(crate) mod volume_restores;
+mod volume_tasks;
 mod wakeups;
 mod work_queue;
 
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -102,6 +105,8 @@ pub(crate) struct LeaderContext {
     pub(crate) duties: LeaderDuties,
     /// The API server, for all reads and writes.
     pub(crate) api: Arc<ApiServer>,
+    /// For the backups, which have records and keys that are no objects.
+    pub(crate) master: Weak<MasterContext>,
     /// Notified when the loops should look at the state again, see [`wakeups`].
     pub(crate) revisions: watch::Receiver<u64>,
     /// The cluster's settings.
@@ -202,6 +207,7 @@ impl LeaderContext {
                 .as_ref()
                 .map_or(LeaderDuties::WholeCluster, |envtest| envtest.duties),
             api: shared.api.clone(),
+            master: Arc::downgrade(shared),
             revisions,
             settings,
             keys: shared.keys.subscribe(),
@@ -322,6 +328,10 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
         loops.spawn(until_stopped(stop, image_copies::run(term.clone())));
         loops.spawn(until_stopped(stop, volume_moves::run(term.clone())));
         loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
+        if let Some(master) = term.context.master.upgrade() {
+            loops.spawn(until_stopped(stop, volume_backups::run(term.clone(), master.clone())));
+            loops.spawn(until_stopped(stop, volume_restores::run(term.clone(), master)));
+        }
     }
     loops
 }

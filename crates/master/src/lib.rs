@@ -10,6 +10,7 @@
 
 mod admin;
 mod agents;
+mod backups;
 mod bootstrap;
 mod cluster_settings;
 pub mod config;

@@ -39,6 +39,7 @@ use crate::agents::dialer::TunnelDialer;
 use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
+use crate::backups::catalog::BackupCatalog;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin, successor};
 use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
@@ -91,6 +92,8 @@ pub(crate) struct MasterContext {
     pub sessions: NodeSessions,
     /// When each node was last heard from.
     pub liveness: NodeLiveness,
+    /// The backups of volumes that it has seen at their target.
+    pub backup_catalog: BackupCatalog,
     /// The threads that hear the nodes.
     pub node_threads: Handle,
     /// Stops all tasks.
@@ -238,6 +241,7 @@ async fn start(
         sealing_key,
         sessions: NodeSessions::default(),
         liveness: NodeLiveness::default(),
+        backup_catalog: BackupCatalog::default(),
         node_threads: node_threads.clone(),
         stop: stop.clone(),
         config: Arc::new(config),

@@ -1,5 +1,6 @@
 //! The gRPC services of a master, one file each.
 
+mod backups;
 pub(crate) mod cluster;
 mod host;
 mod join_tokens;
@@ -10,6 +11,7 @@ mod nodes;
 mod revocations;
 mod sessions;
 
+pub(crate) use backups::BackupsService;
 pub(crate) use cluster::ClusterService;
 pub(crate) use host::HostService;
 pub(crate) use metrics::MetricsService;

@@ -141,14 +141,22 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
             Some(repair),
         )
     };
-    let healthy = condition == ClusterCondition::Healthy;
-    let fixes = fix.into_iter().map(str::to_owned).collect();
+    let healthy = condition == ClusterCondition::Healthy && status.backup_problems == 0;
+    let mut reasons = vec![reason];
+    let mut fixes = Vec::from_iter(fix.map(str::to_owned));
+    if status.backup_problems > 0 {
+        reasons.push(match status.backup_problems {
+            1 => "A scheduled backup has failed or is overdue.".to_owned(),
+            count => format!("{count} scheduled backups have failed or are overdue."),
+        });
+        fixes.push("`xctl backups status` says which, and why.".to_owned());
+    }
     ClusterDiagnosis {
         condition,
         explanation: Explanation {
             subject: "cluster".to_owned(),
             healthy,
-            reasons: vec![reason],
+            reasons,
             fixes,
             missing_log: None,
         },

@@ -19,4 +19,5 @@ pub(crate) mod terminating;
 pub(crate) mod unbound_claim;
 pub(crate) mod unresolved_name;
 pub(crate) mod unschedulable;
+pub(crate) mod volume_backup;
 pub(crate) mod volume_conflict;

@@ -69,6 +69,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
     Arc::new(LeaderContext {
         duties: super::LeaderDuties::WholeCluster,
         max_held_bytes: 32 << 10,
+        master: std::sync::Weak::new(),
         api: api.clone(),
         revisions,
         settings: ClusterSettings::default(),

@@ -7,29 +7,22 @@ mod attempt;
 mod move_plan;
 mod transfer;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
-use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Status};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_apiserver::store::decode_entry;
-use xebec_apiserver::{RequestContext, Target};
-use xebec_controllers::{EventRecord, EventType};
+use xebec_controllers::EventType;
 use xebec_model::object::metadata::ANNOTATIONS;
-use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus};
-use xebec_state::{Key, State, json_scan};
 
 use crate::leader::LeaderTerm;
+use crate::leader::volume_tasks::{VolumeWriter, run_for_each};
 
 const COMPONENT: &str = "volume-moves";
-/// The pause after each look at the state, so that other writes rarely wake this loop.
-const PAUSE: Duration = Duration::from_millis(200);
 const PARALLEL_COPIES: usize = 8;
 /// The pauses between the attempts. Together they outlast the restart of an agent or a master.
 const RETRY_SECONDS: [u64; 6] = [1, 2, 4, 8, 16, 32];
@@ -76,42 +69,15 @@ impl MoveRequest {
 
 /// Runs until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    let mut revisions = term.context.revisions.clone();
+    let writer = VolumeWriter { term: term.clone(), component: COMPONENT };
     let slots = Arc::new(Semaphore::new(PARALLEL_COPIES));
-    let mut running = BTreeMap::<MoveRequest, AbortOnDropHandle<()>>::new();
-    let mut seen_change = None;
-    loop {
-        let state = term.context.api.state();
-        let change = Some(state.changed_at(VOLUMES.plural));
-        if change != seen_change || running.values().any(AbortOnDropHandle::is_finished) {
-            seen_change = change;
-            let mut earlier = std::mem::take(&mut running);
-            for request in moving_volumes(&state).filter_map(|volume| MoveRequest::from_volume(&volume)) {
-                let task = earlier.remove(&request).filter(|task| !task.is_finished()).unwrap_or_else(|| {
-                    let volume_move =
-                        VolumeMove { term: term.clone(), request: request.clone(), slots: slots.clone() };
-                    AbortOnDropHandle::new(tokio::spawn(Box::pin(volume_move.run())))
-                });
-                running.insert(request, task);
-            }
-        }
-        drop(state);
-        sleep(PAUSE).await;
-        if running.is_empty() && revisions.changed().await.is_err() {
-            return;
-        }
-    }
-}
-
-fn moving_volumes(state: &State) -> impl Iterator<Item = Object> {
-    let path = [ANNOTATIONS.path(), &[MOVE_TO]].concat();
-    let volumes = state.list(VOLUMES.plural, None).map(|(.., entry)| entry);
-    volumes.filter(move |entry| json_scan::find_rare(&entry.value, &path).is_some()).filter_map(decode_entry)
+    let start = |request| VolumeMove { writer: writer.clone(), request, slots: slots.clone() }.run();
+    run_for_each(&term, MOVE_TO, MoveRequest::from_volume, start).await;
 }
 
 #[derive(Clone)]
 struct VolumeMove {
-    term: LeaderTerm,
+    writer: VolumeWriter,
     request: MoveRequest,
     /// For the copies that are made while the pods run.
     slots: Arc<Semaphore>,
@@ -134,21 +100,19 @@ impl VolumeMove {
                 (None, Ok(volume)) => {
                     let message =
                         format!("The volume does not move to node {}: {error}", self.request.target);
-                    return self.record(&volume, EventType::Warning, "VolumeMoveFailed", message).await;
+                    return self
+                        .writer
+                        .record(&volume, EventType::Warning, "VolumeMoveFailed", message)
+                        .await;
                 }
                 (None, Err(_)) => return,
             }
         }
     }
 
-    fn context(&self) -> RequestContext {
-        RequestContext::system(COMPONENT, self.term.number)
-    }
-
     /// The volume, if it still asks for this move.
     fn read_volume(&self) -> Result<Object, MoveError> {
-        let key = Key::new(VOLUMES.plural, "", &self.request.volume);
-        let volume = self.term.context.api.state().get(&key).and_then(decode_entry);
+        let volume = self.writer.read(&self.request.volume);
         let volume = volume.filter(|volume| MoveRequest::from_volume(volume).as_ref() == Some(&self.request));
         volume.ok_or_else(|| MoveError::Refused("the move was canceled".to_owned()))
     }
@@ -159,16 +123,6 @@ impl VolumeMove {
         if status.phase == MovePhase::Failed {
             ANNOTATIONS.remove_key(&mut volume, MOVE_TO);
         }
-        self.update(volume).await
-    }
-
-    /// Fails if the stored volume has another version.
-    async fn update(&self, volume: Object) -> Result<Object, MoveError> {
-        let target = Target::from_object(&volume)?;
-        Ok(self.term.context.api.update(&self.context(), &target, volume).await?)
-    }
-
-    async fn record(&self, volume: &Object, kind: EventType, reason: &str, message: String) {
-        self.term.record(EventRecord::new(volume, COMPONENT, kind, reason, message)).await;
+        Ok(self.writer.update(volume).await?)
     }
 }

@@ -12,6 +12,7 @@ use xebec_raft::StoreStatistics;
 
 use super::MasterContext;
 use crate::admin::kubeconfig_expires_at;
+use crate::backups::survey::overview;
 use crate::pki::expires_at;
 use crate::services::cluster::last_backup_time;
 
@@ -34,6 +35,7 @@ impl Collector for StoreMetrics {
             master.node.statistics();
         let leadership = master.node.leadership().borrow().clone();
         let state = master.node.state();
+        let backups = overview(&state, master.now());
         let mut add = |name: &str, help: &str, metric: &dyn EncodeMetric| {
             metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
         };
@@ -63,6 +65,12 @@ impl Collector for StoreMetrics {
                 "xebec_backup_last_timestamp_seconds",
                 "When a master last sent a whole backup, or 0",
                 last_backup_time(&state),
+            ),
+            ("xebec_backup_claims", "Claims that are backed up on the schedule", backups.claims.into()),
+            (
+                "xebec_backup_problems",
+                "Scheduled backups that have failed or are overdue",
+                backups.problems.len() as u64,
             ),
         ] {
             add(name, help, &ConstGauge::new(value as f64))?;

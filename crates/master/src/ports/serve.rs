@@ -18,15 +18,18 @@ use crate::master::MasterContext;
 use crate::ports::connections::{self, ClientRoutes, MAX_STREAMS};
 use crate::ports::ready_gate::ReadyGate;
 use crate::ports::{epoch_gate, listen};
-use crate::services::{ClusterService, HostService, MetricsService, NodesService, SessionsService};
+use crate::services::{
+    BackupsService, ClusterService, HostService, MetricsService, NodesService, SessionsService,
+};
 
 /// How long answers to other masters may take during shutdown. Their connections never end by themselves.
 const PEER_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The services that gRPC reflection lists: only those on this port.
-const REFLECTED_SERVICES: [&str; 9] = [
+const REFLECTED_SERVICES: [&str; 10] = [
     "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection",
+    "xebec.v1.Backups",
     "xebec.v1.Cluster",
     "xebec.v1.History",
     "xebec.v1.Metrics",
@@ -53,6 +56,7 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .add_service(health_service)
         .add_service(v1::metrics_server::MetricsServer::new(MetricsService(shared.clone())))
         .add_service(reflection)
+        .add_service(v1::backups_server::BackupsServer::new(BackupsService(shared.clone())))
         .add_service(v1::cluster_server::ClusterServer::new(ClusterService(shared.clone())))
         .add_service(v1::nodes_server::NodesServer::new(NodesService(shared.clone())));
     let rest = rest::router(shared.api.clone());

@@ -1,6 +1,6 @@
 //! `xebec.v1.Cluster`: status, membership of masters, join tokens, the locks of nodes, revocations and backups.
 
-mod backup;
+pub(crate) mod backup;
 mod image_push;
 mod members;
 mod packages;
@@ -16,6 +16,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 
 pub(crate) use self::backup::last_backup_time;
+use crate::backups::survey::overview;
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
 use crate::pki::{CertificateAuthority, MasterPort};
@@ -24,10 +25,14 @@ use crate::tokens::TokenUse;
 /// Implements the `Cluster` service.
 pub(crate) struct ClusterService(pub Arc<MasterContext>);
 
-impl ClusterService {
+impl MasterContext {
     /// Authenticates a request, and refuses everyone except the cluster's administrators.
-    fn authorize_admin<T>(&self, request: &Request<T>, action: &str) -> Result<RequestContext, Status> {
-        let context = authenticate(&self.0.api, request).map_err(|error| to_status(&error))?;
+    pub(super) fn authorize_admin<T>(
+        &self,
+        request: &Request<T>,
+        action: &str,
+    ) -> Result<RequestContext, Status> {
+        let context = authenticate(&self.api, request).map_err(|error| to_status(&error))?;
         if context.user.is_in("system:masters") {
             return Ok(context);
         }
@@ -55,6 +60,11 @@ impl v1::cluster_server::Cluster for ClusterService {
             answered_by: self.0.config.name.clone(),
             masters: members::statuses(&answers),
             growth_refusal: self.0.node.growth_refusal().unwrap_or_default(),
+            backup_problems: overview(&self.0.node.state(), self.0.now())
+                .problems
+                .len()
+                .try_into()
+                .unwrap_or(u32::MAX),
             revision: self.0.node.state().revision(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         }))
@@ -77,7 +87,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::PromoteMasterRequest>,
     ) -> Result<Response<v1::PromoteMasterResponse>, Status> {
-        self.authorize_admin(&request, "promote masters")?;
+        self.0.authorize_admin(&request, "promote masters")?;
         let id = request.into_inner().raft_id;
         self.0.node.promote(id).await.map_err(|error| to_status(&api_error(error)))?;
         Ok(Response::new(v1::PromoteMasterResponse {}))
@@ -87,7 +97,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::RemoveMasterRequest>,
     ) -> Result<Response<v1::RemoveMasterResponse>, Status> {
-        let context = self.authorize_admin(&request, "remove masters")?;
+        let context = self.0.authorize_admin(&request, "remove masters")?;
         let name = request.into_inner().name;
         self.0.remove_master(&name).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, name, "removed a master");
@@ -98,7 +108,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::TransferLeadershipRequest>,
     ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
-        self.authorize_admin(&request, "transfer leadership")?;
+        self.0.authorize_admin(&request, "transfer leadership")?;
         let to = request.into_inner().to;
         let id = if to.is_empty() {
             None
@@ -114,7 +124,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::CreateTokenRequest>,
     ) -> Result<Response<v1::CreateTokenResponse>, Status> {
-        let context = self.authorize_admin(&request, "create join tokens")?;
+        let context = self.0.authorize_admin(&request, "create join tokens")?;
         let created = self.0.create_token(&context.user.name, &request.into_inner()).await;
         created.map(Response::new).map_err(|error| to_status(&error))
     }
@@ -123,7 +133,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<tonic::Streaming<v1::PushImageRequest>>,
     ) -> Result<Response<v1::PushImageResponse>, Status> {
-        self.authorize_admin(&request, "push images")?;
+        self.0.authorize_admin(&request, "push images")?;
         image_push::relay(self.0.api.outbound(), request.into_inner()).await.map(Response::new)
     }
 
@@ -131,7 +141,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::ListTokensRequest>,
     ) -> Result<Response<v1::ListTokensResponse>, Status> {
-        self.authorize_admin(&request, "list join tokens")?;
+        self.0.authorize_admin(&request, "list join tokens")?;
         let tokens = self.0.list_tokens().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListTokensResponse { tokens }))
     }
@@ -140,7 +150,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::DeleteTokenRequest>,
     ) -> Result<Response<v1::DeleteTokenResponse>, Status> {
-        let context = self.authorize_admin(&request, "delete join tokens")?;
+        let context = self.0.authorize_admin(&request, "delete join tokens")?;
         let id = request.into_inner().id;
         self.0.delete_token(&id).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, id, "deleted a join token");
@@ -151,7 +161,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::LockNodeRequest>,
     ) -> Result<Response<v1::LockNodeResponse>, Status> {
-        let context = self.authorize_admin(&request, "lock nodes out")?;
+        let context = self.0.authorize_admin(&request, "lock nodes out")?;
         let locked = self.0.lock_node(&context.user.name, &request.into_inner().name).await;
         locked.map(Response::new).map_err(|error| to_status(&error))
     }
@@ -160,7 +170,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::ListNodeLocksRequest>,
     ) -> Result<Response<v1::ListNodeLocksResponse>, Status> {
-        self.authorize_admin(&request, "list the locks of nodes")?;
+        self.0.authorize_admin(&request, "list the locks of nodes")?;
         let locks = self.0.list_node_locks().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListNodeLocksResponse { locks }))
     }
@@ -169,7 +179,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::UnlockNodeRequest>,
     ) -> Result<Response<v1::UnlockNodeResponse>, Status> {
-        let context = self.authorize_admin(&request, "unlock nodes")?;
+        let context = self.0.authorize_admin(&request, "unlock nodes")?;
         let node = request.into_inner().name;
         self.0.unlock_node(&node).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, node, "unlocked a node");
@@ -180,7 +190,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::RevokeCertificateRequest>,
     ) -> Result<Response<v1::RevokeCertificateResponse>, Status> {
-        let context = self.authorize_admin(&request, "revoke certificates")?;
+        let context = self.0.authorize_admin(&request, "revoke certificates")?;
         let revoked = self.0.revoke(&context.user.name, request.into_inner().subject).await;
         revoked.map(Response::new).map_err(|error| to_status(&error))
     }
@@ -189,7 +199,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::ListRevocationsRequest>,
     ) -> Result<Response<v1::ListRevocationsResponse>, Status> {
-        self.authorize_admin(&request, "list revocations")?;
+        self.0.authorize_admin(&request, "list revocations")?;
         let revocations = self.0.list_revocations().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::ListRevocationsResponse { revocations }))
     }
@@ -198,7 +208,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::DescribeHostRequest>,
     ) -> Result<Response<v1::DescribeHostResponse>, Status> {
-        self.authorize_admin(&request, "upgrade hosts")?;
+        self.0.authorize_admin(&request, "upgrade hosts")?;
         packages::describe_host(&self.0, request.into_inner()).await.map(Response::new)
     }
 
@@ -206,7 +216,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<tonic::Streaming<v1::InstallPackageRequest>>,
     ) -> Result<Response<v1::InstallPackageResponse>, Status> {
-        let context = self.authorize_admin(&request, "upgrade hosts")?;
+        let context = self.0.authorize_admin(&request, "upgrade hosts")?;
         packages::install(&self.0, &context.user.name, request.into_inner()).await.map(Response::new)
     }
 
@@ -214,7 +224,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::FinishUpgradeRequest>,
     ) -> Result<Response<v1::FinishUpgradeResponse>, Status> {
-        self.authorize_admin(&request, "finish an upgrade")?;
+        self.0.authorize_admin(&request, "finish an upgrade")?;
         self.0.finish_upgrade().await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::FinishUpgradeResponse { feature_level: FeatureLevel::SUPPORTED.0 }))
     }
@@ -225,7 +235,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         &self,
         request: Request<v1::BackupRequest>,
     ) -> Result<Response<Self::BackupStream>, Status> {
-        let context = self.authorize_admin(&request, "take backups")?;
+        let context = self.0.authorize_admin(&request, "take backups")?;
         let stream = backup::open_stream(&self.0).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, "sending a backup");
         Ok(Response::new(stream))

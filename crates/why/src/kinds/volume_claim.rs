@@ -5,9 +5,10 @@ use xebec_model::ClaimPhase;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::pod::is_active;
 use xebec_model::storage::claim_names;
+use xebec_model::volume_restore::RestoreOrder;
 
 use super::pod;
-use crate::causes::{missing_data, unbound_claim};
+use crate::causes::{missing_data, unbound_claim, volume_backup};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::list;
@@ -18,10 +19,18 @@ pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
     users.retain(|pod| is_active(pod) && claim_names(pod).any(|name| name == claim.name()));
     if status::PHASE.is(claim, ClaimPhase::Bound) {
         let volume = spec::VOLUME_NAME.get(claim);
+        let stored = facts.find("PersistentVolume", "", volume);
+        if let Some(order) = stored.and_then(RestoreOrder::find_active) {
+            return volume_backup::explain_restore(facts, claim, &order);
+        }
         for user in users {
             if let Some(missing) = missing_data::find(user).filter(|missing| missing.volume == volume) {
                 return missing_data::explain(claim, user, &missing);
             }
+        }
+        if let Some(problem) = stored.and_then(|stored| volume_backup::explain_problem(facts, claim, stored))
+        {
+            return problem;
         }
         return Explanation::healthy(claim, format!("is healthy: it is bound to the volume {volume}."));
     }

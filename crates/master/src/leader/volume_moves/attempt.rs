@@ -1,13 +1,9 @@
 //! One attempt at a move: copy while the pods run, close the volume, stop the pods, copy the rest, and commit.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::time::{Instant, sleep};
-use xebec_api::error::Reason;
 use xebec_api::object::Object;
-use xebec_apiserver::Target;
 use xebec_controllers::EventType;
 use xebec_model::volume_move::{MovePhase, MoveStatus, after_move};
 
@@ -21,11 +17,10 @@ const SHORT_PASS: Duration = Duration::from_millis(500);
 const MAX_PASSES: u32 = 5;
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 const COMPANION_INTERVAL: Duration = Duration::from_millis(250);
-const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 impl VolumeMove {
     pub(super) async fn attempt(&self, status: &mut MoveStatus) -> Result<(), MoveError> {
-        let api = &self.term.context.api;
+        let api = self.writer.api();
         let target = self.request.target.as_str();
         let slot = self.slots.acquire().await;
         let plan = MovePlan::new(&api.state(), &self.read_volume()?, target)?;
@@ -49,9 +44,10 @@ impl VolumeMove {
         status.phase = MovePhase::Stopping;
         let closed = self.write_status(status).await?;
         plan.check_room(&api.state(), &closed, target)?;
+        let pods = plan.pods(&api.state(), &closed);
         tokio::select! {
             copied = transfer.copy_whole_pass(true) => copied?,
-            never = self.keep_evicting(&plan, &closed) => match never {},
+            never = self.writer.keep_evicting(&pods, &closed, "VolumeMoveWaits") => match never {},
         }
         // The commit ends the request, and with it this task.
         let commit = tokio::spawn(Box::pin(self.clone().commit(plan, closed)));
@@ -61,14 +57,14 @@ impl VolumeMove {
     async fn commit(self, plan: MovePlan, closed: Object) -> Result<(), MoveError> {
         let target = self.request.target.as_str();
         // It has the version of `closed`, so it fails if the volume was open for a moment.
-        let moved = self.update(after_move(&closed, target, &plan.root)).await?;
+        let moved = self.writer.update(after_move(&closed, target, &plan.root)).await?;
         // A pod that was scheduled just before the volume was closed would wait there for ever.
-        if let Some(refusal) = self.evict(&plan.pods(&self.term.context.api.state(), &moved)).await {
-            self.record(&moved, EventType::Warning, "VolumeMoveWaits", refusal).await;
+        if let Some(refusal) = self.writer.evict(&plan.pods(&self.writer.api().state(), &moved)).await {
+            self.writer.record(&moved, EventType::Warning, "VolumeMoveWaits", refusal).await;
         }
         tracing::info!(volume = moved.name(), source = plan.source, target, "moved a volume");
         let message = format!("The volume has moved from node {} to node {target}", plan.source);
-        self.record(&moved, EventType::Normal, "VolumeMoved", message).await;
+        self.writer.record(&moved, EventType::Normal, "VolumeMoved", message).await;
         Ok(())
     }
 
@@ -102,42 +98,5 @@ impl VolumeMove {
             previous = duration;
         }
         Ok(())
-    }
-
-    /// Pods that come later cannot start, so they are left alone. Their controller would replace them again and again.
-    async fn keep_evicting(&self, plan: &MovePlan, volume: &Object) -> Infallible {
-        let pods = plan.pods(&self.term.context.api.state(), volume);
-        let mut is_reported = false;
-        while let Some(refusal) = self.evict(&pods).await {
-            if !std::mem::replace(&mut is_reported, true) {
-                self.record(volume, EventType::Warning, "VolumeMoveWaits", refusal).await;
-            }
-            sleep(EVICTION_RETRY_DELAY).await;
-        }
-        std::future::pending().await
-    }
-
-    /// Returns why a pod stays, such as a PodDisruptionBudget.
-    async fn evict(&self, pods: &[Object]) -> Option<String> {
-        let mut refusal = None;
-        for pod in pods.iter().filter(|pod| !pod.is_terminating()) {
-            let eviction = Object::from_typed(&json!({
-                "apiVersion": "policy/v1", "kind": "Eviction",
-                "metadata": {"namespace": pod.namespace(), "name": pod.name()},
-                "deleteOptions": {"preconditions": {"uid": pod.uid()}},
-            }));
-            let evicted = async {
-                let target = Target::from_object(pod)?.subresource("eviction");
-                self.term.context.api.create(&self.context(), &target, eviction).await
-            };
-            match evicted.await {
-                // The pod is gone, or its name is another pod's.
-                Err(error) if !matches!(error.reason, Reason::NotFound | Reason::Conflict) => {
-                    refusal = Some(format!("The move waits for pod {}: {error}", pod.name()));
-                }
-                _ => {}
-            }
-        }
-        refusal
     }
 }

@@ -8,11 +8,13 @@ use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::storage::{capacity_bytes, folder_node, uses_volume};
 use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
+use xebec_model::volume_restore::RestoreOrder;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{VolumePhase, node, pod, volume};
 use xebec_state::{Key, State};
 
 use super::MoveError;
+use crate::leader::volume_tasks::pods_beside;
 
 pub(super) struct MovePlan {
     pub(super) source: String,
@@ -32,6 +34,9 @@ impl MovePlan {
         }
         if !status::PHASE.is(volume, VolumePhase::Bound) {
             return Err(refused("it has no claim".to_owned()));
+        }
+        if RestoreOrder::find_active(volume).is_some() {
+            return Err(refused("it is being restored".to_owned()));
         }
         let node = state.get(&Key::new(node::KIND.plural, "", target)).and_then(decode_entry);
         let node = node.ok_or_else(|| refused(format!("node {target:?} does not exist")))?;
@@ -63,11 +68,9 @@ impl MovePlan {
 
     /// The pods on the source that have the volume's claim and have not finished.
     pub(super) fn pods(&self, state: &State, volume: &Object) -> Vec<Object> {
-        let neighbors = state.pods_on(&self.source, None);
-        let in_namespace =
-            neighbors.filter(|(namespace, ..)| ***namespace == *claim_ref::NAMESPACE.get(volume));
-        let pods = in_namespace.filter_map(|(.., entry)| decode_entry(entry));
-        pods.filter(|pod| uses_volume(pod, volume)).collect()
+        let mut pods = pods_beside(state, &self.source, volume);
+        pods.retain(|pod| uses_volume(pod, volume));
+        pods
     }
 
     /// Whether another volume of these pods is still being copied. They would wait for it once they are stopped.

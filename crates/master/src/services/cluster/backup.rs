@@ -13,10 +13,10 @@ use xebec_state::{Key, Operation, State, Transaction};
 use super::api_error;
 use crate::master::MasterContext;
 
-pub(super) type BackupStream = BoxStream<'static, Result<BackupResponse, Status>>;
+pub(crate) type BackupStream = BoxStream<'static, Result<BackupResponse, Status>>;
 
 /// Opens a backup with every write that any master acknowledged before this call.
-pub(super) async fn open_stream(master: &MasterContext) -> Result<BackupStream, ApiError> {
+pub(crate) async fn open_stream(master: &MasterContext) -> Result<BackupStream, ApiError> {
     master.node.barrier().await.map_err(api_error)?;
     let state = State::clone(&master.node.state());
     let summary = Summary { revision: state.revision(), objects: state.object_count() as u64 };

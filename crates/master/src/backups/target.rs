@@ -1,0 +1,96 @@
+//! The target of backups with its keys, and the jobs on its repository.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, anyhow};
+use futures::{StreamExt as _, TryStreamExt as _};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Code, Status};
+use xebec_backup::BackupLocation;
+use xebec_rpc::node::v1::folders_client::FoldersClient;
+use xebec_rpc::node::v1::worker_job::Task;
+use xebec_rpc::node::v1::{JobResult, RepositoryKey, WorkerJob};
+use xebec_volume_backup::{
+    MAX_MESSAGE_BYTES, RepositoryStorage, RunningJob, StorageAccess, StorageFence, WorkerChannel,
+};
+
+use super::settings::{BackupKeys, BackupSettings};
+use crate::master::MasterContext;
+
+pub(crate) const NOT_ENABLED: &str =
+    "backups are not enabled: an administrator runs `xctl backups enable TARGET`";
+
+pub(crate) struct BackupTarget {
+    pub(crate) folder: BackupLocation,
+    pub(crate) keys: BackupKeys,
+    pub(crate) repository_id: String,
+}
+
+impl BackupTarget {
+    pub(crate) fn new(target: &str, keys: BackupKeys, repository_id: String) -> Result<Self> {
+        let folder = BackupLocation::parse(Path::new(target), |name| keys.variables.get(name).cloned())?;
+        Ok(Self { folder, keys, repository_id })
+    }
+
+    pub(crate) fn load(master: &MasterContext) -> Result<Self> {
+        let settings = BackupSettings::load(&master.node.state()).context(NOT_ENABLED)?;
+        let keys = BackupKeys::unseal(&settings.sealed_keys, &master.sealing_key)?;
+        Self::new(&settings.target, keys, settings.repository_id)
+    }
+
+    pub(crate) fn storage(&self, access: StorageAccess) -> RepositoryStorage {
+        RepositoryStorage { root: self.folder.join("volumes/"), access }
+    }
+
+    /// Has a worker of this master do a job.
+    pub(crate) async fn run_here(&self, task: Task, access: StorageAccess) -> Result<JobResult> {
+        RunningJob::new(WorkerChannel::spawn(self.job(task))?, self.storage(access)).finish().await
+    }
+
+    pub(crate) async fn start_on_node(
+        &self,
+        master: &MasterContext,
+        node: &str,
+        task: Task,
+        access: StorageAccess,
+    ) -> Result<RunningJob> {
+        let channel = master.api.outbound().node_channel(node).await?;
+        let mut folders = FoldersClient::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
+        let (sender, queued) = WorkerChannel::queue(self.job(task));
+        let messages =
+            folders.run_job(ReceiverStream::new(queued)).await.map_err(|it| node_error(node, &it))?;
+        let node = node.to_owned();
+        let messages = messages.into_inner().map_err(move |status| node_error(&node, &status)).boxed();
+        Ok(RunningJob::new(WorkerChannel { sender, messages }, self.storage(access)))
+    }
+
+    fn job(&self, task: Task) -> WorkerJob {
+        let key = RepositoryKey {
+            repository_id: self.repository_id.clone(),
+            master_key: self.keys.master_key.clone(),
+        };
+        WorkerJob { key: Some(key), task: Some(task), ..WorkerJob::default() }
+    }
+}
+
+pub(crate) fn node_error(node: &str, status: &Status) -> anyhow::Error {
+    match status.code() {
+        Code::Unimplemented => anyhow!("node {node} is too old for backups: upgrade it"),
+        _ => anyhow!("node {node}: {}", status.message()),
+    }
+}
+
+/// Lets a worker change the repository for as long as a majority confirms this master's term.
+pub(crate) fn leader_access(master: &MasterContext, term: u64) -> StorageAccess {
+    let node = master.node.clone();
+    let fence: StorageFence = Arc::new(move || {
+        let node = node.clone();
+        Box::pin(async move {
+            node.barrier().await?;
+            anyhow::ensure!(node.leadership().borrow().leading == Some(term), "this master no longer leads");
+            Ok(())
+        })
+    });
+    StorageAccess::Lead(fence)
+}

@@ -1,0 +1,356 @@
+//! Makes the backups that are due: of the claims, then of the objects, and once a day it prunes the repository.
+//!
+//! rustic takes no locks, so this loop keeps pruning apart from backups. Only the leader reaches the target for either,
+//! and each removal first has a majority confirm its term. A record says that a pruning has begun. Whoever finds it
+//! without that pruning waits until no removal can be on its way any more.
+
+mod claims;
+mod objects;
+mod pruning;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::select_all;
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::persistent_volume_claim::KIND as CLAIMS;
+use xebec_model::storage::folder_node;
+use xebec_model::volume_move::MOVE_TO;
+use xebec_model::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
+use xebec_state::State;
+use xebec_volume_backup::FENCED_TIME;
+
+use self::claims::ClaimGroup;
+use crate::backups::RECORDS;
+use crate::backups::settings::{BackupSettings, DueTime};
+use crate::backups::survey::BoundClaim;
+use crate::backups::upkeep_record::UpkeepRecord;
+use crate::leader::LeaderTerm;
+use crate::leader::volume_restores::new_order_id;
+use crate::leader::volume_tasks::{PAUSE, VolumeWriter};
+use crate::master::MasterContext;
+
+const COMPONENT: &str = "volume-backups";
+const MAX_JOBS: usize = 4;
+const MAX_JOBS_PER_NODE: usize = 2;
+/// With a margin for a request that was given up at the last moment.
+const FENCE_WAIT: Duration = FENCED_TIME.saturating_add(Duration::from_secs(5));
+const FIRST_RETRY_DELAY: Duration = Duration::from_secs(5);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30 * 60);
+/// The clock may be set meanwhile.
+const MAX_SLEEP: Duration = Duration::from_secs(10 * 60);
+/// An urgent pruning holds new backups up, but not while it waits for one that has run for longer than this.
+const MAX_PRUNING_WAIT: Duration = Duration::from_secs(3600);
+/// The objects wait for the backups of claims, but no longer than this.
+const MAX_OBJECTS_DELAY: SignedDuration = SignedDuration::from_mins(45);
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum JobSubject {
+    Volume(String),
+    Objects,
+    Pruning,
+}
+
+struct BackupJob {
+    subjects: Vec<JobSubject>,
+    node: Option<String>,
+    started_at: Instant,
+    /// Returns whether it has succeeded.
+    task: AbortOnDropHandle<bool>,
+}
+
+/// The time before which a subject's job is not repeated, unless a user asks for it.
+struct JobRest {
+    until: Instant,
+    retry_delay: Duration,
+}
+
+/// What each job works with.
+#[derive(Clone)]
+struct JobContext {
+    writer: VolumeWriter,
+    master: Arc<MasterContext>,
+}
+
+struct BackupLoop {
+    context: JobContext,
+    /// Those of the running jobs.
+    settings: Option<BackupSettings>,
+    jobs: Vec<BackupJob>,
+    rests: HashMap<JobSubject, JobRest>,
+    /// When every change of an earlier leader or a dropped job has arrived, or never will.
+    fenced_at: Instant,
+    wake_at: Instant,
+}
+
+/// Runs until the term ends.
+pub(crate) async fn run(term: LeaderTerm, master: Arc<MasterContext>) {
+    let mut revisions = term.context.revisions.clone();
+    let mut backups = BackupLoop {
+        context: JobContext { writer: VolumeWriter { term, component: COMPONENT }, master },
+        settings: None,
+        jobs: Vec::new(),
+        rests: HashMap::new(),
+        fenced_at: Instant::now() + FENCE_WAIT,
+        wake_at: Instant::now(),
+    };
+    let mut seen_changes = None;
+    loop {
+        let state = backups.context.master.node.state();
+        let changes =
+            Some([RECORDS, VOLUMES.plural, CLAIMS.plural].map(|resource| state.changed_at(resource)));
+        if changes != seen_changes || Instant::now() >= backups.wake_at {
+            seen_changes = changes;
+            Box::pin(backups.make_pass(&state)).await;
+        }
+        drop(state);
+        sleep(PAUSE).await;
+        let wake_at = backups.wake_at;
+        tokio::select! {
+            biased;
+            () = backups.reap_job() => seen_changes = None,
+            changed = revisions.changed() => if changed.is_err() { return },
+            () = sleep_until(wake_at) => {}
+        }
+    }
+}
+
+impl BackupLoop {
+    async fn make_pass(&mut self, state: &State) {
+        self.wake_at = Instant::now() + MAX_SLEEP;
+        let settings = BackupSettings::load(state);
+        if settings != self.settings {
+            self.drop_jobs(|_| true);
+            self.rests.clear();
+            self.settings.clone_from(&settings);
+        }
+        let Some(settings) = settings else { return };
+        let mut claims = BoundClaim::list(state);
+        for bound in &mut claims {
+            self.update_volume(bound, &settings).await;
+        }
+        // A restore would stop the pods, and then wait for the backup.
+        let restoring = claims.extract_if(.., |bound| RestoreOrder::find_active(&bound.volume).is_some());
+        let restoring = Vec::from_iter(restoring.map(|bound| subject_of(&bound)));
+        self.drop_jobs(|job| job.subjects.iter().any(|subject| restoring.contains(subject)));
+
+        let record = UpkeepRecord::load(state);
+        if self.is_running(&JobSubject::Pruning) {
+            return;
+        }
+        if record.is_pruning {
+            return self.end_lost_pruning().await;
+        }
+        if !settings.is_enabled {
+            return;
+        }
+        let prune_time = record.prune_time(&settings, self.now());
+        let wants_pruning = self.is_wanted(&JobSubject::Pruning, prune_time, record.is_prune_requested());
+        let is_urgent =
+            record.is_prune_requested() || prune_time.is_some_and(|it| self.now() >= it.overdue_at);
+        let may_wait = self.jobs.iter().all(|job| job.started_at.elapsed() < MAX_PRUNING_WAIT);
+        if !(wants_pruning && is_urgent && may_wait) {
+            self.start_claim_jobs(state, &claims, &settings);
+        }
+        self.start_objects_job(&claims, &record, &settings);
+        if wants_pruning && self.jobs.is_empty() && self.has_come(self.fenced_at) {
+            self.start(vec![JobSubject::Pruning], None, self.context.clone().prune(settings, record));
+        }
+    }
+
+    /// Brings a volume's status up to date, and has a restored cluster ask whether its data is still there.
+    async fn update_volume(&mut self, bound: &mut BoundClaim, settings: &BackupSettings) {
+        let now = self.now();
+        if let Some(time) = bound.due_time(settings, now).filter(|time| time.overdue_at > now) {
+            self.has_passed(time.overdue_at);
+        }
+        let mut changed = bound.volume.clone();
+        let status = bound.current_status(settings, now);
+        if let Some(last) = &status.last
+            && last.cluster_id != self.context.master.cluster_id
+            && RestoreOrder::find_active(&changed).is_none()
+        {
+            let order = RestoreOrder::new(new_order_id(), BackupChoice::Since(last.time));
+            RestoreOrder { phase: RestorePhase::Checking, ..order }.set(&mut changed);
+        } else if status == bound.status || changed.annotation(MOVE_TO).is_some() {
+            // The commit of a move fails if its volume has changed.
+            return;
+        }
+        status.set(&mut changed);
+        bound.volume = changed.clone();
+        if let Err(error) = self.context.writer.update(changed).await {
+            tracing::debug!(volume = bound.volume.name(), %error, "failed to update the status of backups");
+            self.has_come(Instant::now() + FIRST_RETRY_DELAY);
+        }
+    }
+
+    async fn end_lost_pruning(&mut self) {
+        if !self.has_come(self.fenced_at) {
+            return;
+        }
+        if let Err(error) = self.context.edit_record(|record| record.is_pruning = false).await {
+            tracing::warn!(%error, "failed to record the end of an interrupted pruning");
+            self.has_come(Instant::now() + FIRST_RETRY_DELAY);
+        }
+    }
+
+    /// What has been due for longest comes first, so no user's requests hold up the schedule.
+    fn start_claim_jobs(&mut self, state: &State, claims: &[BoundClaim], settings: &BackupSettings) {
+        let mut wanted = Vec::new();
+        for bound in claims.iter().filter(|bound| bound.volume.annotation(MOVE_TO).is_none()) {
+            let time = bound.due_time(settings, self.now());
+            let subject = subject_of(bound);
+            // A backup that a user has asked for in vain is repeated like a scheduled one.
+            let has_failed = self.rests.contains_key(&subject);
+            let time = time.map(|time| {
+                if has_failed { DueTime { due_at: self.now().min(time.due_at), ..time } } else { time }
+            });
+            if self.is_wanted(&subject, time, bound.status.is_requested()) {
+                wanted.push((time.map_or(Timestamp::MAX, |time| time.due_at), bound));
+            }
+        }
+        wanted.sort_by_key(|(due_at, _)| *due_at);
+        for (_, bound) in wanted {
+            if self.jobs.iter().filter(|job| job.node.is_some()).count() >= MAX_JOBS {
+                return;
+            }
+            let is_busy = |node: &str| {
+                self.jobs.iter().filter(|job| job.node.as_deref() == Some(node)).count() >= MAX_JOBS_PER_NODE
+            };
+            let Some(node) = folder_node(&bound.volume).filter(|node| !is_busy(node)) else {
+                continue;
+            };
+            let group = ClaimGroup::around(state, bound, node, claims);
+            if group.connected.iter().any(|volume| self.is_running(&JobSubject::Volume(volume.clone()))) {
+                continue;
+            }
+            let subjects = group.members.iter().map(subject_of).collect();
+            self.start(subjects, Some(node.to_owned()), self.context.clone().back_up_claims(group));
+        }
+    }
+
+    fn start_objects_job(&mut self, claims: &[BoundClaim], record: &UpkeepRecord, settings: &BackupSettings) {
+        let now = self.now();
+        let newest = claims
+            .iter()
+            .filter_map(|bound| Some(bound.status.last.as_ref()?.time))
+            .filter(|time| *time <= now)
+            .max();
+        let mut time = settings.due_time(record.objects_saved_at, now);
+        if let Some((time, newest)) = time.as_mut().zip(newest)
+            && record.objects_saved_at < Some(newest)
+        {
+            time.due_at = time.due_at.min(newest);
+        }
+        if self.is_wanted(&JobSubject::Objects, time, false)
+            && let Some(latest) = time.and_then(|time| time.due_at.checked_add(MAX_OBJECTS_DELAY).ok())
+            && (self.jobs.is_empty() || self.has_passed(latest))
+        {
+            self.start(
+                vec![JobSubject::Objects],
+                None,
+                self.context.clone().save_objects(settings.retention),
+            );
+        }
+    }
+
+    fn is_wanted(&mut self, subject: &JobSubject, time: Option<DueTime>, is_requested: bool) -> bool {
+        if self.is_running(subject) {
+            return false;
+        }
+        let rest_end = self.rests.get(subject).map(|rest| rest.until);
+        is_requested
+            || time.is_some_and(|time| self.has_passed(time.due_at))
+                && rest_end.is_none_or(|end| self.has_come(end))
+    }
+
+    fn is_running(&self, subject: &JobSubject) -> bool {
+        self.jobs.iter().any(|job| job.subjects.contains(subject))
+    }
+
+    /// If not, the loop wakes at that time.
+    fn has_come(&mut self, time: Instant) -> bool {
+        let has_come = Instant::now() >= time;
+        if !has_come {
+            self.wake_at = self.wake_at.min(time);
+        }
+        has_come
+    }
+
+    /// Like [`Self::has_come`], by the wall clock.
+    fn has_passed(&mut self, time: Timestamp) -> bool {
+        match Duration::try_from(time.duration_since(self.now())) {
+            Ok(wait) => self.has_come(Instant::now() + wait.min(MAX_SLEEP)),
+            Err(_) => true,
+        }
+    }
+
+    fn now(&self) -> Timestamp {
+        self.context.master.now()
+    }
+
+    fn start(
+        &mut self,
+        subjects: Vec<JobSubject>,
+        node: Option<String>,
+        job: impl Future<Output = bool> + Send + 'static,
+    ) {
+        let is_pruning = |subjects: &[JobSubject]| subjects.contains(&JobSubject::Pruning);
+        assert!(
+            self.jobs.iter().all(|job| !is_pruning(&job.subjects) && !is_pruning(&subjects)),
+            "a pruning runs alone"
+        );
+        tracing::debug!(?subjects, "starting a job of the backups");
+        let task = AbortOnDropHandle::new(tokio::spawn(Box::pin(job)));
+        self.jobs.push(BackupJob { subjects, node, started_at: Instant::now(), task });
+    }
+
+    fn drop_jobs(&mut self, is_dropped: impl Fn(&BackupJob) -> bool) {
+        if self.jobs.extract_if(.., |job| is_dropped(job)).count() > 0 {
+            self.fenced_at = Instant::now() + FENCE_WAIT;
+        }
+    }
+
+    /// Waits for the end of a job. May be canceled.
+    async fn reap_job(&mut self) {
+        if self.jobs.is_empty() {
+            return std::future::pending().await;
+        }
+        let (outcome, index, _) = select_all(self.jobs.iter_mut().map(|job| &mut job.task)).await;
+        let BackupJob { subjects, started_at, .. } = self.jobs.swap_remove(index);
+        let has_succeeded = outcome.unwrap_or(false);
+        if !has_succeeded && subjects.contains(&JobSubject::Pruning) {
+            self.fenced_at = Instant::now() + FENCE_WAIT;
+        }
+        for subject in subjects {
+            let last_delay = self.rests.remove(&subject).map(|rest| rest.retry_delay);
+            let retry_delay =
+                last_delay.map_or(FIRST_RETRY_DELAY, |it| (it * 2).clamp(FIRST_RETRY_DELAY, MAX_RETRY_DELAY));
+            let rest = match (&subject, has_succeeded) {
+                (_, false) => JobRest { until: Instant::now() + retry_delay, retry_delay },
+                // Each user's request is followed by a backup of the objects, whose name has only seconds.
+                (JobSubject::Objects, true) => {
+                    let until = Instant::now() + started_at.elapsed().max(Duration::from_secs(1)) * 4;
+                    JobRest { until, retry_delay: Duration::ZERO }
+                }
+                (_, true) => continue,
+            };
+            self.rests.insert(subject, rest);
+        }
+        self.rests.retain(|_, rest| rest.until.elapsed() < MAX_RETRY_DELAY);
+    }
+}
+
+impl JobContext {
+    async fn edit_record(&self, change: impl Fn(&mut UpkeepRecord)) -> anyhow::Result<()> {
+        Ok(UpkeepRecord::edit(&self.master.node, Some(self.writer.term.number), change).await?)
+    }
+}
+
+fn subject_of(bound: &BoundClaim) -> JobSubject {
+    JobSubject::Volume(bound.volume.name().to_owned())
+}

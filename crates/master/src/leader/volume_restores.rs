@@ -1,0 +1,312 @@
+//! Carries out the restores that PersistentVolumes ask for. See [`xebec_model::volume_restore`].
+
+mod placement;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, sleep};
+use xebec_api::error::{ApiError, Reason};
+use xebec_api::excerpt::shorten;
+use xebec_api::object::Object;
+use xebec_controllers::EventType;
+use xebec_model::local_disk::FolderContent;
+use xebec_model::object::metadata::ANNOTATIONS;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::storage::{capacity_bytes, folder_node, uses_volume};
+use xebec_model::volume_backup::BackupStatus;
+use xebec_model::volume_move::after_move;
+use xebec_model::volume_restore::{RESTORE, RestoreOrder, RestorePhase};
+use xebec_rpc::node::v1::folders_client::FoldersClient;
+use xebec_rpc::node::v1::worker_job::Task;
+use xebec_rpc::node::v1::{FindDataRequest, JobStep, RestoreTask, StepOutcome};
+use xebec_rpc::v1::VolumeBackup;
+use xebec_volume_backup::{JobEvent, RunningJob, StorageAccess};
+
+use crate::backups::catalog::BackupScope;
+use crate::backups::survey::{BoundClaim, find_namespace_uid, find_node};
+use crate::backups::target::{BackupTarget, node_error};
+use crate::leader::LeaderTerm;
+use crate::leader::volume_tasks::{VolumeWriter, pods_beside, run_for_each};
+use crate::master::MasterContext;
+
+const COMPONENT: &str = "volume-restores";
+const PARALLEL_COPIES: usize = 4;
+/// With delays that double from a second on, they outlast the restart of an agent or a master.
+const MAX_ATTEMPTS: u32 = 7;
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
+/// An empty volume waits for a node for as long as it takes.
+const NODE_POLL_INTERVAL: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+const MAX_ERROR_BYTES: usize = 1024;
+const CANCELED: &str = "the restore was canceled";
+
+pub(crate) fn new_order_id() -> String {
+    format!("{:08x}", rand::random::<u32>())
+}
+
+/// Fails for a backup that a volume cannot hold.
+pub(crate) fn check_fit(backup: &VolumeBackup, volume: &Object) -> Result<()> {
+    let is_block = FolderContent::from_volume(volume) == Some(FolderContent::RawImage);
+    let mode = if backup.is_block { "Block" } else { "Filesystem" };
+    ensure!(backup.is_block == is_block, "the backup needs a claim with the volumeMode {mode}");
+    ensure!(
+        !is_block || i128::from(backup.size_bytes) <= capacity_bytes(volume),
+        "the backup has {} MiB: request at least that much",
+        backup.size_bytes.div_ceil(1 << 20)
+    );
+    Ok(())
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct RestoreRequest {
+    volume: String,
+    uid: String,
+    order_id: String,
+}
+
+impl RestoreRequest {
+    fn from_volume(volume: &Object) -> Option<Self> {
+        let order_id = RestoreOrder::find_active(volume)?.id;
+        Some(Self { volume: volume.name().to_owned(), uid: volume.uid().to_owned(), order_id })
+    }
+}
+
+/// Runs until the term ends.
+pub(crate) async fn run(term: LeaderTerm, master: Arc<MasterContext>) {
+    let writer = VolumeWriter { term: term.clone(), component: COMPONENT };
+    let slots = Arc::new(Semaphore::new(PARALLEL_COPIES));
+    let start = |request| {
+        VolumeRestore { writer: writer.clone(), master: master.clone(), request, slots: slots.clone() }.run()
+    };
+    run_for_each(&term, RESTORE, RestoreRequest::from_volume, start).await;
+}
+
+struct VolumeRestore {
+    writer: VolumeWriter,
+    master: Arc<MasterContext>,
+    request: RestoreRequest,
+    slots: Arc<Semaphore>,
+}
+
+impl VolumeRestore {
+    async fn run(self) {
+        let mut attempts = 0;
+        loop {
+            let Err(error) = Box::pin(self.attempt()).await else { return };
+            let Ok((volume, order)) = self.read_order() else { return };
+            let never_gives_up = order.is_empty || order.phase == RestorePhase::Checking;
+            let lacks_node =
+                error.downcast_ref().is_some_and(|it: &ApiError| it.reason == Reason::ServiceUnavailable);
+            attempts += u32::from(!(never_gives_up && lacks_node));
+            let phase = match order.phase {
+                RestorePhase::Checking => RestorePhase::Checking,
+                _ if never_gives_up || attempts < MAX_ATTEMPTS => RestorePhase::Copying,
+                _ => RestorePhase::Failed,
+            };
+            let error = shorten(format!("{error:#}"), MAX_ERROR_BYTES);
+            if error != order.error || phase == RestorePhase::Failed {
+                tracing::warn!(volume = volume.name(), error, ?phase, "failed to restore a volume");
+                self.record(
+                    &volume,
+                    EventType::Warning,
+                    "RestoreFailed",
+                    format!("Cannot restore it: {error}"),
+                )
+                .await;
+            }
+            // This opens the volume to its pods again. If it fails, the next attempt writes it too.
+            let reported = self.edit_order(|order| {
+                order.phase = phase;
+                order.error.clone_from(&error);
+            });
+            if reported.await.is_ok() && phase == RestorePhase::Failed {
+                return;
+            }
+            let backoff = Duration::from_secs(1 << attempts.clamp(1, 20) >> 1).min(MAX_RETRY_DELAY);
+            sleep(if never_gives_up && lacks_node { NODE_POLL_INTERVAL } else { backoff }).await;
+        }
+    }
+
+    async fn attempt(&self) -> Result<()> {
+        self.edit_order(|order| {
+            let cluster_id = &self.master.cluster_id;
+            if order.cluster_id.replace(cluster_id.clone()).is_some_and(|earlier| earlier != *cluster_id) {
+                order.phase = RestorePhase::Checking;
+            }
+        })
+        .await?;
+        let (volume, order) = self.read_order()?;
+        if order.phase == RestorePhase::Checking {
+            if self.has_data(&volume).await? {
+                return self.commit().await;
+            }
+            self.edit_order(|order| {
+                order.phase = RestorePhase::Copying;
+                order.is_empty = true;
+            })
+            .await?;
+        }
+        let volume = self.place_volume().await?;
+        let node = folder_node(&volume).context("only volumes of the built-in classes are restored")?;
+        // Before the target is asked, so that waiting for a node costs nothing there.
+        self.writer.api().outbound().node_channel(node).await?;
+        let slot = self.slots.acquire().await?;
+        let target = BackupTarget::load(&self.master)?;
+        let backups = self.master.backup_catalog.list(&target).await?;
+        let namespace = claim_ref::NAMESPACE.get(&volume);
+        let namespace_uid = find_namespace_uid(&self.writer.api().state(), namespace);
+        let scope = BackupScope { namespace, namespace_uid: Some(&namespace_uid) };
+        let backup = scope.choose(&backups, claim_ref::NAME.get(&volume), &order.backup)?;
+        check_fit(&backup, &volume)?;
+
+        let task = RestoreTask {
+            volume: volume.name().to_owned(),
+            order_id: order.id,
+            backup: Some(backup.clone()),
+        };
+        let job = target.start_on_node(&self.master, node, Task::Restore(task), StorageAccess::Read).await?;
+        self.follow(job, slot, node, backup.size_bytes).await?;
+        tracing::info!(volume = volume.name(), backup.id, "restored a volume");
+        let message =
+            format!("The claim has the data of backup {:.8}, which began at {:.19}Z", backup.id, backup.time);
+        self.record(&volume, EventType::Normal, "Restored", message).await;
+        self.commit().await
+    }
+
+    /// A Node that exists may come back with newer data than any backup has.
+    async fn has_data(&self, volume: &Object) -> Result<bool> {
+        let node = folder_node(volume).unwrap_or_default();
+        if find_node(&self.writer.api().state(), node).is_none() {
+            return Ok(false);
+        }
+        let channel = self.writer.api().outbound().node_channel(node).await.with_context(|| {
+            format!("node {node} may still have the data: start it, or delete the Node if its disk is lost")
+        })?;
+        let request = FindDataRequest { volume: volume.name().to_owned() };
+        let answer =
+            FoldersClient::new(channel).find_data(request).await.map_err(|it| node_error(node, &it))?;
+        Ok(answer.into_inner().is_present)
+    }
+
+    /// Gives an empty volume the node that it is to be on, and that node's folder.
+    async fn place_volume(&self) -> Result<Object> {
+        let (volume, order) = self.read_order()?;
+        if !order.is_empty {
+            return Ok(volume);
+        }
+        let state = self.writer.api().state();
+        let Some(place) = placement::find_new_place(&state, &volume, order.node.as_deref())? else {
+            return Ok(volume);
+        };
+        // Only an order that names the node lets the API take the change.
+        let ordered = self.edit_order(|order| order.node = Some(place.node.clone())).await?;
+        let placed = self.writer.update(after_move(&ordered, &place.node, &place.root)).await?;
+        let earlier_node = folder_node(&volume).unwrap_or_default();
+        tracing::info!(volume = volume.name(), earlier_node, place.node, "placed a lost volume anew");
+        if earlier_node != place.node {
+            self.writer.evict(&self.find_users(earlier_node, &volume)).await;
+        }
+        Ok(placed)
+    }
+
+    async fn follow(
+        &self,
+        mut job: RunningJob,
+        slot: SemaphorePermit<'_>,
+        node: &str,
+        total_bytes: u64,
+    ) -> Result<()> {
+        let mut reported_at = Instant::now();
+        loop {
+            match job.next_event().await? {
+                JobEvent::Progress(copied_bytes) if reported_at.elapsed() >= REPORT_INTERVAL => {
+                    self.edit_order(|order| {
+                        order.copied_bytes = copied_bytes;
+                        order.total_bytes = total_bytes;
+                        order.error.clear();
+                    })
+                    .await?;
+                    reported_at = Instant::now();
+                }
+                JobEvent::Progress(_) => {}
+                JobEvent::Step(step) => {
+                    break ensure!(step == JobStep::CloseVolume, "a restore has no step {step:?}");
+                }
+                JobEvent::Done(_) => return Ok(()),
+            }
+        }
+        // A budget may hold the pods for days.
+        drop(slot);
+        let closed = self
+            .edit_order(|order| {
+                order.phase = RestorePhase::Stopping;
+                order.error.clear();
+            })
+            .await?;
+        // The pods of an empty volume have waited for it, and go on.
+        let pods = if self.read_order()?.1.is_empty { Vec::new() } else { self.find_users(node, &closed) };
+        let subject = self.find_claim(&closed).unwrap_or(closed);
+        job.finish_step(StepOutcome::default()).await;
+        tokio::select! {
+            finished = job.finish() => finished.map(drop),
+            never = self.writer.keep_evicting(&pods, &subject, "RestoreWaits") => match never {},
+        }
+    }
+
+    /// The data is on the node now, as far as this cluster knows.
+    async fn commit(&self) -> Result<()> {
+        let (volume, _) = self.read_order()?;
+        let commit = |volume: &mut Object| {
+            self.find_order(volume)?;
+            ANNOTATIONS.remove_key(volume, RESTORE);
+            let mut status = BackupStatus::from_volume(volume);
+            if let Some(last) = &mut status.last {
+                last.cluster_id.clone_from(&self.master.cluster_id);
+                status.set(volume);
+            }
+            Ok(())
+        };
+        self.writer.edit(&volume, commit).await.map(drop)
+    }
+
+    fn read_order(&self) -> Result<(Object, RestoreOrder)> {
+        let volume = self.writer.read(&self.request.volume).context(CANCELED)?;
+        let order = self.find_order(&volume)?;
+        Ok((volume, order))
+    }
+
+    fn find_order(&self, volume: &Object) -> Result<RestoreOrder> {
+        ensure!(RestoreRequest::from_volume(volume).as_ref() == Some(&self.request), CANCELED);
+        RestoreOrder::find_active(volume).context(CANCELED)
+    }
+
+    async fn edit_order(&self, change: impl Fn(&mut RestoreOrder)) -> Result<Object> {
+        let (volume, _) = self.read_order()?;
+        let edit = |volume: &mut Object| {
+            let mut order = self.find_order(volume)?;
+            change(&mut order);
+            order.set(volume);
+            Ok(())
+        };
+        self.writer.edit(&volume, edit).await
+    }
+
+    fn find_users(&self, node: &str, volume: &Object) -> Vec<Object> {
+        let mut pods = pods_beside(&self.writer.api().state(), node, volume);
+        pods.retain(|pod| uses_volume(pod, volume));
+        pods
+    }
+
+    fn find_claim(&self, volume: &Object) -> Option<Object> {
+        let state = self.writer.api().state();
+        Some(BoundClaim::find(&state, claim_ref::NAMESPACE.get(volume), claim_ref::NAME.get(volume))?.claim)
+    }
+
+    /// On the claim, because a tenant does not see the events of volumes.
+    async fn record(&self, volume: &Object, kind: EventType, reason: &str, message: String) {
+        self.writer.record(self.find_claim(volume).as_ref().unwrap_or(volume), kind, reason, message).await;
+    }
+}

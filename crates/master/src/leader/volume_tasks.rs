@@ -1,0 +1,159 @@
+//! What moves, backups and restores have in common: a task for each volume that asks for one, and their writes.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
+use xebec_apiserver::store::decode_entry;
+use xebec_apiserver::{ApiServer, RequestContext, Target};
+use xebec_controllers::{EventRecord, EventType};
+use xebec_model::object::metadata::ANNOTATIONS;
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_state::{Key, State, json_scan};
+
+use crate::leader::LeaderTerm;
+
+/// The pause after each look at the state, so that other writes rarely wake the loop.
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
+const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
+const MAX_EDIT_ATTEMPTS: usize = 5;
+
+/// Keeps one task running for each request that `read` finds in a volume with this annotation. A task is dropped when
+/// its request is gone. Runs until the term ends.
+pub(super) async fn run_for_each<R: Ord + Clone, F: Future<Output = ()> + Send + 'static>(
+    term: &LeaderTerm,
+    annotation: &str,
+    read: impl Fn(&Object) -> Option<R>,
+    start: impl Fn(R) -> F,
+) {
+    let mut revisions = term.context.revisions.clone();
+    let path = [ANNOTATIONS.path(), &[annotation]].concat();
+    let mut running = BTreeMap::<R, AbortOnDropHandle<()>>::new();
+    let mut seen_change = None;
+    loop {
+        let state = term.context.api.state();
+        let change = Some(state.changed_at(VOLUMES.plural));
+        if change != seen_change || running.values().any(AbortOnDropHandle::is_finished) {
+            seen_change = change;
+            let mut earlier = std::mem::take(&mut running);
+            let entries = state.list(VOLUMES.plural, None).map(|(.., entry)| entry);
+            let annotated = entries.filter(|entry| json_scan::find_rare(&entry.value, &path).is_some());
+            for request in annotated.filter_map(|entry| read(&decode_entry(entry)?)) {
+                let task = earlier.remove(&request).filter(|task| !task.is_finished());
+                let begin = || AbortOnDropHandle::new(tokio::spawn(Box::pin(start(request.clone()))));
+                let task = task.unwrap_or_else(begin);
+                running.insert(request, task);
+            }
+        }
+        drop(state);
+        sleep(PAUSE).await;
+        if running.is_empty() && revisions.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// The pods of a node that are in the namespace of a volume's claim.
+pub(super) fn pods_beside(state: &State, node: &str, volume: &Object) -> Vec<Object> {
+    let on_node = state.pods_on(node, None);
+    let in_namespace = on_node.filter(|(namespace, ..)| ***namespace == *claim_ref::NAMESPACE.get(volume));
+    in_namespace.filter_map(|(.., entry)| decode_entry(entry)).collect()
+}
+
+/// Writes in the name of one of the leader's loops, and only during its term.
+#[derive(Clone)]
+pub(super) struct VolumeWriter {
+    pub(super) term: LeaderTerm,
+    pub(super) component: &'static str,
+}
+
+impl VolumeWriter {
+    pub(super) fn api(&self) -> &ApiServer {
+        &self.term.context.api
+    }
+
+    fn context(&self) -> RequestContext {
+        RequestContext::system(self.component, self.term.number)
+    }
+
+    pub(super) fn read(&self, name: &str) -> Option<Object> {
+        self.api().state().get(&Key::new(VOLUMES.plural, "", name)).and_then(decode_entry)
+    }
+
+    /// Fails if the stored volume has another version.
+    pub(super) async fn update(&self, volume: Object) -> Result<Object, ApiError> {
+        let target = Target::from_object(&volume)?;
+        self.api().update(&self.context(), &target, volume).await
+    }
+
+    /// Changes the stored version of a volume, whichever it is.
+    pub(super) async fn edit(
+        &self,
+        known: &Object,
+        change: impl Fn(&mut Object) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Object> {
+        let mut attempts = 1;
+        loop {
+            let stored = self.read(known.name()).filter(|stored| stored.uid() == known.uid());
+            let stored = stored.ok_or_else(|| ApiError::not_found("", VOLUMES.plural, known.name()))?;
+            let mut changed = stored.clone();
+            change(&mut changed)?;
+            if changed == stored {
+                return Ok(stored);
+            }
+            match self.update(changed).await {
+                Err(error) if error.reason == Reason::Conflict && attempts < MAX_EDIT_ATTEMPTS => {
+                    attempts += 1
+                }
+                outcome => return Ok(outcome?),
+            }
+        }
+    }
+
+    pub(super) async fn record(&self, object: &Object, kind: EventType, reason: &str, message: String) {
+        self.term.record(EventRecord::new(object, self.component, kind, reason, message)).await;
+    }
+
+    /// Reports the first refusal as an event of `subject`. Pods that come later cannot start, so they are left alone.
+    /// Their controller would replace them again and again.
+    pub(super) async fn keep_evicting(&self, pods: &[Object], subject: &Object, reason: &str) -> Infallible {
+        let mut is_reported = false;
+        while let Some(refusal) = self.evict(pods).await {
+            if !std::mem::replace(&mut is_reported, true) {
+                self.record(subject, EventType::Warning, reason, refusal).await;
+            }
+            sleep(EVICTION_RETRY_DELAY).await;
+        }
+        std::future::pending().await
+    }
+
+    /// Returns why a pod stays, such as a PodDisruptionBudget.
+    pub(super) async fn evict(&self, pods: &[Object]) -> Option<String> {
+        let mut refusal = None;
+        for pod in pods.iter().filter(|pod| !pod.is_terminating()) {
+            let eviction = Object::from_typed(&json!({
+                "apiVersion": "policy/v1", "kind": "Eviction",
+                "metadata": {"namespace": pod.namespace(), "name": pod.name()},
+                "deleteOptions": {"preconditions": {"uid": pod.uid()}},
+            }));
+            let evicted = async {
+                let target = Target::from_object(pod)?.subresource("eviction");
+                self.api().create(&self.context(), &target, eviction).await
+            };
+            match evicted.await {
+                // The pod is gone, or its name is another pod's.
+                Err(error) if !matches!(error.reason, Reason::NotFound | Reason::Conflict) => {
+                    refusal = Some(format!("Waiting for pod {}: {error}", pod.name()));
+                }
+                _ => {}
+            }
+        }
+        refusal
+    }
+}
