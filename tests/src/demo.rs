@@ -170,12 +170,20 @@ impl Demo {
         self.run_script("down.sh", &[host]).expect("down.sh stops the host");
     }
 
+    /// Removes all hosts with their disks. [`Self::run_up_script`] then boots new ones.
+    ///
+    /// # Panics
+    /// If the script fails.
+    pub fn lose_all_hosts(&self) {
+        self.run_script("down.sh", &[]).expect("down.sh removes the cluster");
+    }
+
     /// Removes the cluster and checks its sandbox or machine for leaks.
     ///
     /// # Panics
     /// With the leaked resources, if there are any.
     pub fn down(self) {
-        self.run_script("down.sh", &[]).expect("down.sh removes the cluster");
+        self.lose_all_hosts();
         self.footprint_before.assert_no_leaks();
     }
 

@@ -95,7 +95,7 @@ pub(crate) enum Command {
     /// Put images on nodes without a registry
     #[command(subcommand)]
     Image(image::ImageCommand),
-    /// List and purge the folders of claims
+    /// List, move, back up and restore the data of claims
     #[command(subcommand)]
     Volume(volume::VolumeCommand),
     /// Cordon nodes and evict their pods
@@ -141,6 +141,9 @@ pub(crate) enum Command {
     /// Manage masters and backups
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// Back up all claims and objects on a schedule
+    #[command(subcommand)]
+    Backups(backups::BackupsCommand),
     /// Show what apply would change
     Diff(diff::DiffArgs),
     /// Show or edit the kubeconfig

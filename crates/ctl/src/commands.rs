@@ -7,6 +7,7 @@ pub(crate) mod apply;
 pub(crate) mod attach;
 pub(crate) mod auth;
 pub(crate) mod autoscale;
+pub(crate) mod backups;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
 pub(crate) mod cluster_info;
@@ -111,6 +112,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Set(command) => Box::pin(set::run(session, &command, out)).await?,
         Command::Taint(args) => Box::pin(taint::run(session, &args, out)).await?,
         Command::Image(command) => Box::pin(image::run(session, command, out)).await?,
+        Command::Backups(command) => return Box::pin(backups::run(session, &command, out)).await,
         Command::Volume(command) => Box::pin(volume::run(session, &command, out)).await?,
         Command::Top(command) => Box::pin(top::run(session, &command, out)).await?,
         Command::Wait(args) => Box::pin(wait::run(session, &args, out)).await?,

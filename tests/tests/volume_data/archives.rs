@@ -3,9 +3,8 @@
 use std::fs;
 
 use xebec_tests::demo::Demo;
-use xebec_tests::xctl::Xctl;
 
-use super::{run_in, xctl};
+use super::{create_user, run_in, xctl};
 
 const SAMPLE_FILES: &str = "
 mkdir -p tree/sub/empty && cd tree
@@ -69,14 +68,7 @@ pub(crate) fn an_archive_fills_an_empty_claim_and_comes_back_the_same(demo: &Dem
 }
 
 pub(crate) fn a_claim_is_not_exported_without_the_right_to_create_pods(demo: &Demo) {
-    xctl(demo, "create serviceaccount viewer");
-    xctl(demo, "create rolebinding viewer --clusterrole view --serviceaccount default:viewer");
-    let token = xctl(demo, "create token viewer");
-    let kubeconfig = demo.dir().join("viewer.kubeconfig");
-    fs::copy(demo.kubeconfig(), &kubeconfig).expect("copied");
-    let viewer = Xctl::new(&kubeconfig);
-    viewer.run(&["config", "set-credentials", "viewer", "--token", &token]).expect("it has the user");
-    viewer.run(&["config", "set-context", "--current", "--user", "viewer"]).expect("it is the viewer's");
+    let viewer = create_user(demo, "viewer", "view");
     let error = viewer.expect_failure(&["volume", "export", "any"]);
     assert!(error.contains(r#"cannot create resource "pods""#), "{error}");
 }

@@ -1,6 +1,8 @@
-//! The data of claims on the demo cluster: it moves between the nodes, and comes and goes as tar archives.
+//! The data of claims on the demo cluster: it moves between the nodes, comes and goes as tar archives, and is
+//! backed up.
 
 mod archives;
+mod backups;
 mod moves;
 
 use std::process::ExitCode;
@@ -8,6 +10,7 @@ use std::time::Duration;
 
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
+use xebec_tests::xctl::Xctl;
 use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -22,6 +25,9 @@ fn main() -> ExitCode {
             moves::a_canceled_move_leaves_the_data_where_it_was,
             moves::a_move_ends_with_one_copy_whichever_process_is_killed,
             moves::a_drain_takes_the_volumes_along_and_an_undo_finds_them,
+            backups::the_claims_of_a_pod_are_restored_to_one_instant,
+            backups::a_vanished_target_is_reported_until_it_returns,
+            backups::a_tenant_sees_only_the_backups_of_the_own_namespace,
         ],
     )
 }
@@ -39,4 +45,17 @@ fn run_in(demo: &Demo, pod: &str, command: &str) -> String {
     eventually(command, TIMEOUT, || demo.xctl(&["exec", pod, "--", "/bin/sh", "-c", command]))
         .trim()
         .to_owned()
+}
+
+/// A user with a ClusterRole in the namespace `default`.
+fn create_user(demo: &Demo, name: &str, role: &str) -> Xctl {
+    xctl(demo, &format!("create serviceaccount {name}"));
+    xctl(demo, &format!("create rolebinding {name} --clusterrole {role} --serviceaccount default:{name}"));
+    let token = xctl(demo, &format!("create token {name}"));
+    let kubeconfig = demo.dir().join(format!("{name}.kubeconfig"));
+    std::fs::copy(demo.kubeconfig(), &kubeconfig).expect("copied");
+    let user = Xctl::new(&kubeconfig);
+    user.run(&["config", "set-credentials", name, "--token", &token]).expect("it has the user");
+    user.run(&["config", "set-context", "--current", "--user", name]).expect("it is the user's");
+    user
 }

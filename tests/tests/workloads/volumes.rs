@@ -1,51 +1,20 @@
 //! PostgreSQL as a tutorial runs it: a StatefulSet with a claim of the default class.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Once;
 
 use anyhow::ensure;
 use serde_json::Value;
 use xebec_model::{persistent_volume_claim, pod};
 use xebec_tests::demo::Demo;
-use xebec_tests::programs;
+use xebec_tests::postgres::{DATABASE, pack_and_import_postgres};
 use xebec_tests::waiting::eventually;
 
 use super::{TIMEOUT, exec_shell, wait_for_explanation, wait_for_object, xctl};
 
-const DATABASE: &str = r#"
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: pg}
-spec:
-  selector: {matchLabels: {app: pg}}
-  template:
-    metadata: {labels: {app: pg}}
-    spec:
-      containers:
-      - name: main
-        image: xebec.local/postgres:1
-        volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}]
-  volumeClaimTemplates:
-  - metadata: {name: data}
-    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
-"#;
-
 fn import_postgres(demo: &Demo) {
     static IMPORT: Once = Once::new();
     IMPORT.call_once(|| pack_and_import_postgres(demo));
-}
-
-fn pack_and_import_postgres(demo: &Demo) {
-    let archive = demo.dir().join("postgres.tar");
-    let mut pack = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres-image.sh"));
-    pack.arg(&archive).env("XEBEC_BIN", programs::xebec());
-    let mut import = Command::new(programs::xebec());
-    import.args(["image", "import"]).arg(&archive).arg("--data-dir").arg(demo.dir().join("single/data"));
-    for mut command in [pack, import] {
-        let output = command.output().expect("the program starts");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    }
 }
 
 /// Runs SQL as soon as the server answers. It may run more than once.

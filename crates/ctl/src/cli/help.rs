@@ -40,6 +40,7 @@ const COMMAND_GROUPS: &[(&str, &[&str])] = &[
         &[
             "cluster-info",
             "cluster",
+            "backups",
             "token",
             "certificate",
             "version",

@@ -2,7 +2,7 @@
 //! permanently, so that it can join again.
 
 pub(crate) mod backup;
-mod passphrase;
+pub(super) mod passphrase;
 pub(super) mod restore;
 mod upgrade;
 
@@ -122,6 +122,7 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
     json!({
         "clusterId": status.cluster_id, "leader": status.leader, "term": status.term,
         "answeredBy": status.answered_by, "revision": status.revision, "version": status.version,
+        "backupProblems": status.backup_problems,
         "masters": masters.collect::<Vec<_>>(), "exitCode": diagnosis::diagnose(status).condition.exit_code(),
     })
 }

@@ -1,7 +1,10 @@
-//! `volume`: lists the folders of built-in volumes, and purges those without a volume. Its children move their data.
+//! `volume`: lists the folders of built-in volumes, and purges those without a volume. Its children move and back up
+//! their data.
 
 mod archive;
+mod backup;
 pub(crate) mod move_to_node;
+mod restore;
 
 use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
@@ -29,6 +32,12 @@ pub(crate) enum VolumeCommand {
     Export(archive::ExportVolumeArgs),
     /// Fill an empty claim from a tar archive
     Import(archive::ImportVolumeArgs),
+    /// Back up a claim now, with the other claims of its pods
+    Backup(backup::BackUpVolumeArgs),
+    /// List the backups of claims, also of deleted ones
+    Backups(backup::ListBackupsArgs),
+    /// Give a claim the data of a backup; a claim that does not exist is created
+    Restore(restore::RestoreVolumeArgs),
 }
 
 #[derive(Args)]
@@ -55,6 +64,9 @@ pub(crate) async fn run(session: &Session, command: &VolumeCommand, out: &mut Ou
         VolumeCommand::Purge(args) => purge(session, args, out).await,
         VolumeCommand::Move(args) => Box::pin(move_to_node::run(session, args, out)).await,
         VolumeCommand::Export(args) => Box::pin(archive::export(session, args, out)).await,
+        VolumeCommand::Backup(args) => Box::pin(backup::back_up(session, args, out)).await,
+        VolumeCommand::Backups(args) => Box::pin(backup::list(session, args, out)).await,
+        VolumeCommand::Restore(args) => Box::pin(restore::run(session, args, out)).await,
         VolumeCommand::Import(args) => Box::pin(archive::import(session, args, out)).await,
     }
 }
@@ -98,7 +110,7 @@ async fn list(session: &Session, args: &ListVolumesArgs, out: &mut Output) -> Re
             Ok(out.note(format!("No folders of claims found in {namespace} namespace."))?)
         }
         format => {
-            let headers = ["NAMESPACE", "CLAIM", "STATE", "USED", "SIZE", "NODE", "VOLUME", "PATH"];
+            let headers = ["NAMESPACE", "CLAIM", "STATE", "USED", "SIZE", "BACKUP", "NODE", "VOLUME", "PATH"];
             let first = if args.all_namespaces { 0 } else { 1 };
             let end = if format.is_some() { headers.len() } else { headers.len() - 1 };
             let rows = Vec::from_iter(folders.iter().map(|folder| table_row(folder)[first..end].to_vec()));
@@ -132,12 +144,13 @@ async fn purge(session: &Session, args: &PurgeVolumeArgs, out: &mut Output) -> R
     Ok(out.line(format!("{volume} purged from node {}", folder.node))?)
 }
 
-fn table_row(folder: &VolumeFolder) -> [String; 8] {
+fn table_row(folder: &VolumeFolder) -> [String; 9] {
     let size = |bytes: Option<u64>| bytes.map(|bytes| HumanBytes(bytes).to_string()).unwrap_or_default();
     let state = match folder.state() {
         State::Kept if !folder.moved_to.is_empty() => {
             format!("Moved to {}, kept until {}", folder.moved_to, folder.kept_until)
         }
+        State::Kept if folder.is_replaced => format!("Replaced, kept until {}", folder.kept_until),
         State::Kept => format!("Kept until {}", folder.kept_until),
         state => format!("{state:?}"),
     };
@@ -147,6 +160,7 @@ fn table_row(folder: &VolumeFolder) -> [String; 8] {
         state,
         size(folder.used_bytes),
         size(capacity_bytes(folder)),
+        folder.last_backup.clone(),
         folder.node.clone(),
         folder.volume.clone(),
         folder.path.clone(),
@@ -164,6 +178,7 @@ fn to_json(folder: &VolumeFolder) -> Value {
         "namespace": folder.namespace, "claim": folder.claim, "claimUid": folder.claim_uid,
         "state": format!("{:?}", folder.state()), "keptUntil": folder.kept_until, "movedTo": folder.moved_to,
         "usedBytes": folder.used_bytes, "capacityBytes": capacity_bytes(folder),
+        "lastBackup": folder.last_backup, "replaced": folder.is_replaced,
         "node": folder.node, "volume": folder.volume, "path": folder.path,
     })
 }

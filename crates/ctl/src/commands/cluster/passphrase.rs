@@ -35,7 +35,7 @@ impl PassphraseArgs {
     }
 
     /// The passphrase of a new backup. Asks twice, because a typo would make the backup useless.
-    pub(super) fn read_confirmed(&self, out: &mut Output) -> Result<Vec<u8>> {
+    pub(crate) fn read_confirmed(&self, out: &mut Output) -> Result<Vec<u8>> {
         let passphrase = self.read(out)?;
         if self.passphrase_file.is_none() && prompt("Repeat it: ", out)? != passphrase {
             bail!("the passphrases differ: try again");

@@ -97,7 +97,7 @@ async fn download(session: &Session, args: &ExportVolumeArgs, out: &mut Output) 
 
 pub(super) async fn import(session: &Session, args: &ImportVolumeArgs, out: &mut Output) -> Result<()> {
     let mut archive = open_archive(&args.archive).await?;
-    provide_volume(session, args).await?;
+    provide_volume(session, &args.claim, args.node.as_deref()).await?;
     let mut volumes = VolumesClient::new(session.client.patient(None).channel().await?);
     let (parts, queued) = mpsc::channel(1);
     let progress = out.progress();
@@ -139,11 +139,10 @@ async fn open_archive(path: &Path) -> Result<Box<dyn AsyncRead + Send + Unpin>> 
 }
 
 /// A claim of a built-in class waits for its first pod, which must not come before the files.
-async fn provide_volume(session: &Session, args: &ImportVolumeArgs) -> Result<()> {
-    let name = &args.claim;
+pub(super) async fn provide_volume(session: &Session, name: &str, node: Option<&str>) -> Result<()> {
     let fetch_claim = || session.client.get(CLAIMS, &session.namespace, name);
     let claim = fetch_claim().await?;
-    if let Some((selected, node)) = claim.annotation(SELECTED_NODE).zip(args.node.as_ref()) {
+    if let Some((selected, node)) = claim.annotation(SELECTED_NODE).zip(node) {
         ensure!(
             selected == node,
             "claim {name:?} is on node {selected}: leave --node out, and move it afterwards"
@@ -153,8 +152,8 @@ async fn provide_volume(session: &Session, args: &ImportVolumeArgs) -> Result<()
         return Ok(());
     }
     if claim.annotation(SELECTED_NODE).is_none() {
-        let node = match &args.node {
-            Some(node) => node.clone(),
+        let node = match node {
+            Some(node) => node.to_owned(),
             None => {
                 find_only_node(session).await.with_context(|| format!("claim {name:?} has no volume yet"))?
             }
@@ -176,7 +175,7 @@ async fn provide_volume(session: &Session, args: &ImportVolumeArgs) -> Result<()
     }
 }
 
-async fn find_only_node(session: &Session) -> Result<String> {
+pub(super) async fn find_only_node(session: &Session) -> Result<String> {
     let nodes = session.client.list(node::KIND, "", &ListParams::default()).await;
     match nodes.as_ref().map(|nodes| &nodes.items[..]) {
         Ok([only]) => Ok(only.name().to_owned()),
