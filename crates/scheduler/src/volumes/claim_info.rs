@@ -4,6 +4,7 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
+use xebec_model::volume_restore::source_backup;
 use xebec_model::{AccessMode, ClaimPhase, Volume, VolumeMode, object, pod, volume};
 
 use super::ClaimProblem;
@@ -111,12 +112,12 @@ impl ClaimInfo {
         Some(claim)
     }
 
-    /// Whether an empty volume on one node is all that the claim asks for.
+    /// Whether a volume on one node, empty or from a backup, is all that the claim asks for.
     pub(super) fn fits_on_one_node(&self) -> bool {
         let has_demands = |claim| {
             spec::SELECTOR.is_set(claim)
-                || spec::DATA_SOURCE.is_set(claim)
-                || spec::DATA_SOURCE_REF.is_set(claim)
+                || (spec::DATA_SOURCE.is_set(claim) || spec::DATA_SOURCE_REF.is_set(claim))
+                    && source_backup(claim).is_none()
         };
         self.terms.attributes_class.is_empty()
             && !self.terms.access_modes.iter().any(|mode| mode.ends_with("Many"))
