@@ -13,9 +13,11 @@ mod error;
 pub mod file_names;
 mod location;
 pub mod staging;
+mod unfinished_backup;
 
 pub use archive::{BackupContent, VerifiedArchive};
 pub use encryption::{BackupFile, BackupWriter, WrittenBackup, is_backup};
 pub use error::BackupError;
 pub use location::BackupLocation;
+pub use unfinished_backup::UnfinishedBackup;
 pub use xebec_web_client::s3;

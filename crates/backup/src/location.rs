@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, if_found, sync_folder};
-use xebec_web_client::s3::{Bucket, ListedFile, StorageRefusal};
+use xebec_web_client::s3::{ListedFile, S3Bucket, StorageRefusal};
 
 use crate::is_backup;
 
@@ -27,7 +27,7 @@ pub enum BackupLocation {
     /// In a bucket.
     Remote {
         /// The bucket.
-        bucket: Arc<Bucket>,
+        bucket: Arc<S3Bucket>,
         /// That of a folder is empty, or ends with a slash.
         key: String,
     },
@@ -43,7 +43,7 @@ impl BackupLocation {
         // A URL cannot express them, and would name another object.
         let has_dots = key.split('/').any(|segment| matches!(segment, "." | ".."));
         ensure!(!has_dots, "{} has a folder named . or ..: leave it out", argument.display());
-        let bucket = Arc::new(Bucket::open(name, variable)?);
+        let bucket = Arc::new(S3Bucket::open(name, variable)?);
         Ok(Self::Remote { bucket, key: key.to_owned() })
     }
 
@@ -217,7 +217,7 @@ mod tests {
         });
         let variable = |name: &str| Some(if name.contains("ENDPOINT") { &endpoint } else { "x" }.to_owned());
         BackupLocation::Remote {
-            bucket: Arc::new(Bucket::open("hold", variable).expect("valid")),
+            bucket: Arc::new(S3Bucket::open("hold", variable).expect("valid")),
             key: "a".into(),
         }
     }

@@ -25,7 +25,7 @@ const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(3)];
 const CONTENT_MD5: &str = "content-md5";
 
-/// The variables that [`Bucket::open`] reads.
+/// The variables that [`S3Bucket::open`] reads.
 pub const VARIABLES: [&str; 7] = [
     "AWS_ACCESS_KEY_ID",
     "AWS_SECRET_ACCESS_KEY",
@@ -45,13 +45,13 @@ pub struct ListedFile {
 }
 
 /// The way to one bucket.
-pub struct Bucket {
+pub struct S3Bucket {
     address: rusty_s3::Bucket,
     credentials: Credentials,
     client: Client,
 }
 
-impl Bucket {
+impl S3Bucket {
     /// Sends no request yet.
     pub fn open(name: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
@@ -287,7 +287,7 @@ fn refusal(status: StatusCode, body: &str) -> StorageRefusal {
 
 /// An object that is being written. It appears only when it is finished.
 pub struct MultipartUpload<'a> {
-    bucket: &'a Bucket,
+    bucket: &'a S3Bucket,
     key: &'a str,
     id: String,
     unsent: BytesMut,
@@ -309,7 +309,7 @@ impl MultipartUpload<'_> {
         if !self.unsent.is_empty() {
             self.send_part(self.unsent.len()).await?;
         }
-        let Bucket { address, credentials, .. } = self.bucket;
+        let S3Bucket { address, credentials, .. } = self.bucket;
         let etags = self.etags.iter().map(String::as_str);
         let request = address.complete_multipart_upload(Some(credentials), self.key, &self.id, etags);
         let url = request.sign(SIGNATURE_LIFETIME);
@@ -323,14 +323,14 @@ impl MultipartUpload<'_> {
 
     /// Frees the parts, which would be billed for good.
     pub async fn abort(self) -> Result<()> {
-        let Bucket { address, credentials, .. } = self.bucket;
+        let S3Bucket { address, credentials, .. } = self.bucket;
         let url =
             address.abort_multipart_upload(Some(credentials), self.key, &self.id).sign(SIGNATURE_LIFETIME);
         self.bucket.send(Method::DELETE, url, Bytes::new()).await.map(drop)
     }
 
     async fn send_part(&mut self, bytes: usize) -> Result<()> {
-        let Bucket { address, credentials, .. } = self.bucket;
+        let S3Bucket { address, credentials, .. } = self.bucket;
         let number = u16::try_from(self.etags.len() + 1).context("the backup has too many parts")?;
         let part = self.unsent.split_to(bytes).freeze();
         let request = address.upload_part(Some(credentials), self.key, number, &self.id);
@@ -363,7 +363,7 @@ mod tests {
         let all = [settings, &[("AWS_ACCESS_KEY_ID", "key"), ("AWS_SECRET_ACCESS_KEY", "secret")]].concat();
         let variable =
             |name: &str| all.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).into());
-        Ok(Bucket::open(name, variable)?.address.base_url().to_string())
+        Ok(S3Bucket::open(name, variable)?.address.base_url().to_string())
     }
 
     #[test]
@@ -399,7 +399,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let variable = |name: &str| Some(if name.contains("URL") { url.clone() } else { "any".to_owned() });
-        let bucket = &Bucket::open("hold", variable).expect("valid");
+        let bucket = &S3Bucket::open("hold", variable).expect("valid");
         let mut upload =
             MultipartUpload { bucket, key: "k", id: "1".into(), unsent: "abc".into(), etags: Vec::new() };
         let serve = async {

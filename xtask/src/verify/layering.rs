@@ -38,7 +38,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("shares", &[]),
     ("announcer", &["netlink"]),
     ("web-client", &["rpc"]),
-    ("backup", &["history", "state", "web-client"]),
+    ("backup", &["history", "rpc", "state", "web-client"]),
     ("file-tree", &["rpc"]),
     ("volume-backup", &["backup", "file-tree", "rpc"]),
     ("package", &["rpc"]),

@@ -4,23 +4,20 @@
 mod folder;
 pub(crate) mod verify;
 
-use std::io::Write;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use futures::future::LocalBoxFuture;
-use futures::{Stream, TryFutureExt as _, TryStreamExt as _, stream};
+use futures::{Stream, TryFutureExt as _, stream};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 use tonic::Streaming;
 use xebec_backup::file_names::file_name;
-use xebec_backup::s3::MultipartUpload;
-use xebec_backup::{BackupContent, BackupLocation, BackupWriter, WrittenBackup};
-use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder};
+use xebec_backup::{BackupContent, BackupLocation, UnfinishedBackup, WrittenBackup};
+use xebec_files::create_folder;
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{BackupRequest, BackupResponse};
@@ -148,53 +145,14 @@ async fn save(
     passphrase: &[u8],
     parts: impl Stream<Item = Result<Part>>,
 ) -> Result<(Summary, WrittenBackup)> {
-    match file {
-        BackupLocation::Local(path) => {
-            let folder =
-                path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-            ensure!(folder.is_dir(), "there is no folder {}: create it", folder.display());
-            let write = async {
-                let mut file = AtomicFile::create_hidden(path, PRIVATE_MODE)?;
-                let saved = encrypt(parts, passphrase, &mut file, async |_| Ok(())).await?;
-                file.commit()?;
-                Ok(saved)
-            };
-            until_interrupted(write).await
-        }
-        BackupLocation::Remote { bucket, key } => {
-            let mut upload = bucket.begin_upload(key).await?;
-            let write = async {
-                let saved = encrypt(parts, passphrase, &mut upload, MultipartUpload::send_full_parts).await?;
-                upload.finish().await?;
-                Ok(saved)
-            };
-            let saved = until_interrupted(write).await;
-            if saved.is_err()
-                && let Err(error) = until_interrupted(upload.abort()).await
-            {
-                output::warning(&format!("parts of an unfinished upload stay in the bucket: {error:#}"));
-            }
-            saved
-        }
+    let mut backup = UnfinishedBackup::begin(file).await?;
+    let saved = until_interrupted(backup.complete(passphrase, parts)).await;
+    if saved.is_err()
+        && let Err(error) = until_interrupted(backup.abort()).await
+    {
+        output::warning(&format!("{error:#}"));
     }
-}
-
-/// Calls `drain` after each part, so that the sink need not hold the whole backup.
-async fn encrypt<W: Write>(
-    parts: impl Stream<Item = Result<Part>>,
-    passphrase: &[u8],
-    sink: &mut W,
-    drain: impl AsyncFn(&mut W) -> Result<()>,
-) -> Result<(Summary, WrittenBackup)> {
-    let mut parts = pin!(parts);
-    let mut writer = BackupWriter::new(sink, passphrase)?;
-    loop {
-        match parts.try_next().await?.context("the backup is incomplete")? {
-            Part::Data(chunk) => writer.add(&chunk)?,
-            Part::Summary(summary) => return Ok((summary, writer.finish()?)),
-        }
-        drain(writer.get_mut()).await?;
-    }
+    saved
 }
 
 async fn open_stream(session: &Session) -> Result<Streaming<BackupResponse>> {
