@@ -3,7 +3,7 @@
 //! ```text
 //!   a restored cluster ─► Checking ─► the node has the data
 //!                            ▼
-//!   a user, a new claim ─► Copying ─► Stopping ─► the copy is in place
+//!   a user, a new claim ─► Copying ─► Stopping ─► Replacing ─► the copy is in place
 //!                            └───────────┴─► Failed, unless the volume is empty
 //! ```
 //!
@@ -66,6 +66,8 @@ pub enum RestorePhase {
     Copying,
     /// The copy is whole. No pod may start with the volume, and the running ones are evicted.
     Stopping,
+    /// The node may have put the copy in place. After a failure, it is asked whether it has.
+    Replacing,
     /// The leader has given up, and the volume has the data that it had.
     Failed,
 }
@@ -108,7 +110,13 @@ impl RestoreOrder {
     /// Whether it keeps pods from the volume.
     #[must_use]
     pub fn closes_volume(&self) -> bool {
-        self.is_empty || self.phase == RestorePhase::Stopping
+        self.is_empty || matches!(self.phase, RestorePhase::Stopping | RestorePhase::Replacing)
+    }
+
+    /// Whether the volume is known to have the data from before the order. Only then may it fail, or be canceled.
+    #[must_use]
+    pub fn can_go_back(&self) -> bool {
+        !self.is_empty && !matches!(self.phase, RestorePhase::Checking | RestorePhase::Replacing)
     }
 }
 

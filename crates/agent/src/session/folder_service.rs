@@ -164,9 +164,13 @@ impl Folders for FolderService {
         &self,
         request: Request<FindDataRequest>,
     ) -> Result<Response<FindDataResponse>, Status> {
-        let is_present =
-            Box::pin(self.folders.has_data(&request.into_inner().volume)).await.map_err(refusal)?;
-        Ok(Response::new(FindDataResponse { is_present }))
+        let FindDataRequest { volume, order_id } = request.into_inner();
+        let is_present = if order_id.is_empty() {
+            Box::pin(self.folders.has_data(&volume)).await
+        } else {
+            Box::pin(self.folders.is_restored(&volume, &order_id)).await
+        };
+        Ok(Response::new(FindDataResponse { is_present: is_present.map_err(refusal)? }))
     }
 }
 

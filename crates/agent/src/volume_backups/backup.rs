@@ -122,7 +122,9 @@ impl BackupSteps<'_> {
                 let pods = std::mem::take(&mut self.hooked_pods);
                 hooks::run_all(&**runtime, &pods, HookPhase::Post).await
             }
-            JobStep::CloseVolume | JobStep::Unknown => bail!("a backup has no step {step:?}"),
+            JobStep::CloseVolume | JobStep::ReplaceVolume | JobStep::Unknown => {
+                bail!("a backup has no step {step:?}")
+            }
         }
     }
 }

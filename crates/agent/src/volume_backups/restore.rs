@@ -36,7 +36,8 @@ impl BackupJobs {
             let copy = Box::pin(self.build_folder(leader, job, &volume, &scratch)).await?;
             leader.take_step(JobStep::CloseVolume).await?;
             leader.while_present(Box::pin(self.folders.wait_for_closed(&name, &order_id))).await??;
-            Ok(Box::pin(self.folders.adopt_restored(&name, &order_id, &copy)).await?)
+            let permission = leader.take_step(JobStep::ReplaceVolume);
+            Box::pin(self.folders.adopt_restored(&name, &order_id, &copy, permission)).await
         };
         self.folders.with_scratch(run).await
     }

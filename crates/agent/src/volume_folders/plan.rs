@@ -17,6 +17,7 @@ use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, capacity_bytes};
 use xebec_model::volume_move::{closed_for, count_moves};
+use xebec_model::volume_restore::RestoreOrder;
 use xebec_model::{ReclaimPolicy, VolumePhase};
 
 use super::store::{FolderOwner, VolumeFolder};
@@ -36,6 +37,8 @@ pub(super) struct LocalVolume {
     phase_since: Timestamp,
     is_terminating: bool,
     is_never_kept: bool,
+    /// The name of the folder that a restore sets aside. Until the restore has ended, that shows how far it has got.
+    pub(super) replaced_name: Option<String>,
 }
 
 impl LocalVolume {
@@ -65,6 +68,8 @@ impl LocalVolume {
             phase_since: status::LAST_PHASE_TRANSITION_TIME.find(volume).unwrap_or_default(),
             is_terminating: volume.is_terminating(),
             is_never_kept: volume.annotation(KEEP_AFTER_DELETION) == Some("false"),
+            replaced_name: RestoreOrder::find_active(volume)
+                .map(|order| format!("{}.replaced-{}", volume.name(), order.id)),
         }
     }
 
@@ -159,7 +164,10 @@ impl FolderInventory {
         let of_volumes =
             self.volumes.iter().filter_map(|it| self.find_folder(it).or_else(|| self.find_source(it)));
         let needed: HashSet<&VolumeFolder> = of_volumes.chain(&self.in_use).collect();
-        self.folders.iter().filter(move |folder| !needed.contains(folder))
+        let replaced = HashSet::<&String>::from_iter(self.volumes.iter().flat_map(|it| &it.replaced_name));
+        self.folders
+            .iter()
+            .filter(move |folder| !needed.contains(folder) && !replaced.contains(&folder.volume))
     }
 
     /// Those of them that the node may remove by itself, the oldest first.

@@ -4,7 +4,10 @@
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
+use anyhow::Context as _;
+use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::volume_restore::RestoreOrder;
@@ -14,6 +17,9 @@ use super::plan::{FolderInventory, LocalVolume};
 use super::store::{FolderOwner, VolumeFolder, is_mount_point, is_volume_name};
 use crate::pod::volumes::VolumeError;
 
+/// All other work on the folders waits meanwhile.
+const PERMISSION_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// A volume that asks for a certain restore, and this node's folders.
 struct OrderedRestore {
     volume: Object,
@@ -21,6 +27,16 @@ struct OrderedRestore {
     local: LocalVolume,
     inventory: FolderInventory,
     replaced_name: String,
+}
+
+impl OrderedRestore {
+    fn find_replaced(&self) -> Option<&VolumeFolder> {
+        self.inventory.folders.iter().find(|folder| folder.volume == self.replaced_name)
+    }
+
+    fn is_done(&self) -> bool {
+        self.inventory.find_in_place(self.volume.name()).is_some() && self.find_replaced().is_some()
+    }
 }
 
 impl VolumeFolders {
@@ -33,17 +49,35 @@ impl VolumeFolders {
         Ok(self.take_inventory(vec![local.clone()]).await?.has_data(&local))
     }
 
+    /// Waits for a replacement that is under way, and takes back one that was interrupted.
+    pub(crate) async fn is_restored(&self, name: &str, order_id: &str) -> Result<bool, VolumeError> {
+        let _turn = self.turn.lock().await;
+        let restore = match self.read_order(name, order_id).await {
+            Err(VolumeError::ForeignFolder(_)) => return Ok(false),
+            read => read?,
+        };
+        if restore.is_done() {
+            return Ok(true);
+        }
+        if let Some(replaced) = restore.find_replaced().cloned() {
+            tracing::info!(volume = name, order_id, "taking an interrupted restore back");
+            self.on_disk(move |store| store.rename(&replaced, &restore.local.folder())).await?;
+        }
+        Ok(false)
+    }
+
     /// Returns the volume, or `None` if the copy is in place already.
     pub(crate) async fn prepare_restore(
         &self,
         name: &str,
         order_id: &str,
     ) -> Result<Option<Object>, VolumeError> {
-        let OrderedRestore { volume, inventory, replaced_name, .. } = self.read_order(name, order_id).await?;
-        let Some(in_place) = inventory.find_in_place(name) else { return Ok(Some(volume)) };
-        if inventory.folders.iter().any(|folder| folder.volume == replaced_name) {
+        let restore = self.read_order(name, order_id).await?;
+        if restore.is_done() {
             return Ok(None);
         }
+        let OrderedRestore { volume, inventory, .. } = restore;
+        let Some(in_place) = inventory.find_in_place(name) else { return Ok(Some(volume)) };
         let path = self.store.path(in_place);
         if path.is_symlink() || is_mount_point(&path)? {
             return Err(VolumeError::Irreplaceable(path));
@@ -57,35 +91,39 @@ impl VolumeFolders {
         self.pod_volumes.wait_until_unused(&closed.volume).await
     }
 
+    /// `permission` is awaited in this turn at the folders, so that [`Self::is_restored`] never misses a replacement
+    /// that was permitted.
     pub(crate) async fn adopt_restored(
         &self,
         name: &str,
         order_id: &str,
         copy: &Path,
-    ) -> Result<(), VolumeError> {
+        permission: impl Future<Output = anyhow::Result<()>>,
+    ) -> anyhow::Result<()> {
         let _turn = self.turn.lock().await;
-        let OrderedRestore { local, inventory, replaced_name, .. } =
-            self.read_closed_order(name, order_id).await?;
-        let earlier = inventory.find_in_place(name).cloned();
-        if earlier.as_ref().is_some_and(|folder| inventory.is_in_use(folder)) {
-            return Err(VolumeError::InUse(name.to_owned()));
+        let restore = self.read_closed_order(name, order_id).await?;
+        let earlier = restore.inventory.find_in_place(name).cloned();
+        if earlier.as_ref().is_some_and(|folder| restore.inventory.is_in_use(folder)) {
+            return Err(VolumeError::InUse(name.to_owned()).into());
         }
-        if inventory.folders.iter().any(|folder| folder.volume == replaced_name) && earlier.is_some() {
+        timeout(PERMISSION_TIMEOUT, permission).await.context("the leader does not answer")??;
+        if restore.is_done() {
             return Ok(());
         }
+        let OrderedRestore { local, replaced_name, .. } = restore;
         tracing::info!(volume = name, order_id, "putting the copy of a backup in place");
         let owner =
             FolderOwner { is_replaced: true, deleted_at: Some(self.clock.now()), ..local.owner.clone() };
         let replaced = VolumeFolder { volume: replaced_name, is_kept: true, owner: Some(owner) };
         let copy = copy.to_owned();
-        self.on_disk(move |store| {
+        let adopted = self.on_disk(move |store| {
             let Some(earlier) = earlier else { return store.adopt(&copy, &local.folder()) };
             store.rename(&earlier, &replaced)?;
             store
                 .adopt(&copy, &local.folder())
                 .or_else(|error| store.rename(&replaced, &local.folder()).and(Err(error)))
-        })
-        .await
+        });
+        Ok(adopted.await?)
     }
 
     async fn read_closed_order(&self, name: &str, order_id: &str) -> Result<OrderedRestore, VolumeError> {
@@ -103,7 +141,7 @@ impl VolumeFolders {
         let order = order.ok_or_else(|| VolumeError::OutdatedRestore(name.to_owned()))?;
         let local = self.read_volume(&volume).ok_or_else(|| VolumeError::ForeignFolder(name.to_owned()))?;
         self.pod_volumes.check_disks(&volume)?;
-        let replaced_name = format!("{name}.replaced-{order_id}");
+        let replaced_name = local.replaced_name.clone().expect("the volume has an order");
         if !is_volume_name(&replaced_name) {
             return Err(io::Error::other(format!("{replaced_name:?} is no name for a folder")).into());
         }

@@ -15,7 +15,7 @@ use xebec_controllers::EventType;
 use xebec_model::local_disk::FolderContent;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::storage::{capacity_bytes, folder_node, uses_volume};
+use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_backup::BackupStatus;
 use xebec_model::volume_move::after_move;
 use xebec_model::volume_restore::{RESTORE, RestoreOrder, RestorePhase};
@@ -29,7 +29,7 @@ use crate::backups::catalog::BackupScope;
 use crate::backups::survey::{BoundClaim, find_namespace_uid, find_node};
 use crate::backups::target::{BackupTarget, node_error};
 use crate::leader::LeaderTerm;
-use crate::leader::volume_tasks::{VolumeWriter, pods_beside, run_for_each};
+use crate::leader::volume_tasks::{MAX_ERROR_BYTES, VolumeWriter, pods_using, run_for_each};
 use crate::master::MasterContext;
 
 const COMPONENT: &str = "volume-restores";
@@ -40,7 +40,6 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
 /// An empty volume waits for a node for as long as it takes.
 const NODE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
-const MAX_ERROR_BYTES: usize = 1024;
 const CANCELED: &str = "the restore was canceled";
 
 pub(crate) fn new_order_id() -> String {
@@ -97,12 +96,14 @@ impl VolumeRestore {
         loop {
             let Err(error) = Box::pin(self.attempt()).await else { return };
             let Ok((volume, order)) = self.read_order() else { return };
-            let never_gives_up = order.is_empty || order.phase == RestorePhase::Checking;
+            let never_gives_up = !order.can_go_back();
             let lacks_node =
                 error.downcast_ref().is_some_and(|it: &ApiError| it.reason == Reason::ServiceUnavailable);
-            attempts += u32::from(!(never_gives_up && lacks_node));
+            // The next attempt asks the node, and counts if the copy is not in place.
+            let only_waits = never_gives_up && lacks_node || order.phase == RestorePhase::Replacing;
+            attempts += u32::from(!only_waits);
             let phase = match order.phase {
-                RestorePhase::Checking => RestorePhase::Checking,
+                RestorePhase::Checking | RestorePhase::Replacing => order.phase,
                 _ if never_gives_up || attempts < MAX_ATTEMPTS => RestorePhase::Copying,
                 _ => RestorePhase::Failed,
             };
@@ -126,7 +127,7 @@ impl VolumeRestore {
                 return;
             }
             let backoff = Duration::from_secs(1 << attempts.clamp(1, 20) >> 1).min(MAX_RETRY_DELAY);
-            sleep(if never_gives_up && lacks_node { NODE_POLL_INTERVAL } else { backoff }).await;
+            sleep(if only_waits { NODE_POLL_INTERVAL } else { backoff }).await;
         }
     }
 
@@ -139,15 +140,23 @@ impl VolumeRestore {
         })
         .await?;
         let (volume, order) = self.read_order()?;
-        if order.phase == RestorePhase::Checking {
-            if self.has_data(&volume).await? {
+        if matches!(order.phase, RestorePhase::Checking | RestorePhase::Replacing) {
+            let was_replacing = order.phase == RestorePhase::Replacing;
+            let has_data = self.ask_node(&volume, &order).await?;
+            if has_data == Some(true) {
+                if was_replacing {
+                    let message = "The claim has the data of its backup".to_owned();
+                    self.record(&volume, EventType::Normal, "Restored", message).await;
+                }
                 return self.commit().await;
             }
             self.edit_order(|order| {
                 order.phase = RestorePhase::Copying;
-                order.is_empty = true;
+                order.is_empty |= !was_replacing || has_data.is_none();
             })
             .await?;
+            let cause = if order.error.is_empty() { "the leader has changed" } else { order.error.as_str() };
+            ensure!(!was_replacing, "the copy was not put in place: {cause}");
         }
         let volume = self.place_volume().await?;
         let node = folder_node(&volume).context("only volumes of the built-in classes are restored")?;
@@ -176,19 +185,21 @@ impl VolumeRestore {
         self.commit().await
     }
 
-    /// A Node that exists may come back with newer data than any backup has.
-    async fn has_data(&self, volume: &Object) -> Result<bool> {
+    /// Asks the node what an order is unsure of. A Node that exists may come back with newer data than any backup has.
+    /// `None` if the Node is gone.
+    async fn ask_node(&self, volume: &Object, order: &RestoreOrder) -> Result<Option<bool>> {
         let node = folder_node(volume).unwrap_or_default();
         if find_node(&self.writer.api().state(), node).is_none() {
-            return Ok(false);
+            return Ok(None);
         }
         let channel = self.writer.api().outbound().node_channel(node).await.with_context(|| {
             format!("node {node} may still have the data: start it, or delete the Node if its disk is lost")
         })?;
-        let request = FindDataRequest { volume: volume.name().to_owned() };
+        let order_id = if order.phase == RestorePhase::Replacing { order.id.clone() } else { String::new() };
+        let request = FindDataRequest { volume: volume.name().to_owned(), order_id };
         let answer =
             FoldersClient::new(channel).find_data(request).await.map_err(|it| node_error(node, &it))?;
-        Ok(answer.into_inner().is_present)
+        Ok(Some(answer.into_inner().is_present))
     }
 
     /// Gives an empty volume the node that it is to be on, and that node's folder.
@@ -207,7 +218,7 @@ impl VolumeRestore {
         let earlier_node = folder_node(&volume).unwrap_or_default();
         tracing::info!(volume = volume.name(), earlier_node, place.node, "placed a lost volume anew");
         if earlier_node != place.node {
-            self.writer.evict(&self.find_users(earlier_node, &volume)).await;
+            self.writer.evict(&pods_using(&state, earlier_node, &volume)).await;
         }
         Ok(placed)
     }
@@ -247,13 +258,21 @@ impl VolumeRestore {
             })
             .await?;
         // The pods of an empty volume have waited for it, and go on.
-        let pods = if self.read_order()?.1.is_empty { Vec::new() } else { self.find_users(node, &closed) };
+        let is_empty = self.read_order()?.1.is_empty;
+        let pods = if is_empty { Vec::new() } else { pods_using(&self.writer.api().state(), node, &closed) };
         let subject = self.find_claim(&closed).unwrap_or(closed);
         job.finish_step(StepOutcome::default()).await;
-        tokio::select! {
-            finished = job.finish() => finished.map(drop),
+        let event = tokio::select! {
+            event = job.next_event() => event?,
             never = self.writer.keep_evicting(&pods, &subject, "RestoreWaits") => match never {},
-        }
+        };
+        ensure!(
+            matches!(event, JobEvent::Step(JobStep::ReplaceVolume)),
+            "the node has skipped a step of the restore"
+        );
+        self.edit_order(|order| order.phase = RestorePhase::Replacing).await?;
+        job.finish_step(StepOutcome::default()).await;
+        job.finish().await.map(drop)
     }
 
     /// The data is on the node now, as far as this cluster knows.
@@ -292,12 +311,6 @@ impl VolumeRestore {
             Ok(())
         };
         self.writer.edit(&volume, edit).await
-    }
-
-    fn find_users(&self, node: &str, volume: &Object) -> Vec<Object> {
-        let mut pods = pods_beside(&self.writer.api().state(), node, volume);
-        pods.retain(|pod| uses_volume(pod, volume));
-        pods
     }
 
     fn find_claim(&self, volume: &Object) -> Option<Object> {

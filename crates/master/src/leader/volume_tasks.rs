@@ -15,12 +15,15 @@ use xebec_controllers::{EventRecord, EventType};
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::storage::uses_volume;
 use xebec_state::{Key, State, json_scan};
 
 use crate::leader::LeaderTerm;
 
 /// The pause after each look at the state, so that other writes rarely wake the loop.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
+/// Of an error that is stored in an annotation or a record.
+pub(super) const MAX_ERROR_BYTES: usize = 1024;
 const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
 const MAX_EDIT_ATTEMPTS: usize = 5;
 
@@ -64,6 +67,13 @@ pub(super) fn pods_beside(state: &State, node: &str, volume: &Object) -> Vec<Obj
     let on_node = state.pods_on(node, None);
     let in_namespace = on_node.filter(|(namespace, ..)| ***namespace == *claim_ref::NAMESPACE.get(volume));
     in_namespace.filter_map(|(.., entry)| decode_entry(entry)).collect()
+}
+
+/// The pods of a node that have a volume's claim and have not finished.
+pub(super) fn pods_using(state: &State, node: &str, volume: &Object) -> Vec<Object> {
+    let mut pods = pods_beside(state, node, volume);
+    pods.retain(|pod| uses_volume(pod, volume));
+    pods
 }
 
 /// Writes in the name of one of the leader's loops, and only during its term.

@@ -28,6 +28,9 @@ pub(crate) fn explain_problem(facts: &ClusterFacts, claim: &Object, volume: &Obj
 pub(crate) fn explain_restore(facts: &ClusterFacts, claim: &Object, order: &RestoreOrder) -> Explanation {
     let summary = match order.phase {
         RestorePhase::Checking => "may lack its data, because the cluster was restored.".to_owned(),
+        RestorePhase::Replacing => {
+            "is being restored from a backup, which its node puts in place.".to_owned()
+        }
         RestorePhase::Stopping => {
             "is being restored from a backup, and waits for its pods to stop.".to_owned()
         }

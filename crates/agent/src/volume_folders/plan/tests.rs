@@ -187,3 +187,12 @@ fn a_volume_can_ask_not_to_be_kept() {
     let scratch = LocalVolume { is_never_kept: true, ..released(volume("a", None)) };
     assert_eq!(TestNode::new(vec![scratch]).settle(0), "");
 }
+
+#[test]
+fn a_replaced_folder_stays_until_its_restore_has_ended() {
+    let mut node = TestNode::with_kept_folder();
+    node.volumes.push(LocalVolume { replaced_name: Some("a".to_owned()), ..volume("b", None) });
+    assert_eq!(node.settle(1000), ".kept/a");
+    node.volumes[0].replaced_name = None;
+    assert_eq!(node.settle(1000), "");
+}

@@ -145,6 +145,7 @@ fn new_claim(name: &ClaimName, backup: &VolumeBackup) -> Object {
 fn describe(state: &ClaimBackupState) -> String {
     match state.restore_phase.as_str() {
         "Stopping" => "stopping its pods".to_owned(),
+        "Replacing" if state.restore_error.is_empty() => "putting the copy in place".to_owned(),
         _ if !state.restore_error.is_empty() => format!("trying again after: {}", state.restore_error),
         _ if state.total_bytes > 0 => {
             format!("copied {} of {}", HumanBytes(state.done_bytes), HumanBytes(state.total_bytes))

@@ -23,9 +23,8 @@ use super::JobContext;
 use crate::backups::catalog::start_time;
 use crate::backups::survey::{BoundClaim, find_namespace_uid};
 use crate::backups::target::{BackupTarget, leader_access};
-use crate::leader::volume_tasks::pods_beside;
+use crate::leader::volume_tasks::{MAX_ERROR_BYTES, pods_beside};
 
-pub(super) const MAX_ERROR_BYTES: usize = 1024;
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) struct ClaimGroup {

@@ -1,23 +1,19 @@
 //! Saves the objects beside the repository, in the file that `xctl cluster backup` writes.
 
-use std::io::Write;
-
 use anyhow::{Context as _, Result, anyhow};
-use futures::TryStreamExt as _;
+use futures::StreamExt as _;
 use jiff::Timestamp;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use xebec_api::excerpt::shorten;
 use xebec_backup::file_names::{file_name, list_times};
-use xebec_backup::{BackupLocation, BackupWriter};
-use xebec_files::{AtomicFile, PRIVATE_MODE};
-use xebec_rpc::v1::backup_response::Part;
+use xebec_backup::{BackupLocation, UnfinishedBackup};
 use xebec_volume_backup::StorageAccess;
 
 use super::JobContext;
-use super::claims::MAX_ERROR_BYTES;
 use crate::backups::retention::{BackupRetention, DatedBackup};
 use crate::backups::target::BackupTarget;
+use crate::leader::volume_tasks::MAX_ERROR_BYTES;
 use crate::services::cluster::backup::{BackupStream, open_stream};
 
 impl JobContext {
@@ -47,8 +43,10 @@ impl JobContext {
         let passphrase = target.keys.passphrase.clone();
         let runtime = Handle::current();
         // Deriving the key is slow by design, and a folder may be on a slow disk.
-        spawn_blocking(move || save(&runtime, parts, &passphrase, &file).with_context(|| file.to_string()))
-            .await??;
+        spawn_blocking(move || {
+            runtime.block_on(save(parts, &passphrase, &file)).with_context(|| file.to_string())
+        })
+        .await??;
 
         let times = list_times(&target.folder).await?;
         let dated = |&time| DatedBackup { series: String::new(), time, is_consistent: true, has_claim: true };
@@ -60,44 +58,16 @@ impl JobContext {
     }
 }
 
-fn save(runtime: &Handle, parts: BackupStream, passphrase: &str, location: &BackupLocation) -> Result<()> {
-    match location {
-        BackupLocation::Local(path) => {
-            let mut file = AtomicFile::create_hidden(path, PRIVATE_MODE)?;
-            encrypt(runtime, parts, passphrase, &mut file, |_| Ok(()))?;
-            Ok(file.commit()?)
-        }
-        BackupLocation::Remote { bucket, key } => {
-            let mut upload = runtime.block_on(bucket.begin_upload(key))?;
-            let sent =
-                encrypt(runtime, parts, passphrase, &mut upload, |it| runtime.block_on(it.send_full_parts()));
-            let sent = sent.and_then(|()| runtime.block_on(upload.finish()));
-            if sent.is_err()
-                && let Err(error) = runtime.block_on(upload.abort())
-            {
-                tracing::warn!("parts of an unfinished upload stay in the bucket: {error:#}");
-            }
-            sent
-        }
+async fn save(parts: BackupStream, passphrase: &str, location: &BackupLocation) -> Result<()> {
+    let parts = parts.map(|response| {
+        response.map_err(|status| anyhow!("{}", status.message()))?.part.context("a part is empty")
+    });
+    let mut backup = UnfinishedBackup::begin(location).await?;
+    let saved = backup.complete(passphrase.as_bytes(), parts).await;
+    if saved.is_err()
+        && let Err(error) = backup.abort().await
+    {
+        tracing::warn!("{error:#}");
     }
-}
-
-/// Calls `drain` after each part, so that the sink need not hold the whole backup.
-fn encrypt<W: Write>(
-    runtime: &Handle,
-    mut parts: BackupStream,
-    passphrase: &str,
-    sink: &mut W,
-    drain: impl Fn(&mut W) -> Result<()>,
-) -> Result<()> {
-    let mut writer = BackupWriter::new(sink, passphrase.as_bytes())?;
-    loop {
-        let response =
-            runtime.block_on(parts.try_next()).map_err(|status| anyhow!("{}", status.message()))?;
-        match response.and_then(|response| response.part).context("the master is stopping")? {
-            Part::Data(chunk) => writer.add(&chunk)?,
-            Part::Summary(_) => return Ok(writer.finish().map(drop)?),
-        }
-        drain(writer.get_mut())?;
-    }
+    saved.map(drop)
 }

@@ -14,13 +14,13 @@ use xebec_rpc::v1::VolumeBackup;
 use xebec_state::{Key, State};
 
 use super::JobContext;
-use super::claims::MAX_ERROR_BYTES;
 use crate::backups::catalog::{BackupScope, start_time};
 use crate::backups::retention::DatedBackup;
 use crate::backups::settings::BackupSettings;
 use crate::backups::survey::{BoundClaim, find_namespace_uid};
 use crate::backups::target::{BackupTarget, leader_access};
 use crate::backups::upkeep_record::UpkeepRecord;
+use crate::leader::volume_tasks::MAX_ERROR_BYTES;
 
 /// So all data is read once a month.
 const CHECKED_PARTS: u32 = 30;

@@ -6,7 +6,7 @@ use xebec_model::local_disk::{disk_bytes, is_local_disk, room_bytes};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::storage::{capacity_bytes, folder_node, uses_volume};
+use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
 use xebec_model::volume_restore::RestoreOrder;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
@@ -14,7 +14,7 @@ use xebec_model::{VolumePhase, node, pod, volume};
 use xebec_state::{Key, State};
 
 use super::MoveError;
-use crate::leader::volume_tasks::pods_beside;
+use crate::leader::volume_tasks::pods_using;
 
 pub(super) struct MovePlan {
     pub(super) source: String,
@@ -68,9 +68,7 @@ impl MovePlan {
 
     /// The pods on the source that have the volume's claim and have not finished.
     pub(super) fn pods(&self, state: &State, volume: &Object) -> Vec<Object> {
-        let mut pods = pods_beside(state, &self.source, volume);
-        pods.retain(|pod| uses_volume(pod, volume));
-        pods
+        pods_using(state, &self.source, volume)
     }
 
     /// Whether another volume of these pods is still being copied. They would wait for it once they are stopped.

@@ -89,10 +89,13 @@ impl UserRequest<'_> {
         tracing::info!(user = self.context.user.name, namespace, claim, backup.id, "ordering a restore");
         let order = |volume: &mut Object| {
             check_not_moving(volume)?;
+            let earlier = RestoreOrder::find_active(volume);
+            if node.is_empty() && earlier.as_ref().is_some_and(|it| it.phase == RestorePhase::Replacing) {
+                return Err(refusal("the claim's data is being replaced: wait for that, or for its node"));
+            }
             let mut order = RestoreOrder::new(new_order_id(), BackupChoice::Named(backup.id.clone()));
             order.node = Some(node.clone()).filter(|node| !node.is_empty());
-            order.is_empty =
-                order.node.is_some() || RestoreOrder::find_active(volume).is_some_and(|it| it.is_empty);
+            order.is_empty = order.node.is_some() || earlier.is_some_and(|it| it.is_empty);
             order.set(volume);
             Ok(())
         };
@@ -103,7 +106,10 @@ impl UserRequest<'_> {
         self.authorize("update", CLAIMS.plural, &name.namespace, &name.claim).await?;
         let cancel = |volume: &mut Object| match RestoreOrder::find_active(volume) {
             None => Err(refusal("the claim is not being restored")),
-            Some(order) if order.is_empty || order.phase == RestorePhase::Checking => Err(refusal(
+            Some(order) if order.phase == RestorePhase::Replacing => Err(refusal(
+                "the claim's data is being replaced already: the earlier data is kept on its node",
+            )),
+            Some(order) if !order.can_go_back() => Err(refusal(
                 "the claim may have no data to go back to: restore another backup, or delete the claim",
             )),
             // Whoever waits for the restore must not take its end for a success.
