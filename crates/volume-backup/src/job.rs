@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use futures::StreamExt as _;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use xebec_rpc::node::v1::from_worker::Message;
 use xebec_rpc::node::v1::{JobResult, JobStep, StepOutcome, StorageCall, ToWorker, to_worker};
 
@@ -15,6 +15,8 @@ use crate::worker_channel::{MAX_OPEN_CALLS, WorkerChannel};
 
 /// A worker reports every second, and so does its agent.
 const MAX_SILENCE: Duration = Duration::from_secs(120);
+/// A worker whose disk hangs still reports. Both hooks, and the copies between them, take less time than this.
+const MAX_STANDSTILL: Duration = Duration::from_secs(6 * 3600);
 const CALL_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// Dropping it ends the job.
@@ -22,6 +24,9 @@ pub struct RunningJob {
     worker: WorkerChannel,
     storage: Arc<RepositoryStorage>,
     calls: JoinSet<Result<()>>,
+    done_bytes: u64,
+    /// When the worker has last made a call, or read or written anything.
+    advanced_at: Instant,
 }
 
 /// What a job reports.
@@ -38,7 +43,13 @@ impl RunningJob {
     /// Calls are taken only while [`RunningJob::next_event`] runs.
     #[must_use]
     pub fn new(worker: WorkerChannel, storage: RepositoryStorage) -> Self {
-        Self { worker, storage: Arc::new(storage), calls: JoinSet::new() }
+        Self {
+            worker,
+            storage: Arc::new(storage),
+            calls: JoinSet::new(),
+            done_bytes: 0,
+            advanced_at: Instant::now(),
+        }
     }
 
     /// May be canceled.
@@ -60,7 +71,7 @@ impl RunningJob {
             match message.context("the worker process has ended early")??.message {
                 None => {}
                 Some(Message::Call(call)) => self.begin_call(call),
-                Some(Message::DoneBytes(bytes)) => return Ok(JobEvent::Progress(bytes)),
+                Some(Message::DoneBytes(bytes)) => return self.note_progress(bytes),
                 Some(Message::Step(step)) => return Ok(JobEvent::Step(step.try_into().unwrap_or_default())),
                 Some(Message::Result(result)) => return Ok(JobEvent::Done(result)),
                 Some(Message::Failure(cause)) => bail!(cause),
@@ -91,7 +102,20 @@ impl RunningJob {
         }
     }
 
+    fn note_progress(&mut self, bytes: u64) -> Result<JobEvent> {
+        if std::mem::replace(&mut self.done_bytes, bytes) != bytes {
+            self.advanced_at = Instant::now();
+        }
+        ensure!(
+            self.advanced_at.elapsed() < MAX_STANDSTILL,
+            "the worker has made no progress for {} hours: check its disk",
+            MAX_STANDSTILL.as_secs() / 3600
+        );
+        Ok(JobEvent::Progress(bytes))
+    }
+
     fn begin_call(&mut self, call: StorageCall) {
+        self.advanced_at = Instant::now();
         let storage = self.storage.clone();
         let sender = self.worker.sender.clone();
         let serve = async move {
@@ -101,5 +125,32 @@ impl RunningJob {
             Ok(())
         };
         self.calls.spawn(async { timeout(CALL_TIMEOUT, serve).await.context("the target does not answer")? });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::stream;
+    use xebec_backup::BackupLocation;
+    use xebec_rpc::node::v1::{FromWorker, WorkerJob};
+
+    use super::*;
+    use crate::StorageAccess;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_job_fails_once_its_worker_has_stood_still() {
+        const WORKING_MINUTES: u64 = 500;
+        let reports = stream::iter(1..).then(async |minute: u64| {
+            sleep(Duration::from_secs(60)).await;
+            Ok(FromWorker { message: Some(Message::DoneBytes(minute.min(WORKING_MINUTES))) })
+        });
+        let (sender, _queued) = WorkerChannel::queue(WorkerJob::default());
+        let root = BackupLocation::Local("/nowhere".into());
+        let storage = RepositoryStorage { root, access: StorageAccess::Read };
+        let started_at = Instant::now();
+        let job = RunningJob::new(WorkerChannel { sender, messages: reports.boxed() }, storage);
+        let error = job.finish().await.expect_err("it hangs");
+        assert_eq!(error.to_string(), "the worker has made no progress for 6 hours: check its disk");
+        assert_eq!(started_at.elapsed().as_secs() / 60, WORKING_MINUTES + 6 * 60);
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::join_all;
 use jiff::SignedDuration;
 use xebec_api::object::Object;
 use xebec_model::container;
@@ -49,6 +50,7 @@ impl BackupHook {
         };
         // It would freeze the disk that takes the copies, and the pause does its job.
         if command.contains("fsfreeze") {
+            tracing::info!(pod = pod.name(), "leaving out a backup hook with fsfreeze");
             return Ok(None);
         }
         let command = if command.trim_start().starts_with('[') {
@@ -95,25 +97,24 @@ fn parse_timeout(text: &str) -> Option<Duration> {
     (timeout <= MAX_TIMEOUT).then_some(if timeout.is_zero() { DEFAULT_TIMEOUT } else { timeout })
 }
 
-/// One that fails does not hold up the others. Returns the first failure.
+/// The hooks of all pods run at once, so that none holds up the others. Returns the first failure.
 pub(super) async fn run_all(runtime: &dyn Runtime, pods: &[Arc<Object>], phase: HookPhase) -> Result<()> {
-    let mut outcome = Ok(());
-    for pod in pods {
-        let run = async {
-            let Some(hook) = BackupHook::from_pod(pod, phase)? else { return Ok(()) };
-            match hook.run(runtime, pod).await {
-                Err(error) if hook.may_fail => {
-                    tracing::info!(pod = pod.name(), "a backup hook has failed, as it may: {error:#}");
-                    Ok(())
-                }
-                outcome => outcome,
-            }
-        };
-        let name = if matches!(phase, HookPhase::Pre) { "pre" } else { "post" };
-        outcome = outcome
-            .and(run.await.with_context(|| format!("the {name} hook of pod {} has failed", pod.name())));
+    let name = if matches!(phase, HookPhase::Pre) { "pre" } else { "post" };
+    let outcomes = join_all(pods.iter().map(|pod| run_in_pod(runtime, pod, phase))).await;
+    pods.iter().zip(outcomes).try_for_each(|(pod, outcome)| {
+        outcome.with_context(|| format!("the {name} hook of pod {} has failed", pod.name()))
+    })
+}
+
+async fn run_in_pod(runtime: &dyn Runtime, pod: &Object, phase: HookPhase) -> Result<()> {
+    let Some(hook) = BackupHook::from_pod(pod, phase)? else { return Ok(()) };
+    match hook.run(runtime, pod).await {
+        Err(error) if hook.may_fail => {
+            tracing::info!(pod = pod.name(), "a backup hook has failed, as it may: {error:#}");
+            Ok(())
+        }
+        outcome => outcome,
     }
-    outcome
 }
 
 #[cfg(test)]
