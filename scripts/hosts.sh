@@ -68,6 +68,11 @@ cut_power() {
         # shellcheck disable=SC2086  # each pid is an argument
         kill -9 $pids 2>/dev/null || true
     done
+    # A backup may have paused pods. On cgroup v1, they die only once they are thawed.
+    local state
+    for state in "/sys/fs/cgroup/freezer/xebec/${1/single/n1}"/*/freezer.state; do
+        echo THAWED 2>/dev/null >"$state" || true
+    done
     rm -f "$DEMO_DIR/$1/pid"
 }
 

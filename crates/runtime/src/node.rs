@@ -12,6 +12,7 @@ mod failure;
 mod image_leases;
 mod launch;
 mod limit_updates;
+mod opening;
 mod placement;
 mod purge;
 mod sandboxes;
@@ -19,11 +20,10 @@ mod teardown;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::broadcast;
@@ -39,7 +39,7 @@ use self::sandboxes::SandboxEntry;
 use crate::blocking::run_blocking;
 use crate::cgroup::{CgroupHierarchies, NodeCgroup, NodeLimits, pod_cgroup};
 use crate::id_range::IdRange;
-use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesConfig, private_dir};
+use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesConfig};
 use crate::network::PodNetwork;
 use crate::pause::{NodePauses, PodPause};
 use crate::shim::protocol::{Request, Response};
@@ -96,53 +96,6 @@ struct SharedState {
 }
 
 impl NodeRuntime {
-    /// Opens the directories of a node and adopts its sandboxes. Requires root.
-    pub fn open(config: RuntimeConfig) -> BoxFuture<'static, Result<NodeRuntime, RuntimeError>> {
-        Box::pin(Self::open_folders(config))
-    }
-
-    async fn open_folders(config: RuntimeConfig) -> Result<NodeRuntime, RuntimeError> {
-        check_cgroup(&config.cgroup_root)?;
-        for dir in [config.data_dir.join("pods"), config.run_dir.clone()] {
-            private_dir(&dir).map_err(|error| RuntimeError::io_at("creating", &dir, error))?;
-        }
-        let config = RuntimeConfig {
-            data_dir: absolute(&config.data_dir)?,
-            run_dir: absolute(&config.run_dir)?,
-            ..config
-        };
-        let store = ImageStore::open(&config.data_dir)?;
-        if let Some(version) = config.system_version.clone() {
-            let store = store.clone();
-            let libraries = crate::image::loaded_libraries();
-            run_blocking(move || store.add_system_image(Path::new("/proc/self/exe"), &libraries, &version))
-                .await?;
-        }
-        let runtime = NodeRuntime {
-            shared: Arc::new(SharedState {
-                network: PodNetwork::open(&config.data_dir),
-                puller: ImagePuller::new(store.clone(), config.registries.clone()),
-                node_cgroup: NodeCgroup::new(&config.cgroup_root),
-                pauses: NodePauses::open(&config.cgroup_root),
-                config,
-                store,
-                hierarchies: CgroupHierarchies::detect(),
-                sandboxes: Mutex::default(),
-                id_ranges: Mutex::default(),
-                selinux_levels: Mutex::default(),
-                locks: Mutex::default(),
-                warned: Mutex::default(),
-                events: broadcast::channel(256).0,
-                connecting: connect::attempt_limit(),
-                stop: CancellationToken::new(),
-                tasks: TaskTracker::new(),
-            }),
-        };
-        runtime.apply_node_limits().await;
-        runtime.adopt().await?;
-        Ok(runtime)
-    }
-
     /// The node's image store.
     pub fn images(&self) -> &ImageStore {
         &self.shared.store
@@ -478,22 +431,6 @@ fn check_file_name(what: &str, id: &str) -> Result<(), RuntimeError> {
     Err(RuntimeError::Invalid(format!(
         "{what} {id:?} must be letters, digits, '-', '_' and '.' (at most 128)"
     )))
-}
-
-/// The runtime kills everything in this cgroup, so it must not be a cgroup of the host.
-fn check_cgroup(root: &str) -> Result<(), RuntimeError> {
-    let parts: Vec<&str> = root.split('/').collect();
-    let valid = parts.len() >= 2 && parts[0].is_empty();
-    if !valid || parts[1..].iter().any(|part| check_file_name("cgroup", part).is_err()) {
-        return Err(RuntimeError::Invalid(format!(
-            "cgroup root {root:?} must be a path such as /xebec/node1"
-        )));
-    }
-    Ok(())
-}
-
-fn absolute(path: &Path) -> Result<PathBuf, RuntimeError> {
-    std::fs::canonicalize(path).map_err(|error| RuntimeError::io_at("resolving", path, error))
 }
 
 #[cfg(test)]

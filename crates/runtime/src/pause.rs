@@ -37,8 +37,7 @@ pub(crate) struct NodePauses {
 
 impl NodePauses {
     /// Ends any pause whose guard has died with the last agent.
-    pub(crate) fn open(node_cgroup: &str) -> Self {
-        let hierarchies = CgroupHierarchies::detect();
+    pub(crate) fn open(hierarchies: CgroupHierarchies, node_cgroup: &str) -> Self {
         hierarchies.thaw_children(node_cgroup);
         Self { hierarchies, node_cgroup: node_cgroup.to_owned(), ends: Arc::default() }
     }

@@ -32,6 +32,8 @@ pub fn purge_sandboxes<'a>(
 async fn purge(data_dir: &Path, run_dir: &Path, cgroup_parent: &str) -> Result<(), RuntimeError> {
     let hierarchies = CgroupHierarchies::detect();
     let nodes = child_cgroups(&hierarchies, cgroup_parent);
+    // The guard of a pause may have died with the agent. On cgroup v1, a frozen process cannot be killed.
+    nodes.iter().for_each(|node| hierarchies.thaw_children(node));
     let network = PodNetwork::open(data_dir);
     let mut errors = Vec::new();
     for uid in sandbox_uids(data_dir, run_dir)? {

@@ -1,6 +1,6 @@
 //! Tests for the validation of the runtime configuration.
 
-use super::*;
+use super::opening::check_cgroup;
 
 #[test]
 fn cgroup_root_must_be_an_absolute_subpath() {
