@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::thread;
 
 use anyhow::ensure;
 use xebec_tests::child_process::expect_success;
@@ -30,6 +31,7 @@ spec:
       - name: main
         image: xebec.local/busybox:1
         command: [/bin/sh, -c, 'while :; do echo >>/folder/lines; echo >>/disk/lines; busybox usleep 5000; done']
+        livenessProbe: {exec: {command: ["true"]}, periodSeconds: 1, timeoutSeconds: 7, failureThreshold: 1}
         volumeMounts: [{name: folder, mountPath: /folder}, {name: disk, mountPath: /disk}]
   volumeClaimTemplates:
   - metadata: {name: folder}
@@ -46,7 +48,7 @@ const READER: &str =
       volumeMounts: [{name: folder, mountPath: /folder}, {name: disk, mountPath: /disk}]}]}}";
 
 /// Returns the target.
-fn back_up_ledger(demo: &Demo) -> PathBuf {
+pub(crate) fn back_up_ledger(demo: &Demo) -> PathBuf {
     demo.apply(LEDGER);
     run_in(demo, "ledger-0", "busybox test -s /disk/lines");
     let target = demo.dir().join("target");
@@ -62,7 +64,7 @@ fn back_up_ledger(demo: &Demo) -> PathBuf {
     target
 }
 
-fn count_lines(demo: &Demo, pod: &str, volume: &str) -> u64 {
+pub(crate) fn count_lines(demo: &Demo, pod: &str, volume: &str) -> u64 {
     run_in(demo, pod, &format!("busybox wc -l </{volume}/lines")).parse().expect("a number")
 }
 
@@ -101,6 +103,28 @@ pub(crate) fn the_claims_of_a_pod_are_restored_to_one_instant(demo: &Demo) {
     restic.args(["--no-cache", "check", "--read-data", "--password-file"]).arg(demo.dir().join("passphrase"));
     expect_success(restic.arg("--repo").arg(target.join("volumes")));
     xctl(demo, "backups status");
+}
+
+pub(crate) fn a_canceled_restore_leaves_the_data_and_the_pod(demo: &Demo) {
+    back_up_ledger(demo);
+    run_in(demo, "ledger-0", "echo >/folder/after-the-backup");
+    let pod_uid = || xctl(demo, "get pod/ledger-0 -o jsonpath={.metadata.uid}");
+    let uid = pod_uid();
+    xctl(demo, "create poddisruptionbudget ledger --selector app=ledger --min-available 1");
+    thread::scope(|scope| {
+        let restore = scope.spawn(|| try_xctl(demo, "volume restore folder-ledger-0"));
+        eventually("the budget to hold the restore", TIMEOUT, || {
+            ensure!(try_xctl(demo, "get events --field-selector reason=RestoreWaits")?.contains("ledger-0"));
+            Ok(())
+        });
+        xctl(demo, "volume restore folder-ledger-0 --cancel");
+        let error = restore.join().expect("no panic").expect_err("it was canceled");
+        assert!(error.to_string().contains("keeps its data: the restore was canceled"), "{error}");
+    });
+    xctl(demo, "delete poddisruptionbudget ledger");
+    xctl(demo, "volume backup folder-ledger-0");
+    assert!(run_in(demo, "ledger-0", "busybox ls /folder").contains("after-the-backup"));
+    assert_eq!(pod_uid(), uid);
 }
 
 pub(crate) fn a_vanished_target_is_reported_until_it_returns(demo: &Demo) {

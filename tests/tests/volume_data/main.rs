@@ -4,6 +4,7 @@
 mod archives;
 mod backups;
 mod moves;
+mod pauses;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -26,6 +27,9 @@ fn main() -> ExitCode {
             moves::a_move_ends_with_one_copy_whichever_process_is_killed,
             moves::a_drain_takes_the_volumes_along_and_an_undo_finds_them,
             backups::the_claims_of_a_pod_are_restored_to_one_instant,
+            backups::a_canceled_restore_leaves_the_data_and_the_pod,
+            pauses::a_pause_ends_at_its_limit_and_fails_no_probe,
+            pauses::a_pause_ends_with_its_agent,
             backups::a_vanished_target_is_reported_until_it_returns,
             backups::a_tenant_sees_only_the_backups_of_the_own_namespace,
         ],
