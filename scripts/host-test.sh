@@ -44,6 +44,8 @@ finish() {
     if [ $status != 0 ]; then
         for guest in 1 2; do
             on $guest "journalctl -u 'xebec*' -n 60 --no-pager; xctl get pods -A -o wide" >&2 || true
+            # This is all that a guest without a network still shows.
+            tail -n 40 "$WORK/console$guest" >&2 || true
         done
         echo "FAILED: $STEP" >&2
     fi
