@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Packs Debian's PostgreSQL as the image xebec.local/postgres:1. Like the official image, it starts as root,
-# creates a database in an empty /var/lib/postgresql/data, and runs as the user postgres.
+# creates a database in an empty /var/lib/postgresql/data, and runs as the user postgres. Other hosts log in with
+# POSTGRES_PASSWORD, and a stop does not wait for clients.
 #
 # Usage: XEBEC_BIN=xebec scripts/postgres-image.sh ARCHIVE
 set -euo pipefail
@@ -18,11 +19,11 @@ root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
 busybox_root "$root" /bin/busybox
-for program in postgres initdb psql pg_isready; do
+for program in postgres initdb psql pg_isready pgbench pg_amcheck; do
     add_program "$root" "$programs/$program" "$programs/$program"
     ln -s "$programs/$program" "$root/bin/$program"
 done
-tar -cC /usr "lib/postgresql/$version/lib/"{plpgsql,dict_snowball}.so "share/postgresql/$version" share/zoneinfo/{UTC,Etc} |
+tar -cC /usr "lib/postgresql/$version/lib/"{plpgsql,dict_snowball,amcheck,hstore}.so "share/postgresql/$version" share/zoneinfo/{UTC,Etc} |
     tar -xC "$root/usr"
 mkdir -p "$root/etc" "$root/var/run/postgresql"
 chmod 1777 "$root/var/run/postgresql"
@@ -36,8 +37,13 @@ if [ "$(id -u)" = 0 ]; then
     chmod 700 "$PGDATA"
     exec su -s /bin/sh postgres -c /start
 fi
-[ -s "$PGDATA/PG_VERSION" ] || initdb --auth trust --no-sync
-exec postgres -c 'listen_addresses=*'
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+    initdb --auth trust --no-sync --encoding UTF8 --pwfile /dev/stdin <<<"${POSTGRES_PASSWORD:-$RANDOM$RANDOM}"
+    echo 'host all all all scram-sha-256' >>"$PGDATA/pg_hba.conf"
+fi
+postgres -c 'listen_addresses=*' &
+trap 'kill -INT $!' TERM
+wait $! || wait $!
 SCRIPT
 chmod +x "$root/start"
 "${XEBEC_BIN:-xebec}" image pack "$root" --name xebec.local/postgres:1 --entrypoint /start --output "$1"

@@ -7,6 +7,19 @@ use nix::sched::{CloneFlags, setns};
 use nix::unistd::Pid;
 
 use crate::processes::pids_with_command_line;
+use crate::programs;
+
+/// The address of the test itself in the network of the hosts.
+pub const BRIDGE: &str = "10.99.0.1";
+
+/// Returns a command for shell code that calls the functions of the demo's scripts.
+#[must_use]
+pub fn script_functions(code: &str) -> Command {
+    let mut bash = Command::new("bash");
+    bash.args(["-euc", &format!("source ./lib.sh; source ./hosts.sh; source ./images.sh; {code}")]);
+    bash.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts")).env("XEBEC", programs::xebec());
+    bash
+}
 
 /// Runs a script in the network of a host, and returns its output.
 ///

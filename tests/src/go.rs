@@ -22,7 +22,9 @@ pub fn kubernetes_program(name: &str) -> PathBuf {
 /// # Panics
 /// If the installation fails.
 pub fn install(package: &str) -> PathBuf {
-    let program = bin_dir().join(package.rsplit(['/', '@']).nth(1).expect("the package has a version"));
+    let is_major_version = |part: &str| part.strip_prefix('v').is_some_and(|it| it.parse::<u32>().is_ok());
+    let name = package.rsplit(['/', '@']).skip(1).find(|part| !is_major_version(part));
+    let program = bin_dir().join(name.expect("the package has a version"));
     if !program.exists() {
         expect_success(downloading_command("go").args(["install", package]).env("GOBIN", bin_dir()));
     }

@@ -22,6 +22,7 @@ pub mod leaks;
 pub mod masters;
 pub mod objects;
 pub mod orphans;
+pub mod pebble;
 pub mod permissions;
 pub mod port_forward;
 pub mod postgres;

@@ -1,42 +1,48 @@
-//! PostgreSQL on a demo of one server.
+//! PostgreSQL as an image and as a StatefulSet.
 
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::{Value, json};
+
+use crate::child_process::expect_success;
 use crate::demo::Demo;
 use crate::programs;
 
-/// The pod `pg-0`, with the claim `data-pg-0` of the default class.
-pub const DATABASE: &str = r#"
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: pg}
-spec:
-  selector: {matchLabels: {app: pg}}
-  template:
-    metadata: {labels: {app: pg}}
-    spec:
-      containers:
-      - name: main
-        image: xebec.local/postgres:1
-        volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}]
-  volumeClaimTemplates:
-  - metadata: {name: data}
-    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
-"#;
+/// The name under which [`pack_image`] packs it.
+pub const IMAGE: &str = "xebec.local/postgres:1";
+/// Where the image keeps its database.
+pub const DATA_FOLDER: &str = "/var/lib/postgresql/data";
 
-/// Gives the server the image of [`DATABASE`].
+/// It has the pod `NAME-0`, with the claim `data-NAME-0`.
+#[must_use]
+pub fn stateful_set(name: &str, class: &str, size: &str) -> Value {
+    let container =
+        json!({"name": "main", "image": IMAGE, "volumeMounts": [{"name": "data", "mountPath": DATA_FOLDER}]});
+    let claim = json!({"metadata": {"name": "data"}, "spec": {
+        "storageClassName": class, "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}});
+    json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"namespace": "default", "name": name},
+        "spec": {"selector": {"matchLabels": {"app": name}}, "volumeClaimTemplates": [claim],
+            "template": {"metadata": {"labels": {"app": name}}, "spec": {"containers": [container]}}}})
+}
+
+/// Packs Debian's PostgreSQL with the program `xebec`.
+///
+/// # Panics
+/// If it cannot be packed.
+pub fn pack_image(xebec: &Path, archive: &Path) {
+    let mut pack = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/postgres-image.sh"));
+    expect_success(pack.arg(archive).env("XEBEC_BIN", xebec));
+}
+
+/// Gives the image to a demo of one server.
 ///
 /// # Panics
 /// If it cannot be packed or imported.
 pub fn pack_and_import_postgres(demo: &Demo) {
     let archive = demo.dir().join("postgres.tar");
-    let mut pack = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres-image.sh"));
-    pack.arg(&archive).env("XEBEC_BIN", programs::xebec());
+    pack_image(&programs::xebec(), &archive);
     let mut import = Command::new(programs::xebec());
-    import.args(["image", "import"]).arg(&archive).arg("--data-dir").arg(demo.dir().join("single/data"));
-    for mut command in [pack, import] {
-        let output = command.output().expect("the program starts");
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    }
+    import.args(["image", "import"]).arg(&archive);
+    expect_success(import.arg("--data-dir").arg(demo.dir().join("single/data")));
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
-use xebec_tests::postgres::{DATABASE, pack_and_import_postgres};
+use xebec_tests::postgres::{self, pack_and_import_postgres};
 use xebec_tests::s3_server::S3Server;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
@@ -42,7 +42,7 @@ fn a_restored_cluster_fills_its_claims(demo: &Demo) {
         expect_success(command.env("AWS_ACCESS_KEY_ID", "key").env("AWS_SECRET_ACCESS_KEY", "secret"))
     };
     pack_and_import_postgres(demo);
-    demo.apply(DATABASE);
+    demo.apply(&postgres::stateful_set("pg", "local-path", "1Gi").to_string());
     query(demo, "create table ledger (id serial primary key)");
     let writer = xctl.spawn(&["exec", "pg-0", "--", "sh", "-c", WRITER]);
     let rows_before = eventually("the first rows", TIMEOUT, || {

@@ -1,105 +1,34 @@
-//! Certificates from pebble, the test CA of Let's Encrypt. It runs on the demo's bridge, and every name leads it to
-//! the first node. For DNS-01 it asks Knot.
-
-use std::fs::{self, File};
-use std::process::{Command, Stdio};
+//! Certificates from pebble. For DNS-01 it asks Knot.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
-use tempfile::TempDir;
-use xebec_tests::child_process::KillOnDrop;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
-use xebec_tests::go;
+use xebec_tests::demo_hosts::BRIDGE;
+use xebec_tests::pebble::{ACCOUNT_KEY, DIRECTORY, Pebble, PebbleOptions};
 
 use crate::curl_any_status;
 use crate::edge::{wait_for_fragment, wait_for_text};
 use crate::gateways::{install_definitions, run, why};
 use crate::knot::{self, Knot};
 
-pub(crate) const BRIDGE: &str = "10.99.0.1";
-/// The key of the external account that the CA demands. Only base64url has `-` and `_`.
-const ACCOUNT_KEY: &str = "the-key_of-an_external-account_in-this_test-0000";
-
-struct Pebble {
-    folder: TempDir,
-    _processes: [KillOnDrop; 2],
+/// Returns when the cluster's setting names it.
+fn start_ca(demo: &Demo, challenge: &str, options: PebbleOptions) -> Pebble {
+    let pebble = Pebble::start(options);
+    let ca = pebble.path("ca.crt");
+    let mut keys = format!("directory={DIRECTORY} --from-literal challenge={challenge} --from-file {ca}");
+    if options.has_external_account {
+        keys += &format!(" --from-literal eab-key-id=team --from-literal eab-hmac-key={ACCOUNT_KEY}");
+    }
+    run(demo, &format!("create secret generic acme -n kube-system --from-literal {keys}")).expect("created");
+    pebble
 }
 
-impl Pebble {
-    /// Returns when the cluster's setting names it.
-    fn start(demo: &Demo, challenge: &str, validity_seconds: u32, has_external_account: bool) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let identity = rcgen::generate_simple_self_signed([BRIDGE.to_owned()]).expect("a certificate");
-        let config = json!({"pebble": {
-            "listenAddress": format!("{BRIDGE}:14000"), "managementListenAddress": format!("{BRIDGE}:15000"),
-            "certificate": "ca.crt", "privateKey": "key", "httpPort": 80, "tlsPort": 443, "keyAlgorithm": "ecdsa",
-            "domainBlocklist": ["banned.test"],
-            "externalAccountBindingRequired": has_external_account, "externalAccountMACKeys": {"team": ACCOUNT_KEY},
-            "retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": validity_seconds}},
-        }});
-        for (name, text) in [
-            ("ca.crt", identity.cert.pem()),
-            ("key", identity.signing_key.serialize_pem()),
-            ("config", config.to_string()),
-        ] {
-            fs::write(folder.path().join(name), text).expect("written");
-        }
-        let dns = format!(
-            "-http01= -https01= -tlsalpn01= -doh= -dnsserver={BRIDGE}:8053 -management={BRIDGE}:8055 -defaultIPv6= -defaultIPv4={}",
-            NODE_ADDRESSES[0]
-        );
-        let dns_port = if challenge == "dns-01" { knot::PORT } else { 8053 };
-        let ca = format!("-config=config -dnsserver={BRIDGE}:{dns_port}");
-        let processes = [("pebble-challtestsrv", dns), ("pebble", ca)].map(|(name, arguments)| {
-            let mut command =
-                Command::new(go::install(&format!("github.com/letsencrypt/pebble/v2/cmd/{name}@v2.10.3")));
-            command.args(arguments.split(' ')).current_dir(&folder).env_clear();
-            command.envs([
-                ("PEBBLE_VA_NOSLEEP", "1"),
-                ("PEBBLE_WFE_NONCEREJECT", "0"),
-                ("PEBBLE_AUTHZREUSE", "0"),
-            ]);
-            KillOnDrop(
-                command
-                    .stdout(File::create(folder.path().join(name)).expect("a log"))
-                    .stderr(Stdio::null())
-                    .spawn()
-                    .expect("it starts"),
-            )
-        });
-        let pebble = Self { folder, _processes: processes };
-        let root = wait_for_fragment("BEGIN", || {
-            curl_any_status(&["-k", &format!("https://{BRIDGE}:15000/roots/0")])
-        });
-        fs::write(pebble.path("root"), root).expect("written");
-        wait_for_fragment("newOrder", || curl_any_status(&["-k", &format!("https://{BRIDGE}:14000/dir")]));
-        let mut keys = format!(
-            "directory=https://{BRIDGE}:14000/dir --from-literal challenge={challenge} --from-file {}",
-            pebble.path("ca.crt")
-        );
-        if has_external_account {
-            keys += &format!(" --from-literal eab-key-id=team --from-literal eab-hmac-key={ACCOUNT_KEY}");
-        }
-        run(demo, &format!("create secret generic acme -n kube-system --from-literal {keys}"))
-            .expect("created");
-        pebble
-    }
-
-    fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).display().to_string()
-    }
-
-    fn count(&self, line: &str) -> usize {
-        fs::read_to_string(self.path("pebble")).expect("a log").matches(line).count()
-    }
-
-    fn wait_for_trusted(&self, host_and_port: &str, page: &str) {
-        let resolve = format!("{host_and_port}:{}", NODE_ADDRESSES[1]);
-        let url = format!("https://{host_and_port}/");
-        wait_for_fragment(page, || {
-            curl_any_status(&["--cacert", &self.path("root"), "--resolve", &resolve, &url])
-        });
-    }
+fn wait_for_trusted(pebble: &Pebble, host_and_port: &str, page: &str) {
+    let resolve = format!("{host_and_port}:{}", NODE_ADDRESSES[1]);
+    let url = format!("https://{host_and_port}/");
+    wait_for_fragment(page, || {
+        curl_any_status(&["--cacert", &pebble.path("root"), "--resolve", &resolve, &url])
+    });
 }
 
 fn ask(demo: &Demo, name: &str) {
@@ -112,11 +41,11 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
     ask(demo, "first");
     wait_for_fragment("the cluster has no CA", || why(demo, "ingress/first"));
     let leader = demo.leader().expect("a leader");
-    let pebble = Pebble::start(demo, "http-01", 86_400, false);
+    let pebble = start_ca(demo, "http-01", PebbleOptions::default());
     // By now the order is stored, and the leader waits before it starts the validation.
     wait_for_text("true", || Ok((pebble.count("POST /authZ/") > 0).to_string()));
     demo.kill_component(&leader);
-    pebble.wait_for_trusted("first.test:443", "A website");
+    wait_for_trusted(&pebble, "first.test:443", "A website");
     assert_eq!([pebble.count("Added order"), pebble.count("Issued certificate")], [1, 1]);
     demo.restart_master(&leader);
     wait_for_fragment("is healthy", || why(demo, "ingress/first"));
@@ -143,7 +72,7 @@ pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Dem
         ["good", "astray", "banned"].map(|name| format!("--rule {name}.test/*=website:http,tls=mixed"));
     run(demo, &format!("create ingress mixed {} --annotation ingress.xebec.io/acme=true", rules.join(" ")))
         .expect("created");
-    pebble.wait_for_trusted("good.test:443", "A website");
+    wait_for_trusted(&pebble, "good.test:443", "A website");
     wait_for_fragment("forbidden by policy", || why(demo, "ingress/mixed"));
     run(demo, "delete ingress first manual mixed").expect("deleted");
     run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
@@ -156,7 +85,9 @@ fn change_setting(demo: &Demo, key: &str, value: &str) {
 
 pub(crate) fn a_wildcard_is_proven_by_dns_and_renewed_when_the_ca_asks(demo: &Demo) {
     let _knot = Knot::start();
-    let pebble = Pebble::start(demo, "dns-01", 90 * 86_400, false);
+    let options =
+        PebbleOptions { dns_port: knot::PORT, validity_seconds: 90 * 86_400, has_external_account: false };
+    let pebble = start_ca(demo, "dns-01", options);
     let hosts = ["*.lan.test", "lan.test", "www.lan.test", "nas.cellar.lan.test"];
     let rules = hosts.map(|host| format!("--rule {host}/*=website:http,tls=lan")).join(" ");
     run(demo, &format!("create ingress lan {rules} --annotation ingress.xebec.io/acme=true"))
@@ -170,7 +101,7 @@ pub(crate) fn a_wildcard_is_proven_by_dns_and_renewed_when_the_ca_asks(demo: &De
 
     change_setting(demo, "rfc2136-key", knot::KEY);
     for host in hosts {
-        pebble.wait_for_trusted(&format!("{}:443", host.replace('*', "any")), "A website");
+        wait_for_trusted(&pebble, &format!("{}:443", host.replace('*', "any")), "A website");
     }
     wait_for_text(r#""foreign""#, || Ok(Knot::challenge_records()));
     assert_eq!(pebble.count("Issued certificate"), 1);
@@ -192,7 +123,9 @@ pub(crate) fn a_wildcard_is_proven_by_dns_and_renewed_when_the_ca_asks(demo: &De
 
 pub(crate) fn a_gateways_certificate_is_proven_by_tls_and_renewed(demo: &Demo) {
     install_definitions(demo);
-    let pebble = Pebble::start(demo, "tls-alpn-01", 15, true);
+    let options =
+        PebbleOptions { validity_seconds: 15, has_external_account: true, ..PebbleOptions::default() };
+    let pebble = start_ca(demo, "tls-alpn-01", options);
     let listener = json!({"name": "https", "port": 7443, "protocol": "HTTPS", "hostname": "brief.test", "tls": {"certificateRefs": [{"name": "brief"}]}});
     let gateway = json!({
         "apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",
@@ -200,10 +133,10 @@ pub(crate) fn a_gateways_certificate_is_proven_by_tls_and_renewed(demo: &Demo) {
         "spec": {"gatewayClassName": "xebec", "listeners": [listener]},
     });
     demo.apply(&gateway.to_string());
-    pebble.wait_for_trusted("brief.test:7443", "404");
+    wait_for_trusted(&pebble, "brief.test:7443", "404");
     let stored = || run(demo, "get secret brief -o=jsonpath={.data}");
     let first = stored().expect("a Secret");
     wait_for_text("true", || Ok((stored()? != first).to_string()));
-    pebble.wait_for_trusted("brief.test:7443", "404");
+    wait_for_trusted(&pebble, "brief.test:7443", "404");
     run(demo, "delete gateway brief").expect("deleted");
 }

@@ -5,8 +5,8 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 use xebec_tests::child_process::KillOnDrop;
+use xebec_tests::demo_hosts::BRIDGE;
 
-use crate::acme::BRIDGE;
 use crate::edge::wait_for_fragment;
 
 pub(crate) const PORT: u16 = 8054;

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use serde_json::Value;
 use xebec_model::{persistent_volume_claim, pod};
 use xebec_tests::demo::Demo;
-use xebec_tests::postgres::{DATABASE, pack_and_import_postgres};
+use xebec_tests::postgres::{self, pack_and_import_postgres};
 use xebec_tests::waiting::eventually;
 
 use super::{TIMEOUT, exec_shell, wait_for_explanation, wait_for_object, xctl};
@@ -34,7 +34,7 @@ fn drain_and_uncordon(demo: &Demo) {
 }
 
 pub(crate) fn stateful_set_says_why_its_claim_is_pending(demo: &Demo) {
-    demo.apply(&DATABASE.replace("pg", "lost").replace("accessModes", "storageClassName: fast, accessModes"));
+    demo.apply(&postgres::stateful_set("lost", "fast", "1Gi").to_string());
     wait_for_explanation(demo, "sts/lost", "its StorageClass fast does not exist");
     xctl(demo, "delete sts/lost");
     xctl(demo, "delete pvc/data-lost-0");
@@ -42,7 +42,7 @@ pub(crate) fn stateful_set_says_why_its_claim_is_pending(demo: &Demo) {
 
 pub(crate) fn database_keeps_its_data_until_its_claim_is_deleted(demo: &Demo) {
     import_postgres(demo);
-    demo.apply(DATABASE);
+    demo.apply(&postgres::stateful_set("pg", "local-path", "1Gi").to_string());
     query(demo, "create table if not exists steps (step int primary key)");
     let disruptions: [&dyn Fn(); 5] = [
         &|| drop(xctl(demo, "delete pod pg-0")),
@@ -102,10 +102,11 @@ pub(crate) fn undo_brings_a_database_back_with_its_rows(demo: &Demo) {
         eventually(sql, TIMEOUT, || demo.xctl(&command)).trim().to_owned()
     };
     // The set owns its claim.
-    let database = DATABASE.replace("{name: pg}", "{name: pg, namespace: books}")
-        + "  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}\n";
+    let mut database = postgres::stateful_set("pg", "local-path", "1Gi");
+    database["metadata"]["namespace"] = "books".into();
+    database["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] = "Delete".into();
     xctl(demo, "create namespace books");
-    demo.apply(&database);
+    demo.apply(&database.to_string());
     query("create table if not exists books as select 'Kidnapped' as title");
     assert!(wait_for_folders(demo, &["Bound"])[0]["usedBytes"].as_u64() > Some(10 << 20));
     let revision = xctl(demo, "get -n books pod/pg-0 -o jsonpath={.metadata.resourceVersion}");
@@ -118,7 +119,7 @@ pub(crate) fn undo_brings_a_database_back_with_its_rows(demo: &Demo) {
 
     xctl(demo, "delete -n books sts/pg");
     let kept = wait_for_folders(demo, &["Kept"]).remove(0);
-    demo.apply(&database);
+    demo.apply(&database.to_string());
     assert_eq!(query("select count(*) from pg_tables where tablename = 'books'"), "0");
     let bound = wait_for_folders(demo, &["Bound", "Kept"]).remove(0);
     let purge = |folder: &Value| demo.xctl(&["volume", "purge", folder["volume"].as_str().expect("a name")]);
