@@ -125,8 +125,17 @@ impl TestRepository {
     }
 
     async fn prune(&self, expired: &[&VolumeBackup], access: StorageAccess) -> Result<()> {
+        self.prune_with_grace(expired, 0, access).await
+    }
+
+    async fn prune_with_grace(
+        &self,
+        expired: &[&VolumeBackup],
+        grace_seconds: u32,
+        access: StorageAccess,
+    ) -> Result<()> {
         let expired_ids = expired.iter().map(|backup| backup.id.clone()).collect();
-        let task = PruneTask { expired_ids, grace_seconds: 0, parts: 1, checked_part: 0 };
+        let task = PruneTask { expired_ids, grace_seconds, parts: 1, checked_part: 0 };
         self.run(Task::Prune(task), access).await.map(drop)
     }
 
@@ -302,4 +311,24 @@ async fn a_node_only_adds_files_that_have_the_hash_of_their_name() {
         let call = StorageCall { number: 1, kind: kind.into(), id: id.to_owned(), action: Some(action) };
         assert_eq!(storage.answer(call.clone()).await.is_ok(), is_allowed, "{call:?}");
     }
+}
+
+#[tokio::test]
+async fn the_packs_of_an_interrupted_backup_are_no_damage() {
+    let repository = TestRepository::create().await;
+    let volume = new_folder();
+    write_noise(&volume.path().join("table"), 1, 300_000);
+    let lost = repository.back_up(volume.path(), None, |_| "").await.expect("backed up");
+    let lost_packs = repository.packs();
+    fs::remove_file(repository.folder.path().join("snapshots").join(lost.id)).expect("removed");
+    fs::remove_dir_all(repository.folder.path().join("index")).expect("removed");
+    for seed in [2, 3, 4] {
+        write_noise(&volume.path().join("table"), seed, 1000);
+        let backup = repository.back_up(volume.path(), None, |_| "").await.expect("backed up");
+        repository.prune_with_grace(&[&backup], 3600, leading(true)).await.expect("pruned");
+    }
+    repository.restic(&["check", "--read-data"]);
+    assert!(lost_packs.iter().all(|pack| pack.exists()));
+    repository.prune(&[], leading(true)).await.expect("pruned");
+    assert!(!lost_packs.iter().any(|pack| pack.exists()));
 }

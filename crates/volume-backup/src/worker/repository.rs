@@ -92,16 +92,13 @@ impl RepositoryAccess {
 
         let part = ReadSubsetOption::IdSubSet((task.checked_part, task.parts.max(1)));
         let findings = repository.check(CheckOptions::default().read_data(true).read_data_subset(part));
-        let findings = findings.plain().context(DAMAGED)?;
-        if findings.is_ok().is_err() {
-            let (_, gravest) = findings
-                .0
-                .iter()
-                .max_by_key(|(level, _)| format!("{level:?}") == "Error")
-                .context(DAMAGED)?;
-            return Err(anyhow!("{gravest}").context(DAMAGED));
+        // rustic exports neither the levels nor the kinds of its findings.
+        let findings = findings.plain().context(DAMAGED)?.0;
+        let mut errors = findings.iter().filter(|(level, _)| format!("{level:?}") == "Error");
+        match errors.find(|(_, error)| !is_size_of_unused_pack(&format!("{error:?}"))) {
+            Some((_, error)) => Err(anyhow!("{error}").context(DAMAGED)),
+            None => Ok(()),
         }
-        Ok(())
     }
 
     fn locate(&self) -> Result<Repository<()>> {
@@ -111,6 +108,12 @@ impl RepositoryAccess {
 }
 
 const DAMAGED: &str = "the repository is damaged (run `restic check --read-data`)";
+
+/// An interrupted backup leaves packs that are in no index. One pruning marks them for removal, and the next forgets
+/// their sizes. They are removed all the same.
+fn is_size_of_unused_pack(finding: &str) -> bool {
+    finding.starts_with("PackSizeMismatchIndex") && finding.contains("to_delete: true")
+}
 
 /// Databases and disks change in place, so chunks of a fixed size find as much of them again as those that follow the
 /// content. They also spare a rolling hash, whose tables rustic computes for each file.
