@@ -193,10 +193,11 @@ fn until_error<T: Send + 'static>(messages: Streaming<T>) -> BoxStream<'static, 
     tokio_stream::StreamExt::map_while(messages, Result::ok).boxed()
 }
 
-/// Only the masters' absence passes by itself.
+/// Only the masters' absence, and other work on the volume, pass by themselves.
 fn refusal(error: VolumeError) -> Status {
     match error {
         VolumeError::Api(_) | VolumeError::OutdatedMove(_) => unavailable(error),
+        VolumeError::Held(_) => Status::aborted(error.to_string()),
         _ => Status::failed_precondition(error.to_string()),
     }
 }

@@ -26,6 +26,7 @@ const COMPONENT: &str = "volume-moves";
 const PARALLEL_COPIES: usize = 8;
 /// The pauses between the attempts. Together they outlast the restart of an agent or a master.
 const RETRY_SECONDS: [u64; 6] = [1, 2, 4, 8, 16, 32];
+const BUSY_SECONDS: u64 = 2;
 
 #[derive(Debug, thiserror::Error)]
 enum MoveError {
@@ -34,6 +35,9 @@ enum MoveError {
     Refused(String),
     #[error("{0}")]
     Interrupted(String),
+    /// A backup, an import or an export has the volume. No backup begins during a move, so the move waits.
+    #[error("{0}")]
+    Busy(String),
 }
 
 impl MoveError {
@@ -41,6 +45,7 @@ impl MoveError {
         match status.code() {
             Code::Unimplemented => Self::Refused(format!("node {node} is too old for moves: upgrade it")),
             Code::FailedPrecondition => Self::Refused(format!("node {node}: {}", status.message())),
+            Code::Aborted => Self::Busy(format!("node {node}: {}", status.message())),
             _ => Self::Interrupted(format!("node {node}: {}", status.message())),
         }
     }
@@ -89,8 +94,14 @@ impl VolumeMove {
         let mut status = MoveStatus::default();
         loop {
             let Err(error) = Box::pin(self.attempt(&mut status)).await else { return };
-            tracing::warn!(volume = self.request.volume, %error, "failed to move a volume");
-            let delay = if matches!(error, MoveError::Interrupted(_)) { delays.next() } else { None };
+            if error.to_string() != status.error {
+                tracing::warn!(volume = self.request.volume, %error, "failed to move a volume");
+            }
+            let delay = match error {
+                MoveError::Refused(_) => None,
+                MoveError::Interrupted(_) => delays.next(),
+                MoveError::Busy(_) => Some(BUSY_SECONDS),
+            };
             let phase = if delay.is_some() { MovePhase::Copying } else { MovePhase::Failed };
             status = MoveStatus { phase, error: error.to_string(), ..MoveStatus::default() };
             // This opens the volume to its pods again. If it fails, the next attempt writes it too.
