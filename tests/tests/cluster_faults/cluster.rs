@@ -12,6 +12,7 @@ use std::{env, thread};
 
 use anyhow::{Context as _, Result, ensure};
 use xebec_tests::child_process::expect_success;
+use xebec_tests::demo_hosts::script_functions;
 use xebec_tests::programs;
 use xebec_tests::skips::root_or_skip;
 use xebec_tests::suite::SharedCluster;
@@ -130,9 +131,15 @@ impl FaultCluster {
         Xctl::new(&self.host(self.founder()).kubeconfig())
     }
 
-    /// Runs `xctl` once, with arguments that are separated by single spaces.
+    /// Runs `xctl` once, with arguments that are separated by single spaces. Some commands wait without a limit.
     pub(crate) fn try_operate(&self, arguments: &str) -> Result<String> {
-        self.xctl().run(&arguments.split(' ').collect::<Vec<_>>())
+        let mut command = Command::new("timeout");
+        command.arg(STEP_TIMEOUT.as_secs().to_string()).arg(programs::xebec()).args(["ctl", "--kubeconfig"]);
+        let output =
+            command.arg(self.host(self.founder()).kubeconfig()).args(arguments.split(' ')).output()?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "xctl {arguments}: {}: {}", output.status, error.trim());
+        Ok(String::from_utf8(output.stdout)?)
     }
 
     /// Runs `xctl` until it succeeds.
@@ -143,6 +150,13 @@ impl FaultCluster {
     /// What the shop's pods have written to one of the witness's files.
     pub(crate) fn read_witness(&self, file: &str) -> String {
         fs::read_to_string(self.dir.join("witness").join(file)).unwrap_or_default()
+    }
+
+    pub(crate) fn append_to_witness(&self, file: &str, line: &str) -> Result<()> {
+        Ok(File::options()
+            .append(true)
+            .open(self.dir.join("witness").join(file))?
+            .write_all(line.as_bytes())?)
     }
 
     pub(crate) fn find_panics(&self) -> impl Iterator<Item = String> {
@@ -181,8 +195,5 @@ pub(crate) fn try_run(command: &mut Command) -> Result<()> {
 
 /// Runs shell code that calls the functions of the demo's scripts.
 pub(crate) fn run_demo_functions(code: &str) {
-    let mut bash = Command::new("bash");
-    bash.args(["-euc", &format!("source ./lib.sh; source ./hosts.sh; source ./images.sh; {code}")]);
-    bash.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts"));
-    expect_success(bash.env("XEBEC_DEMO_NODES", NODES.len().to_string()).env("XEBEC", programs::xebec()));
+    expect_success(script_functions(code).env("XEBEC_DEMO_NODES", NODES.len().to_string()));
 }

@@ -1,5 +1,8 @@
 //! Finds the broken promises in what was observed. It does no I/O.
 
+use jiff::Timestamp;
+
+use crate::backup_target::SavedRows;
 use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::host::{HostName, MASTERS, NODES};
 use crate::impairment::DeclaredImpairment;
@@ -13,19 +16,62 @@ const SUCCESSION_ROUNDS: usize = 6;
 /// For how many rounds a node may go on removing pods after it has returned.
 const AFTERMATH_ROUNDS: usize = 30;
 
-/// No confirmed row is lost, and the database never starts on an empty folder again.
+/// A line of the witness: what the database has found or confirmed, or what the operator restores.
+struct WitnessedRows<'a> {
+    verb: &'a str,
+    rows: usize,
+    time: Timestamp,
+}
+
+fn read_witness(witness: &str) -> impl Iterator<Item = WitnessedRows<'_>> {
+    witness.lines().map(|line| {
+        let [verb, rows, time] = line.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{line:?} has three words")
+        };
+        let microseconds = time.replace('.', "").parse().expect("the third word is a number");
+        WitnessedRows {
+            verb,
+            rows: rows.parse().expect("the second word is a number"),
+            time: Timestamp::from_microsecond(microseconds).expect("it is a time"),
+        }
+    })
+}
+
+/// Only a restore changes what the database finds at a start. So it loses no confirmed row, gets no replaced one back,
+/// and never starts on an empty folder again.
 pub(crate) fn judge_rows(witness: &str) -> Option<String> {
-    let mut confirmed = 0;
-    for line in witness.lines() {
-        let (verb, number) = line.split_once(' ').expect("a line has two words");
-        let rows: u64 = number.parse().expect("the second word is a number");
-        match verb {
-            "found" if rows >= confirmed => {}
-            "confirmed" if rows > confirmed => confirmed = rows,
-            _ => return Some(format!("the database had confirmed {confirmed} rows, and then {line}")),
+    let mut known = 0;
+    // Each order excuses one change.
+    let mut restores = Vec::new();
+    for WitnessedRows { verb, rows, time } in read_witness(witness) {
+        let restore = restores.iter().position(|restored| *restored == rows);
+        match (verb, restore) {
+            ("restoring", _) => restores.push(rows),
+            ("abandoned", Some(index)) => {
+                restores.swap_remove(index);
+            }
+            ("found", Some(index)) => known = restores.swap_remove(index),
+            // The last row may have been written, and not confirmed.
+            ("found", None) if (known..=known + 1).contains(&rows) => known = rows,
+            ("confirmed", _) if rows > known => known = rows,
+            _ => return Some(format!("the database had {known} rows, and then \"{verb} {rows}\" at {time}")),
         }
     }
     None
+}
+
+/// A backup has whole rows, and all that were confirmed before it began.
+pub(crate) fn judge_backup(witness: &str, backup: &SavedRows) -> Option<String> {
+    let SavedRows { id, time, file } = backup;
+    let saved = file.lines().count();
+    if *file != (1..=saved).map(|row| format!("{row:7}\n")).collect::<String>() {
+        return Some(format!("backup {id} has the rows {file:?}"));
+    }
+    let reports = read_witness(witness).filter(|line| ["found", "confirmed"].contains(&line.verb));
+    let (before, after): (Vec<_>, Vec<_>) = reports.partition(|line| line.time < *time);
+    // After a restore, the database reports its rows only when it has started.
+    let confirmed = before.last()?.rows.min(after.first().map_or(usize::MAX, |line| line.rows));
+    (saved < confirmed).then(|| format!("backup {id} of {time} has {saved} of {confirmed} confirmed rows"))
 }
 
 pub(crate) fn judge_observations(rounds: &[ObservedRound]) -> Vec<String> {

@@ -8,6 +8,7 @@
 
 #![allow(clippy::print_stdout, reason = "a run tells its story")]
 
+mod backup_target;
 mod cluster;
 mod containers;
 mod faults;
@@ -20,6 +21,7 @@ mod overlap;
 mod procedures;
 mod requests;
 mod schedule;
+mod volume_work;
 
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
@@ -29,9 +31,10 @@ use anyhow::{Context as _, Result};
 use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::{suite, test_cases};
 
+use backup_target::BackupTarget;
 use cluster::FaultCluster;
 use observer::ClusterObserver;
-use schedule::{ClusterEvent, FaultSchedule};
+use schedule::{ClusterEvent, FaultSchedule, TargetFault};
 
 const SEED: u64 = 0;
 
@@ -46,21 +49,25 @@ fn users_lose_nothing_under_two_overlapping_events(cluster: &FaultCluster) {
 
     let observer = ClusterObserver::default();
     let is_over = AtomicBool::new(false);
-    let outcome = thread::scope(|scope| -> Result<()> {
+    let will_be_slow = schedule.has(&ClusterEvent::BrokenTarget(TargetFault::Slow));
+    let target = schedule.has_backups().then(|| BackupTarget::create(cluster, will_be_slow));
+    let outcome = thread::scope(|scope| -> Result<Vec<String>> {
         let _stop = StopOnDrop(&is_over);
         scope.spawn(|| cluster.supervise(&is_over));
         cluster.boot(schedule.has(&ClusterEvent::Upgrade))?;
         health::wait_until_healthy(cluster).context("before the events")?;
+        target.iter().try_for_each(|target| target.enable(cluster, schedule.has(&ClusterEvent::Prunings)))?;
         scope.spawn(|| observer.run(cluster, &is_over));
         observer.wait_for_rounds(1);
-        overlap::run_events(cluster, &observer, &schedule)?;
-        health::wait_until_healed(cluster).context("after the events")
+        overlap::run_events(cluster, &observer, &schedule, target.as_ref())?;
+        health::wait_until_healed(cluster).context("after the events")?;
+        target.as_ref().map_or(Ok(Vec::new()), |target| volume_work::judge_volume(cluster, target))
     });
 
     let mut violations = judge::judge_observations(&observer.into_observations());
     violations.extend(judge::judge_rows(&cluster.read_witness("rows")));
     violations.extend(cluster.find_panics());
-    violations.extend(outcome.err().map(|error| format!("{error:#}")));
+    violations.extend(outcome.unwrap_or_else(|error| vec![format!("{error:#}")]));
     assert!(violations.is_empty(), "seed {seed}: {schedule:?}\n- {}", violations.join("\n- "));
 }
 

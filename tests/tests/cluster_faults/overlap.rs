@@ -6,13 +6,14 @@ use std::thread;
 
 use anyhow::{Context as _, Result};
 
+use crate::backup_target::BackupTarget;
 use crate::cluster::FaultCluster;
 use crate::containers::{ObservedWorkload, RunningContainer};
 use crate::host::{HostName, NODES};
 use crate::impairment::{ActiveImpairment, DeclaredImpairment};
 use crate::observer::ClusterObserver;
 use crate::schedule::{ClusterEvent, FaultSchedule, HostRole, ScheduledEvent};
-use crate::{faults, procedures};
+use crate::{faults, narrate, procedures, volume_work};
 
 /// How long an event waits for the other to get through its beginning, which it may itself prevent.
 const MAX_WAIT_ROUNDS: usize = 20;
@@ -26,6 +27,7 @@ pub(crate) struct EventPair<'a> {
     /// The containers and the store's revision before the events.
     pub(crate) containers: Vec<RunningContainer>,
     pub(crate) revision: String,
+    target: Option<&'a BackupTarget>,
     leader: HostName,
     database_node: HostName,
     begun_events: AtomicUsize,
@@ -41,6 +43,7 @@ pub(crate) fn run_events(
     cluster: &FaultCluster,
     observer: &ClusterObserver,
     schedule: &FaultSchedule,
+    target: Option<&BackupTarget>,
 ) -> Result<()> {
     let containers = RunningContainer::list();
     let database = containers.iter().find(|container| container.workload == ObservedWorkload::Database);
@@ -50,6 +53,7 @@ pub(crate) fn run_events(
         replacing_masters: Mutex::default(),
         revision: cluster
             .operate("create configmap before-the-events -o jsonpath={.metadata.resourceVersion}")?,
+        target,
         leader: cluster.leader()?,
         database_node: database.context("the database does not run")?.node,
         containers,
@@ -80,6 +84,7 @@ impl EventPair<'_> {
 
 impl EventRun<'_> {
     fn run(&self) -> Result<()> {
+        let target = || self.pair.target.expect("a schedule with this event has backups");
         let outcome = match self.scheduled.event {
             ClusterEvent::CutLinks(ref links) => faults::cut_links(self, links),
             ClusterEvent::Kill(victim) => faults::kill(self, victim),
@@ -94,6 +99,10 @@ impl EventRun<'_> {
                 procedures::lose_majority_and_recover(self, self.host_of(survivor), old_masters_return)
             }
             ClusterEvent::Undo => procedures::break_and_undo(self),
+            ClusterEvent::BrokenTarget(fault) => target().impair(self, fault),
+            ClusterEvent::Prunings => volume_work::keep_pruning(self),
+            ClusterEvent::VolumeRestores => volume_work::keep_restoring(self, target()),
+            ClusterEvent::VolumeMoves => volume_work::keep_moving(self),
         };
         outcome.with_context(|| format!("{:?}", self.scheduled.event))
     }
@@ -112,6 +121,18 @@ impl EventRun<'_> {
         self.pair.begun_events.fetch_add(1, Ordering::Relaxed);
         self.pair.wait_until_begun(2);
         self.pair.observer.wait_for_rounds(self.scheduled.rounds);
+    }
+
+    /// Like [`Self::hold`], and takes a step again and again meanwhile, whether it fails or not.
+    pub(crate) fn hold_and_repeat(&self, mut step: impl FnMut() -> Result<()>) {
+        thread::scope(|scope| {
+            let holding = scope.spawn(|| self.hold());
+            while !holding.is_finished() {
+                let outcome = step().map_or_else(|error| format!("{error:#}"), |()| "done".to_owned());
+                narrate(&format!("a step of {:?}: {outcome}", self.scheduled.event));
+                self.pair.observer.wait_for_rounds(1);
+            }
+        });
     }
 
     pub(crate) fn declare(&self, impairment: DeclaredImpairment) -> ActiveImpairment {

@@ -36,6 +36,13 @@ pub(crate) enum VictimProcess {
     Shim(ObservedWorkload, HostRole),
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TargetFault {
+    Full,
+    Slow,
+    Vanished,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ClusterEvent {
     CutLinks(Vec<OneWayLink>),
@@ -49,6 +56,17 @@ pub(crate) enum ClusterEvent {
     Restore { deletes_claim: bool },
     Recover { survivor: HostRole, old_masters_return: bool },
     Undo,
+    BrokenTarget(TargetFault),
+    Prunings,
+    VolumeRestores,
+    VolumeMoves,
+}
+
+impl ClusterEvent {
+    /// With such an event, the database's claim is backed up all the time.
+    fn concerns_volumes(&self) -> bool {
+        matches!(self, Self::BrokenTarget(_) | Self::Prunings | Self::VolumeRestores | Self::VolumeMoves)
+    }
 }
 
 #[derive(Debug)]
@@ -80,13 +98,18 @@ impl FaultSchedule {
     pub(crate) fn has(&self, event: &ClusterEvent) -> bool {
         self.first.event == *event || self.second.event == *event
     }
+
+    pub(crate) fn has_backups(&self) -> bool {
+        self.first.event.concerns_volumes() || self.second.event.concerns_volumes()
+    }
 }
 
-/// The first seeds have the pairs that release 0.3.0 does not survive.
+/// The first seeds have the pairs that release 0.3.0 does not survive. The next ones have each event of volumes.
 fn known_pair(seed: u64) -> Option<[ClusterEvent; 2]> {
     let deaf_follower = vec![OneWayLink { from: HostRole::Leader, to: HostRole::Follower(0) }];
     let proxy = VictimProcess::Container(ObservedWorkload::Proxy, HostRole::DatabaseNode);
     let agent = VictimProcess::Service(HostRole::OtherNode(0));
+    let leader = VictimProcess::Service(HostRole::Leader);
     Some(match seed {
         0 => [ClusterEvent::CutLinks(deaf_follower), ClusterEvent::Undo],
         1 => [ClusterEvent::FullStore, ClusterEvent::Upgrade],
@@ -97,6 +120,12 @@ fn known_pair(seed: u64) -> Option<[ClusterEvent; 2]> {
             ClusterEvent::Recover { survivor: HostRole::Leader, old_masters_return: true },
             ClusterEvent::Kill(agent),
         ],
+        6 => [ClusterEvent::BrokenTarget(TargetFault::Full), ClusterEvent::Prunings],
+        7 => [ClusterEvent::BrokenTarget(TargetFault::Slow), ClusterEvent::Kill(leader)],
+        8 => [ClusterEvent::VolumeRestores, ClusterEvent::BrokenTarget(TargetFault::Vanished)],
+        9 => [ClusterEvent::VolumeMoves, ClusterEvent::Kill(VictimProcess::Service(HostRole::DatabaseNode))],
+        10 => [ClusterEvent::Prunings, ClusterEvent::Freeze(leader)],
+        11 => [ClusterEvent::VolumeRestores, ClusterEvent::PowerLoss(HostRole::DatabaseNode)],
         _ => return None,
     })
 }
@@ -121,15 +150,27 @@ fn draw_pair(random: &mut StdRng) -> [ClusterEvent; 2] {
             | (ClusterEvent::Restore { deletes_claim: true }, ClusterEvent::Undo) => false,
             _ => discriminant(&first) != discriminant(&second),
         };
-        if can_overlap {
+        if can_overlap && suits_volumes(&first, &second) && suits_volumes(&second, &first) {
             // An upgrade that came first would be over before the other event.
             return if first == ClusterEvent::Upgrade { [second, first] } else { [first, second] };
         }
     }
 }
 
+fn suits_volumes(event: &ClusterEvent, other: &ClusterEvent) -> bool {
+    match other {
+        // The last release has no backups, and with them a deleted claim would be filled with fewer rows.
+        ClusterEvent::Upgrade | ClusterEvent::Restore { deletes_claim: true } => !event.concerns_volumes(),
+        // Going back to before a move or a restore brings the earlier data back, as the manual says.
+        ClusterEvent::Restore { .. } | ClusterEvent::Recover { .. } => {
+            !matches!(event, ClusterEvent::VolumeMoves | ClusterEvent::VolumeRestores)
+        }
+        _ => true,
+    }
+}
+
 fn draw_event(random: &mut StdRng) -> ClusterEvent {
-    match random.random_range(0..18) {
+    match random.random_range(0..24) {
         0..4 => ClusterEvent::CutLinks(draw_links(random)),
         4..7 => ClusterEvent::Kill(draw_process(random)),
         7..9 => ClusterEvent::Freeze(draw_process(random)),
@@ -144,7 +185,14 @@ fn draw_event(random: &mut StdRng) -> ClusterEvent {
             survivor: pick(random, &MASTER_ROLES),
             old_masters_return: random.random(),
         },
-        _ => ClusterEvent::Undo,
+        17 => ClusterEvent::Undo,
+        18..20 => ClusterEvent::BrokenTarget(pick(
+            random,
+            &[TargetFault::Full, TargetFault::Slow, TargetFault::Vanished],
+        )),
+        20 => ClusterEvent::Prunings,
+        21 => ClusterEvent::VolumeRestores,
+        _ => ClusterEvent::VolumeMoves,
     }
 }
 

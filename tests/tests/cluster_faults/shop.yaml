@@ -82,13 +82,13 @@ spec:
             - |
               touch /data/rows
               rows=$(awk '$1 + 0 == NR' /data/rows | wc -l)
-              echo "found $rows" >>/witness/rows
+              echo "found $rows $EPOCHREALTIME" >>/witness/rows
               httpd -f -p 5432 -h /www &
               while sleep 0.5; do
                 # Rows of eight bytes never span two blocks, so a full disk cuts none.
                 printf '%7d\n' $((rows + 1)) >>/data/rows || continue
                 sync /data/rows
-                echo "confirmed $((++rows))" >>/witness/rows
+                echo "confirmed $((++rows)) $EPOCHREALTIME" >>/witness/rows
               done
 ---
 # No policy lets these pods reach the database. They have no claim that would tie them to a node.

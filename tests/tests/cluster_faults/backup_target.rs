@@ -1,0 +1,152 @@
+//! The target of the shop's backups, what can go wrong with it, and what restic finds there.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use jiff::Timestamp;
+use nix::sys::signal::Signal;
+use serde_json::Value;
+use xebec_tests::demo_hosts::BRIDGE;
+use xebec_tests::s3_server::S3Server;
+use xebec_tests::small_disk::SmallDisk;
+
+use crate::cluster::{FaultCluster, repeat, try_run};
+use crate::narrate;
+use crate::overlap::EventRun;
+use crate::schedule::TargetFault;
+
+const BUCKET: &str = "hold";
+/// A slow target works for one round after this many.
+const STALLED_ROUNDS: usize = 4;
+
+pub(crate) struct BackupTarget {
+    place: TargetPlace,
+    passphrase: PathBuf,
+}
+
+enum TargetPlace {
+    Folder(SmallDisk),
+    Bucket(S3Server),
+}
+
+/// A backup of the database's claim.
+pub(crate) struct SavedRows {
+    pub(crate) id: String,
+    pub(crate) time: Timestamp,
+    pub(crate) file: String,
+}
+
+impl BackupTarget {
+    /// Only a server can be slow, and only a folder can be full or vanish.
+    pub(crate) fn create(cluster: &FaultCluster, will_be_slow: bool) -> Self {
+        let passphrase = cluster.dir.join("target-passphrase");
+        fs::write(&passphrase, "a passphrase for the volumes").expect("written");
+        let place = if will_be_slow {
+            TargetPlace::Bucket(S3Server::start_at(BRIDGE, BUCKET))
+        } else {
+            TargetPlace::Folder(SmallDisk::mount(256))
+        };
+        Self { place, passphrase }
+    }
+
+    /// Returns when the claim has a backup. From then on, one is nearly always under way. All of them are kept for
+    /// the judge, unless prunings need something to remove.
+    pub(crate) fn enable(&self, cluster: &FaultCluster, will_be_pruned: bool) -> Result<()> {
+        let target = match &self.place {
+            TargetPlace::Folder(disk) => disk.path().join("target").display().to_string(),
+            TargetPlace::Bucket(_) => format!("s3://{BUCKET}/"),
+        };
+        repeat("xctl backups enable", || {
+            let mut command = cluster.xctl().command(&["backups", "enable", &target, "--schedule=@every 3s"]);
+            command.arg(if will_be_pruned { "--keep-last=3" } else { "--keep-last=1000" });
+            try_run(self.with_access(&mut command).arg("--passphrase-file").arg(&self.passphrase))
+        })?;
+        cluster.operate("volume backup -n shop data-db-0").map(drop)
+    }
+
+    pub(crate) fn impair(&self, run: &EventRun, fault: TargetFault) -> Result<()> {
+        narrate(&format!("begins: {fault:?} target"));
+        match (fault, &self.place) {
+            (TargetFault::Full, TargetPlace::Folder(disk)) => {
+                disk.fill(0);
+                run.hold();
+                disk.free();
+            }
+            (TargetFault::Vanished, TargetPlace::Folder(disk)) => {
+                let folder = disk.path().join("target");
+                let away = disk.path().join("away");
+                fs::rename(&folder, &away)?;
+                run.hold();
+                // A write that was under way may have created its folders anew.
+                repeat("the return of the target", || {
+                    if folder.exists() {
+                        fs::remove_dir_all(&folder)?;
+                    }
+                    Ok(fs::rename(&away, &folder)?)
+                })?;
+            }
+            (TargetFault::Slow, TargetPlace::Bucket(server)) => run.hold_and_repeat(|| {
+                server.signal(Signal::SIGSTOP);
+                run.pair.observer.wait_for_rounds(STALLED_ROUNDS);
+                server.signal(Signal::SIGCONT);
+                run.pair.observer.wait_for_rounds(1);
+                Ok(())
+            }),
+            _ => unreachable!("the target was chosen for the fault"),
+        }
+        narrate(&format!("ends: {fault:?} target"));
+        Ok(())
+    }
+
+    pub(crate) fn read_newest(&self) -> Result<SavedRows> {
+        let snapshots = self.list_snapshots()?;
+        self.read_rows(snapshots.last().context("there is no backup")?)
+    }
+
+    /// Also reads all data of the repository, which must be at rest.
+    pub(crate) fn read_all(&self) -> Result<Vec<SavedRows>> {
+        self.restic(&["check", "--read-data"])?;
+        self.list_snapshots()?.iter().map(|snapshot| self.read_rows(snapshot)).collect()
+    }
+
+    /// The oldest first.
+    fn list_snapshots(&self) -> Result<Vec<Value>> {
+        let mut snapshots: Vec<Value> = serde_json::from_str(&self.restic(&["snapshots", "--json"])?)?;
+        snapshots.sort_by_key(|snapshot| start_time(snapshot).ok());
+        Ok(snapshots)
+    }
+
+    fn read_rows(&self, snapshot: &Value) -> Result<SavedRows> {
+        let id = snapshot["id"].as_str().context("a snapshot has an ID")?;
+        let file = self.restic(&["dump", id, "/shop/data-db-0/rows"])?;
+        Ok(SavedRows { id: id.to_owned(), time: start_time(snapshot)?, file })
+    }
+
+    fn restic(&self, arguments: &[&str]) -> Result<String> {
+        let repository = match &self.place {
+            TargetPlace::Folder(disk) => disk.path().join("target/volumes").display().to_string(),
+            TargetPlace::Bucket(server) => format!("s3:{}/{BUCKET}/volumes", server.url),
+        };
+        let mut restic = Command::new("restic");
+        restic
+            .args(["--no-cache", "--no-lock", "--repo", &repository, "--password-file"])
+            .arg(&self.passphrase);
+        let output = self.with_access(&mut restic).args(arguments).output()?;
+        ensure!(output.status.success(), "restic {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    fn with_access<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        if let TargetPlace::Bucket(server) = &self.place {
+            command.env("AWS_ENDPOINT_URL", &server.url);
+            command.env("AWS_ACCESS_KEY_ID", "key").env("AWS_SECRET_ACCESS_KEY", "secret");
+        }
+        command
+    }
+}
+
+fn start_time(snapshot: &Value) -> Result<Timestamp> {
+    Ok(snapshot["time"].as_str().context("a snapshot has a time")?.parse()?)
+}
