@@ -13,8 +13,8 @@ fn the_readmes_commands_work_in_their_order() {
         .skip(1)
         .map(|rest| rest.split("```").next().expect("the block is closed"))
         .collect();
-    let [boot, look_around, call_grpc, cut_power] = blocks[..] else {
-        panic!("expected four shell blocks: {blocks:#?}")
+    let [boot, look_around, call_grpc, move_volume, cut_power] = blocks[..] else {
+        panic!("expected five shell blocks: {blocks:#?}")
     };
     let scripts: Vec<&str> = boot.lines().filter_map(|line| line.split('#').next()).map(str::trim).collect();
     assert_eq!(scripts, ["scripts/up.sh", "scripts/test.sh"]);
@@ -28,6 +28,14 @@ fn the_readmes_commands_work_in_their_order() {
     let commands = format!("{export}\nalias grpcurl='{}'\n{call_grpc}", grpcurl::install().display());
     let answer = demo.run_documented_commands(&commands).expect("the call works");
     assert!(readme.contains(&format!("```json\n{answer}```")), "the README does not show {answer}");
+
+    let (setup, _) = look_around.split_once("\n\n").expect("its first lines set the shell up");
+    let stdout =
+        demo.run_documented_commands(&format!("{setup}\n{move_volume}")).expect("each command works");
+    assert!(
+        stdout.contains("redis moved to node n2") && stdout.trim_end().ends_with(r#"["ahoy"]"#),
+        "{stdout}"
+    );
 
     let stdout = demo.run_documented_commands(cut_power).expect("each command works");
     assert!(stdout.contains("all hosts are gone"), "{stdout}");
