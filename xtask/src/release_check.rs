@@ -42,11 +42,13 @@ enum CheckPart {
     Compatibility,
     /// Run many rounds of power losses, and some seeds of `faults`.
     Faults,
+    /// Follow the tutorial, and restore many backups of busy databases.
+    UserData,
     /// Run Kubernetes' conformance suite.
     Conformance,
     /// Run Kubernetes' ordinary tests beyond conformance.
     Extended,
-    /// Run Kubernetes' tests of resources and of the host on virtual hosts with cgroup v2.
+    /// Run Kubernetes' tests of resources, volumes and the host on virtual hosts with cgroup v2.
     Guests,
     /// Install, upgrade, reboot and remove the packages on two virtual hosts.
     HostTest,
@@ -76,13 +78,14 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
     match part {
         CheckPart::Binary => test_binary(dirs, binary),
         CheckPart::ReleasedData => released_data::check(dirs, binary),
-        CheckPart::Compatibility => test_compatibility(dirs, binary),
+        CheckPart::Compatibility => test_in_turns("compatibility", dirs, binary),
+        CheckPart::UserData => test_in_turns("user_data", dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
             let run_seeds = |subject, count| {
                 faults::run_schedules(dirs, binary, subject, &Vec::from_iter(0..count), journal)
             };
-            power_losses.and(run_seeds(FaultSubject::Masters, 4)).and(run_seeds(FaultSubject::Cluster, 12))
+            power_losses.and(run_seeds(FaultSubject::Masters, 4)).and(run_seeds(FaultSubject::Cluster, 18))
         }
         CheckPart::Conformance => conformance::run(&ConformanceArgs::whole_suite(binary), journal),
         CheckPart::Extended => conformance::run(&ConformanceArgs::extended_suite(binary), journal),
@@ -97,8 +100,8 @@ fn test_binary(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     run_checked(&mut TestSuite::build_integration_test("binary")?.command_without_skips(dirs, binary))
 }
 
-fn test_compatibility(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
-    let suite = TestSuite::build_integration_test("compatibility")?;
+fn test_in_turns(suite: &str, dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+    let suite = TestSuite::build_integration_test(suite)?;
     run_checked(suite.command_without_skips(dirs, binary).args(["--test-threads=1", "--nocapture"]))
 }
 

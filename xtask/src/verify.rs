@@ -33,7 +33,9 @@ const CHECKS: &[(&str, Check)] = &[
     ("licenses", licenses::check),
     ("links", links::check),
     ("clippy", |_| {
-        cargo(&["check", "--workspace", "--all-targets", "--test=compatibility", "--locked"], LINT_VARIABLES)
+        let check =
+            ["check", "--workspace", "--all-targets", "--test=compatibility", "--test=user_data", "--locked"];
+        cargo(&check, LINT_VARIABLES)
     }),
 ];
 
