@@ -15,6 +15,8 @@ const MAX_SMALL_BYTES: usize = 8 << 10;
 const MIN_MAPPED_BYTES: i32 = 512 << 10;
 /// The free memory that may stay at the end of each of the C library's heaps.
 const MAX_SPARE_BYTES: i32 = 1 << 20;
+/// Both thresholds of a process that reuses large blocks.
+const MAX_REUSED_BYTES: i32 = 8 << 20;
 
 unsafe extern "C" {
     safe fn mi_collect(force: bool);
@@ -22,10 +24,19 @@ unsafe extern "C" {
 
 /// Fixes the C library's thresholds, which would grow to 64 MiB. Must run before any thread starts.
 pub(crate) fn configure() {
+    set_thresholds(MIN_MAPPED_BYTES, MAX_SPARE_BYTES);
+}
+
+/// For the worker of backups. zstd allocates some MiB for each file, and would take as many page faults each time.
+pub(crate) fn reuse_large_blocks() {
+    set_thresholds(MAX_REUSED_BYTES, MAX_REUSED_BYTES);
+}
+
+fn set_thresholds(min_mapped_bytes: i32, max_spare_bytes: i32) {
     // SAFETY: these calls only set numbers.
     unsafe {
-        libc::mallopt(libc::M_MMAP_THRESHOLD, MIN_MAPPED_BYTES);
-        libc::mallopt(libc::M_TRIM_THRESHOLD, MAX_SPARE_BYTES);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, min_mapped_bytes);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, max_spare_bytes);
     }
 }
 

@@ -132,6 +132,7 @@ fn main() -> ExitCode {
             return ExitCode::SUCCESS;
         }
         Some(xebec_volume_backup::WORKER_COMMAND) => {
+            allocator::reuse_large_blocks();
             return process::exit_code(xebec_volume_backup::worker_main());
         }
         _ => {}
