@@ -5,6 +5,7 @@ mod api_suites;
 mod batch;
 mod demo_cluster;
 mod selection;
+mod storage_classes;
 mod suite;
 
 use std::fs;

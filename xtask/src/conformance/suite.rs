@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use super::demo_cluster::DemoCluster;
+use super::storage_classes;
 use crate::commands::read_output;
 
 /// How much of a failure is printed. The log has all of it.
@@ -97,13 +98,15 @@ impl ConformanceSuite {
         names.retain(|name| {
             let has_any = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
             let is_about_resources = name.contains("[NodeConformance]") && has_any(&ABOUT_RESOURCES);
-            (has_any(&IN_GUESTS) || is_about_resources) && !has_any(&["gce-localssd", "[Alpha]"])
+            (has_any(&IN_GUESTS) || is_about_resources || storage_classes::is_selected(name))
+                && !has_any(&["gce-localssd", "[Alpha]"])
         });
         Ok(names)
     }
 
     fn all_names(&self) -> Result<Vec<String>> {
-        let list = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-tests"))?;
+        let mut command = Command::new(self.programs.join("e2e.test"));
+        let list = read_output(command.arg("--list-tests").args(storage_classes::flags()))?;
         Ok(list.lines().filter_map(|line| Some(line.split_once(": ")?.1.to_owned())).collect())
     }
 
@@ -145,6 +148,7 @@ impl ConformanceSuite {
                 &format!("--kubeconfig={}", cluster.kubeconfig().display()),
             ])
             .arg(format!("--kubectl-path={}", self.programs.join("kubectl").display()))
+            .args(storage_classes::flags())
             .stderr(log_file.try_clone()?)
             .stdout(log_file)
             .status()
