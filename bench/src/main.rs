@@ -31,6 +31,7 @@ mod service_account;
 mod startup;
 mod stats;
 mod ui;
+mod volumes;
 mod wait;
 mod writes;
 mod wrk;
@@ -71,6 +72,8 @@ pub(crate) struct BenchOptions {
     scale: scale::ScaleOptions,
     #[command(flatten)]
     limit: limit::LimitOptions,
+    #[command(flatten)]
+    volumes: volumes::VolumeOptions,
     /// The program `hollow_nodes`, which is built with this one.
     #[arg(long)]
     hollow_nodes: Option<PathBuf>,
@@ -123,9 +126,15 @@ enum Subject {
     Policies,
     /// Pulling and unpacking images, compared with containerd.
     Images,
+    /// Backups of many files, compared with restic; and the pause of a busy database.
+    Backups,
+    /// Moves of a claim to another node, compared with rsync.
+    Moves,
+    /// A database's commits on a local disk, compared with a folder.
+    LocalDisk,
 }
 
-const ALL_SUBJECTS: [Subject; 17] = [
+const ALL_SUBJECTS: [Subject; 20] = [
     Subject::Start,
     Subject::Memory,
     Subject::Bursts,
@@ -143,6 +152,9 @@ const ALL_SUBJECTS: [Subject; 17] = [
     Subject::Endpoints,
     Subject::Policies,
     Subject::Images,
+    Subject::Backups,
+    Subject::Moves,
+    Subject::LocalDisk,
 ];
 
 fn main() -> ExitCode {
@@ -213,6 +225,9 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Ingress => ingress::measure(options, &mut report).await?,
             Subject::Policies => policies::measure(options, &mut report).await?,
             Subject::Images => images::measure(options, &mut report)?,
+            Subject::Backups => volumes::backups::measure(options, &mut report).await?,
+            Subject::Moves => volumes::moves::measure(options, &mut report).await?,
+            Subject::LocalDisk => volumes::local_disk::measure(options, &mut report).await?,
             Subject::Endpoints => endpoints::measure(options, &mut report).await?,
         }
         report.print_last();

@@ -1,4 +1,4 @@
-//! A real node on the masters' host, and the image for its pods.
+//! Real nodes, the first of them on the masters' host, and the image for their pods.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,15 +8,19 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 use tempfile::TempDir;
-use xebec_client::{Client, ListParams};
+use xebec_client::Client;
 use xebec_kinds::resource_table;
 use xebec_model::condition;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
+use crate::hosts;
 use crate::masters::{MasterGroup, POLL_INTERVAL, client_address};
 use crate::process::ChildProcess;
 use crate::sandbox::HOST_ADDRESS;
 
+/// The names that nodes with pods can have.
+pub(crate) const NODE_NAMES: [&str; 2] = ["n1", "n2"];
+const SECOND_ADDRESS: &str = "10.98.0.22";
 /// The image of all benchmark pods.
 pub(crate) const IMAGE: &str = "xebec.local/bench:1";
 /// Disables disk eviction, so that benchmarks also run on a nearly full disk.
@@ -31,25 +35,42 @@ pub(crate) struct NodeAgent {
 }
 
 impl NodeAgent {
-    /// Joins a node and waits until it is Ready.
+    /// Joins the node `n1` and waits until it is Ready.
     pub(crate) async fn join(xebec: &Path, masters: &MasterGroup) -> Result<Self> {
+        Self::start(xebec, masters, NODE_NAMES[0], &HOST_ADDRESS.to_string(), Command::new(xebec)).await
+    }
+
+    /// The same for `n2`, which gets a host of its own.
+    pub(crate) async fn join_second(xebec: &Path, masters: &MasterGroup) -> Result<Self> {
+        let name = NODE_NAMES[1];
+        hosts::create(&[name])?;
+        hosts::connect_to_masters(name, SECOND_ADDRESS)?;
+        Self::start(xebec, masters, name, SECOND_ADDRESS, hosts::command(name, xebec)).await
+    }
+
+    async fn start(
+        xebec: &Path,
+        masters: &MasterGroup,
+        name: &str,
+        address: &str,
+        mut command: Command,
+    ) -> Result<Self> {
         let dir = TempDir::with_prefix("xebec-bench-node-")?;
         let images = pack_image(xebec, dir.path())?;
         let path = |name: &str| dir.path().join(name);
         fs::write(path("token"), masters.create_token(TokenUse::Node).await?)?;
         let config = format!(
-            "name = \"n1\"\ndata_dir = \"{}\"\naddress = \"{HOST_ADDRESS}\"\nmasters = [\"{}\"]\ntoken_file = \"{}\"\nimages_dir = \"{}\"\n{EVICTION_CONFIG}",
+            "name = \"{name}\"\ndata_dir = \"{}\"\naddress = \"{address}\"\nmasters = [\"{}\"]\ntoken_file = \"{}\"\nimages_dir = \"{}\"\n{EVICTION_CONFIG}",
             path("data").display(),
             client_address(0),
             path("token").display(),
             images.display(),
         );
-        fs::write(path("n1.toml"), config)?;
-        let mut command = Command::new(xebec);
+        fs::write(path("node.toml"), config)?;
         let process =
-            ChildProcess::start(command.arg("node").arg("--config").arg(path("n1.toml")), &path("log"))?;
+            ChildProcess::start(command.arg("node").arg("--config").arg(path("node.toml")), &path("log"))?;
         let node = Self { process, _dir: dir };
-        wait_until_ready(&masters.client(0)?, TIMEOUT).await?;
+        wait_until_ready(&masters.client(0)?, name, TIMEOUT).await?;
         Ok(node)
     }
 }
@@ -77,16 +98,15 @@ fn pack_image(xebec: &Path, dir: &Path) -> Result<PathBuf> {
 }
 
 /// Waits until a node is Ready.
-pub(crate) async fn wait_until_ready(client: &Client, timeout: Duration) -> Result<()> {
+pub(crate) async fn wait_until_ready(client: &Client, name: &str, timeout: Duration) -> Result<()> {
     let resource = resource_table::find("", "nodes").expect("the resource is built in");
     let deadline = Instant::now() + timeout;
     loop {
-        let nodes = client.list(resource, "", &ListParams::default()).await;
-        if nodes.is_ok_and(|nodes| nodes.items.iter().any(|node| condition::is_true(node, "Ready"))) {
+        if client.get(resource, "", name).await.is_ok_and(|node| condition::is_true(&node, "Ready")) {
             return Ok(());
         }
         if Instant::now() > deadline {
-            bail!("no node became Ready");
+            bail!("node {name} does not become Ready");
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -88,6 +88,11 @@ pub(crate) fn proportional_mib(id: i32) -> Result<f64> {
     read_mib(&format!("/proc/{id}/smaps_rollup"), "Pss:")
 }
 
+/// The resident memory of any process.
+pub(crate) fn resident_mib(id: i32) -> Result<f64> {
+    read_mib(&format!("/proc/{id}/status"), "VmRSS:")
+}
+
 fn read_mib(path: &str, label: &str) -> Result<f64> {
     let text = fs::read_to_string(path)?;
     let kib = text.lines().find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
@@ -96,9 +101,14 @@ fn read_mib(path: &str, label: &str) -> Result<f64> {
 
 /// Runs a command that must succeed.
 pub(crate) fn run_to_completion(command: &mut Command) -> Result<()> {
+    read_output(command).map(drop)
+}
+
+/// The same, and returns its output without the spaces around it.
+pub(crate) fn read_output(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
     ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(())
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// CPU time of all descendants that have exited and were waited for.

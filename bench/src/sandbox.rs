@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 
+use crate::node::NODE_NAMES;
 use crate::wait::eventually;
 
 /// The address that masters, nodes and baselines share.
@@ -25,7 +26,7 @@ pub(crate) fn enter(more_flags: &[String]) -> Result<()> {
     );
     ensure!(
         node_cgroups().is_empty(),
-        "node n1 is already running on this machine: run scripts/down.sh first"
+        "a node n1 or n2 is already running on this machine: run scripts/down.sh first"
     );
     let status = Command::new("unshare")
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
@@ -64,11 +65,14 @@ pub(crate) fn end_other_processes() -> Result<()> {
     })
 }
 
-/// The cgroups of node `n1` in all hierarchies.
+/// The cgroups of the benchmark's nodes in all hierarchies.
 fn node_cgroups() -> Vec<PathBuf> {
     let trees = fs::read_dir("/sys/fs/cgroup").into_iter().flatten().filter_map(Result::ok);
     let trees = trees.map(|tree| tree.path()).chain([PathBuf::from("/sys/fs/cgroup")]);
-    trees.map(|tree| tree.join("xebec/n1")).filter(|tree| tree.is_dir()).collect()
+    trees
+        .flat_map(|tree| NODE_NAMES.map(|node| tree.join("xebec").join(node)))
+        .filter(|tree| tree.is_dir())
+        .collect()
 }
 
 /// Removes a cgroup and its descendants, except those that still have processes.

@@ -12,7 +12,7 @@ use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
 use crate::masters::{MasterGroup, POLL_INTERVAL};
-use crate::node::wait_until_ready;
+use crate::node::{NODE_NAMES, wait_until_ready};
 use crate::process::ChildProcess;
 use crate::report::{Report, goal_status};
 use crate::stats::{as_millis, median};
@@ -108,6 +108,6 @@ pub(crate) async fn start_host(xebec: &Path, dir: &Path) -> Result<(ChildProcess
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     let client = Client::from_kubeconfig(&kubeconfig)?;
-    wait_until_ready(&client, TIMEOUT).await?;
+    wait_until_ready(&client, NODE_NAMES[0], TIMEOUT).await?;
     Ok((process, client))
 }
