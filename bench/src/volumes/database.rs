@@ -61,6 +61,6 @@ impl<'a> BenchDatabase<'a> {
     }
 
     fn pgbench(&self, options: &str) -> String {
-        format!("exec {} -- pgbench -U postgres {options}", self.pod)
+        format!("exec {} -- pgbench -U postgres {options} postgres", self.pod)
     }
 }

@@ -19,8 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// With so little WAL, checkpoints fall into the backups too.
 const PGBENCH_SETUP: &str =
     "psql -U postgres -c \"alter system set max_wal_size = '48MB'\" -c 'select pg_reload_conf()' &&
-    pgbench -U postgres --initialize --scale 2";
-const PGBENCH: &str = "exec pgbench -U postgres --client 4 --rate 1000 --time 86400";
+    pgbench -U postgres --initialize --scale 2 postgres";
+const PGBENCH: &str = "exec pgbench -U postgres --client 4 --rate 1000 --time 86400 postgres";
 /// Each transaction of pgbench adds one amount to all four.
 const IS_BALANCED: &str = "select count(distinct total) = 1 from (select sum(delta) from pgbench_history
     union all select sum(abalance) from pgbench_accounts union all select sum(tbalance) from pgbench_tellers
