@@ -218,7 +218,7 @@ impl VolumeRestore {
         let earlier_node = folder_node(&volume).unwrap_or_default();
         tracing::info!(volume = volume.name(), earlier_node, place.node, "placed a lost volume anew");
         if earlier_node != place.node {
-            self.writer.evict(&pods_using(&state, earlier_node, &volume)).await;
+            self.writer.evict(&pods_using(&self.writer.api().state(), earlier_node, &volume)).await;
         }
         Ok(placed)
     }
