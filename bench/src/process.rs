@@ -46,7 +46,7 @@ impl ChildProcess {
 
     /// Resident memory in MiB.
     pub(crate) fn rss_mib(&self) -> Result<f64> {
-        self.status_mib("VmRSS:")
+        resident_mib(self.child.id().try_into()?)
     }
 
     /// Private resident memory in MiB. Excludes file-backed pages, such as those of the binary, which

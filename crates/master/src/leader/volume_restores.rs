@@ -5,7 +5,7 @@ mod placement;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 use xebec_api::error::{ApiError, Reason};
@@ -140,23 +140,18 @@ impl VolumeRestore {
         })
         .await?;
         let (volume, order) = self.read_order()?;
-        if matches!(order.phase, RestorePhase::Checking | RestorePhase::Replacing) {
-            let was_replacing = order.phase == RestorePhase::Replacing;
-            let has_data = self.ask_node(&volume, &order).await?;
-            if has_data == Some(true) {
-                if was_replacing {
-                    let message = "The claim has the data of its backup".to_owned();
-                    self.record(&volume, EventType::Normal, "Restored", message).await;
-                }
+        if order.phase == RestorePhase::Replacing {
+            return self.settle_replacement(&volume, &order).await;
+        }
+        if order.phase == RestorePhase::Checking {
+            if self.ask_node(&volume, &order).await? == Some(true) {
                 return self.commit().await;
             }
             self.edit_order(|order| {
                 order.phase = RestorePhase::Copying;
-                order.is_empty |= !was_replacing || has_data.is_none();
+                order.is_empty = true;
             })
             .await?;
-            let cause = if order.error.is_empty() { "the leader has changed" } else { order.error.as_str() };
-            ensure!(!was_replacing, "the copy was not put in place: {cause}");
         }
         let volume = self.place_volume().await?;
         let node = folder_node(&volume).context("only volumes of the built-in classes are restored")?;
@@ -183,6 +178,23 @@ impl VolumeRestore {
             format!("The claim has the data of backup {:.8}, which began at {:.19}Z", backup.id, backup.time);
         self.record(&volume, EventType::Normal, "Restored", message).await;
         self.commit().await
+    }
+
+    /// After an attempt that has ended while the node replaced the folder. Fails unless the copy is in place.
+    async fn settle_replacement(&self, volume: &Object, order: &RestoreOrder) -> Result<()> {
+        let is_restored = self.ask_node(volume, order).await?;
+        if is_restored == Some(true) {
+            let message = "The claim has the data of its backup".to_owned();
+            self.record(volume, EventType::Normal, "Restored", message).await;
+            return self.commit().await;
+        }
+        self.edit_order(|order| {
+            order.phase = RestorePhase::Copying;
+            order.is_empty |= is_restored.is_none();
+        })
+        .await?;
+        let cause = if order.error.is_empty() { "the leader has changed" } else { order.error.as_str() };
+        bail!("the copy was not put in place: {cause}")
     }
 
     /// Asks the node what an order is unsure of. A Node that exists may come back with newer data than any backup has.
