@@ -67,6 +67,9 @@ pub(super) async fn run(session: &Session, args: &RestoreVolumeArgs, out: &mut O
         let state = fetch_state(session, &name).await?;
         match state.restore_phase.as_str() {
             "" => break,
+            _ if state.restore_source != backup.id => {
+                bail!("{title} does not get {source}: another restore has been ordered since")
+            }
             "Failed" => bail!("{title} keeps its data: {}", state.restore_error),
             _ => progress.update(out, format!("{title}: {}", describe(&state)))?,
         }

@@ -217,6 +217,9 @@ fn describe(volume: &Object) -> ClaimBackupState {
         }
         state.restore_phase = format!("{:?}", order.phase);
         state.restore_error = order.error;
+        if let BackupChoice::Named(source) = order.backup {
+            state.restore_source = source;
+        }
     }
     state
 }
