@@ -3,7 +3,6 @@ StorageClass: {FromExistingClassName: local-path}
 DriverInfo:
   Name: local-path
   SupportedSizeRange: {Min: 64Mi, Max: 2Gi}
-  SupportedMountOption: {noatime: {}}
   Capabilities:
     persistence: true
     exec: true

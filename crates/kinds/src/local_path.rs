@@ -49,8 +49,11 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
     }
     of_claim.push(spec::VOLUME_ATTRIBUTES_CLASS_NAME.untyped());
     let of_claim = of_claim.into_iter().map(|field| (spec.at(field), "claim"));
-    let of_class = [storage_class::PARAMETERS.untyped(), storage_class::MOUNT_OPTIONS.untyped()]
-        .map(|field| (FieldRef::in_object(class, field), "class"));
+    let mut of_class = vec![storage_class::PARAMETERS.untyped()];
+    if !is_disk {
+        of_class.push(storage_class::MOUNT_OPTIONS.untyped());
+    }
+    let of_class = of_class.into_iter().map(|field| (FieldRef::in_object(class, field), "class"));
     let (field, object) = of_claim.chain(of_class).find(|(field, _)| !field.is_empty())?;
     unmet(&field.path, object, "without that field")
 }

@@ -25,10 +25,11 @@ const SUBJECTS: [&str; 8] = [
 ];
 
 /// A test whose name has all parts of an entry skips itself, because of what the classes' descriptions say.
-const SKIPPING_TESTS: [&[&str]; 7] = [
+const SKIPPING_TESTS: [&[&str]; 8] = [
     &["different node"],
     &["its clone"],
     &["local-path", "block volmode"],
+    &["local-path", "mount options"],
     &["filesystem volmode", "different volume mode"],
     &["block volmode", "read-only"],
     &["block volmode", "mount options"],

@@ -50,6 +50,7 @@ pub(super) fn reconcile(
     }
     let mut expanded = claim.clone();
     pv::spec::CAPACITY.copy_to(&larger, pvc::status::CAPACITY, &mut expanded);
+    pv::spec::CAPACITY.copy_to(&larger, pvc::status::ALLOCATED_RESOURCES, &mut expanded);
     plan.update(volume, larger);
     plan.update_status(claim, expanded);
     plan.record(COMPONENT, claim, "VolumeResizeSuccessful", format!("Resized volume {}", volume.name()));

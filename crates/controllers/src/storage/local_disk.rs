@@ -9,7 +9,7 @@ use xebec_model::object::metadata;
 use xebec_model::storage::{
     EARLIER_CLAIM, capacity_bytes, folder_node, local_path_node_label, requested_bytes,
 };
-use xebec_model::{VolumeMode, persistent_volume as pv, persistent_volume_claim as pvc};
+use xebec_model::{VolumeMode, persistent_volume as pv, persistent_volume_claim as pvc, storage_class};
 
 use super::claim_events::{COMPONENT, warn};
 use super::expansion::{self, STORAGE};
@@ -56,11 +56,12 @@ pub(super) fn check_room(view: &dyn ClusterView, node: &str, needed_bytes: i128)
 }
 
 /// Describes the image in a new volume.
-pub(super) fn give_image(volume: &mut Object, claim: &Object) {
+pub(super) fn give_image(volume: &mut Object, claim: &Object, class: &Object) {
     pv::spec::CAPACITY.insert(volume, STORAGE, image_size(claim));
     pvc::spec::VOLUME_MODE.copy_to(claim, pv::spec::VOLUME_MODE, volume);
     if !pv::spec::VOLUME_MODE.is(volume, VolumeMode::Block) {
         pv::spec::local::FS_TYPE.set(volume, "ext4");
+        storage_class::MOUNT_OPTIONS.copy_to(class, pv::spec::MOUNT_OPTIONS, volume);
     }
     let has_data = claim.annotation(EARLIER_CLAIM).is_some();
     metadata::ANNOTATIONS.insert(volume, FORMATTED, has_data.to_string());

@@ -127,7 +127,7 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         } else if let Err(lack) = local_disk::check_room(view, &node, image_bytes(requested_bytes(claim))) {
             return give_node_up(view, claim, lack.to_string(), plan);
         }
-        local_disk::give_image(&mut volume, claim);
+        local_disk::give_image(&mut volume, claim, class);
     }
     let message = format!("Successfully provisioned volume {} on node {node}", volume.name());
     plan.create(volume);

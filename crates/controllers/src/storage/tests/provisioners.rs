@@ -38,7 +38,9 @@ fn local_path_provisions_on_the_selected_node_expands_and_releases() {
 
     edit_claim(&mut cluster, &["spec", "resources", "requests", "storage"], "5Gi");
     assert_eq!(only_volume(&cluster).text(&["spec", "capacity", "storage"]), "5Gi");
-    assert_eq!(stored_claim(&cluster, "data").text(&["status", "capacity", "storage"]), "5Gi");
+    for field in ["capacity", "allocatedResources"] {
+        assert_eq!(stored_claim(&cluster, "data").text(&["status", field, "storage"]), "5Gi", "{field}");
+    }
     delete(&mut cluster, VOLUME_CLAIMS, "data");
     assert_eq!(phase(&cluster, &name), "Released");
 }
@@ -76,6 +78,26 @@ fn a_local_disk_is_created_and_grows_only_within_the_room_of_its_node() {
     };
     assert_eq!(grow_to("4Gi"), "954Mi 954Mi ControllerResizeError");
     assert_eq!(grow_to("3Gi"), "3Gi 954Mi FileSystemResizePending");
+}
+
+#[test]
+fn only_a_local_disk_takes_the_mount_options_of_its_class() {
+    for (provisioner, expected) in
+        [("xebec.io/local-disk", json!([["noatime"]])), ("xebec.io/local-path", json!([]))]
+    {
+        let mut cluster = with_local_path(cluster());
+        cluster.put(
+            json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "own"},
+            "provisioner": provisioner, "volumeBindingMode": "WaitForFirstConsumer", "mountOptions": ["noatime"]}),
+        );
+        put_claim(&mut cluster, "data", &json!({"storageClassName": "own"}));
+        set_disk_room(&mut cluster, "3Gi");
+        edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+        let volumes = cluster.list(VOLUMES, None).into_iter();
+        let options =
+            Vec::from_iter(volumes.map(|volume| volume.into_value()["spec"]["mountOptions"].clone()));
+        assert_eq!(json!(options), expected, "{provisioner}");
+    }
 }
 
 #[test]
