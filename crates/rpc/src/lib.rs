@@ -46,6 +46,10 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 /// The paths of all methods with a client stream, such as `/xebec.v1.Pods/Exec`.
 pub const CLIENT_STREAMING: &[&str] = include!(concat!(env!("OUT_DIR"), "/client_streaming.rs"));
 
+/// The largest frame of HTTP/2 that masters and their clients take. Each frame costs a system call, so the usual 16 KiB
+/// slow the data of volumes down.
+pub const MAX_HTTP2_FRAME_BYTES: u32 = 64 << 10;
+
 pub mod bundle_verifier;
 pub mod codec;
 pub mod encoded_struct;
@@ -56,4 +60,5 @@ pub mod object;
 pub mod peer_server;
 pub mod pinned;
 pub mod tls;
+pub mod tunnel;
 pub mod upload;

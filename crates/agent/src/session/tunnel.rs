@@ -12,8 +12,8 @@ use xebec_rpc::node::v1::images_server::ImagesServer;
 use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::node::v1::packages_server::PackagesServer;
 use xebec_rpc::node::v1::stats_server::StatsServer;
-use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
+use xebec_rpc::{MAX_HTTP2_FRAME_BYTES, tunnel, v1};
 use xebec_volume_backup::MAX_MESSAGE_BYTES as MAX_JOB_MESSAGE_BYTES;
 
 use super::csi_relay::CsiRelayService;
@@ -21,8 +21,6 @@ use super::folder_service::FolderService;
 use super::image_service::ImageService;
 use super::node_service::NodeService;
 use super::stats_service::StatsService;
-
-const BUFFER_BYTES: usize = 64 << 10;
 
 /// The services that masters call through tunnels.
 #[derive(Clone)]
@@ -39,18 +37,18 @@ pub(crate) struct TunnelServer {
 impl TunnelServer {
     /// Serves the services of `xebec.node.v1` over a tunnel that the master requested.
     pub(super) async fn serve(self, channel: Channel, tunnel_id: String) -> Result<(), Status> {
-        let (tunnel_end, server_end) = tokio::io::duplex(BUFFER_BYTES);
+        let (tunnel_end, server_end) = tokio::io::duplex(tunnel::BUFFER_BYTES);
         let (reader, mut writer) = tokio::io::split(tunnel_end);
         let first = v1::TunnelFrame { tunnel_id, data: bytes::Bytes::new() };
         let outgoing =
-            tokio_util::io::ReaderStream::new(reader).filter_map(|read| std::future::ready(read.ok()));
-        let outgoing = outgoing.map(|data| v1::TunnelFrame { tunnel_id: String::new(), data });
+            tunnel::read_frames(reader).map(|data| v1::TunnelFrame { tunnel_id: String::new(), data });
         let frames = stream::iter([first]).chain(outgoing);
         let mut incoming = NodesClient::new(channel).tunnel(frames).await?.into_inner();
         // A server stops at the end of its incoming stream. This stream never ends, so that the server lasts as
         // long as its connection.
         let connections = stream::iter([Ok::<_, std::io::Error>(server_end)]).chain(stream::pending());
         let server = tonic::transport::Server::builder()
+            .max_frame_size(MAX_HTTP2_FRAME_BYTES)
             .add_service(NodeServer::new(self.node))
             .add_service(StatsServer::new(self.stats))
             .add_service(CsiRelayServer::new(self.csi))

@@ -63,6 +63,7 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
         .http2_keep_alive_interval(TICK)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
+        .max_frame_size(xebec_rpc::MAX_HTTP2_FRAME_BYTES)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW))
 }

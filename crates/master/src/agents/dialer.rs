@@ -15,8 +15,9 @@ use xebec_rpc::node::v1::stats_client::StatsClient;
 use xebec_rpc::node::v1::{UsageRequest, UsageResponse};
 use xebec_rpc::raft::v1 as raft;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
+use xebec_rpc::{MAX_HTTP2_FRAME_BYTES, tunnel};
 
-use crate::agents::node_sessions::{TUNNEL_BUFFER_BYTES, bridge_tunnel};
+use crate::agents::node_sessions::bridge_tunnel;
 use crate::master::MasterContext;
 
 /// How much of a stream an agent may send ahead. This master holds that much for a client that does not read.
@@ -35,7 +36,9 @@ impl NodeDialer for TunnelDialer {
             let stream = stream.take().ok_or_else(|| std::io::Error::other("a tunnel cannot reconnect"));
             std::future::ready(stream)
         });
-        let endpoint = Endpoint::from_static("http://node").initial_stream_window_size(STREAM_WINDOW_BYTES);
+        let endpoint = Endpoint::from_static("http://node")
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .max_frame_size(MAX_HTTP2_FRAME_BYTES);
         endpoint.connect_with_connector(connector).await.map_err(|error| format!("node {node}: {error}"))
     }
 }
@@ -74,7 +77,7 @@ async fn dial_through_peer(
     node: &str,
 ) -> Result<DuplexStream, String> {
     let channel = shared.node.peer_channel(id, member).map_err(|error| error.to_string())?;
-    let (sender, receiver) = tokio::sync::mpsc::channel(16);
+    let (sender, receiver) = tokio::sync::mpsc::channel(2);
     let first = raft::DialFrame {
         envelope: shared.node.envelope(id),
         node_name: node.to_owned(),
@@ -83,7 +86,7 @@ async fn dial_through_peer(
     sender.send(first).await.map_err(|error| error.to_string())?;
     let response = SessionsClient::new(channel).dial_node(ReceiverStream::new(receiver)).await;
     let incoming = response.map_err(|status| status.message().to_owned())?.into_inner();
-    let (bridge_end, caller_end) = tokio::io::duplex(TUNNEL_BUFFER_BYTES);
+    let (bridge_end, caller_end) = tokio::io::duplex(tunnel::BUFFER_BYTES);
     let mut outgoing = bridge_tunnel(bridge_end, incoming.map(|frame| frame.map(|frame| frame.data)).boxed());
     tokio::spawn(async move {
         while let Some(data) = outgoing.next().await {

@@ -11,10 +11,8 @@ use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tonic::Status;
-use xebec_rpc::v1;
+use xebec_rpc::{tunnel, v1};
 
-/// The buffer of a tunnel, in bytes, for each direction.
-pub(crate) const TUNNEL_BUFFER_BYTES: usize = 64 << 10;
 /// The length of the queue of messages to an agent.
 const MAX_QUEUED_MESSAGES: usize = 64;
 /// How long an agent may take to open a tunnel.
@@ -138,7 +136,7 @@ impl NodeSessions {
     ) -> Result<BoxStream<'static, Result<v1::TunnelFrame, Status>>, Status> {
         let waiting = self.pending_tunnels().remove(tunnel_id);
         let waiting = waiting.ok_or_else(|| Status::not_found("no pending request for this tunnel"))?;
-        let (bridge_end, caller_end) = tokio::io::duplex(TUNNEL_BUFFER_BYTES);
+        let (bridge_end, caller_end) = tokio::io::duplex(tunnel::BUFFER_BYTES);
         waiting.send(caller_end).map_err(|_| Status::cancelled("the tunnel request was canceled"))?;
         let incoming = frames.map(|frame| frame.map(|frame| frame.data));
         let outgoing = bridge_tunnel(bridge_end, incoming.boxed());
@@ -170,7 +168,7 @@ pub(crate) fn bridge_tunnel(
         // The other end has closed. The reader sees the end of the stream.
         let _ = writer.shutdown().await;
     });
-    tokio_util::io::ReaderStream::new(reader).filter_map(|read| std::future::ready(read.ok())).boxed()
+    tunnel::read_frames(reader).boxed()
 }
 
 #[cfg(test)]
@@ -243,7 +241,7 @@ mod tests {
 
     #[tokio::test]
     async fn tunnel_forwards_data_and_closes_in_both_directions() {
-        let (bridge_end, caller_end) = tokio::io::duplex(TUNNEL_BUFFER_BYTES);
+        let (bridge_end, caller_end) = tokio::io::duplex(tunnel::BUFFER_BYTES);
         let (into, frames) = tokio::sync::mpsc::channel::<Result<bytes::Bytes, Status>>(4);
         let mut outgoing = bridge_tunnel(bridge_end, ReceiverStream::new(frames).boxed());
         let (mut reader, mut writer) = tokio::io::split(caller_end);
@@ -254,7 +252,7 @@ mod tests {
         writer.write_all(b"to the node").await.expect("sent");
         assert_eq!(outgoing.next().await.expect("bytes"), "to the node");
         // More than the pipe holds: nothing is lost while the reader is slow.
-        let large = vec![7; 3 * TUNNEL_BUFFER_BYTES];
+        let large = vec![7; 3 * tunnel::BUFFER_BYTES];
         let (_, read) =
             tokio::join!(async { into.send(Ok(large.clone().into())).await.expect("sent") }, async {
                 let mut read = vec![0; large.len()];
