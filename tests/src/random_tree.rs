@@ -31,7 +31,8 @@ fn change_at_random(root: &Path, rng: &mut StdRng) -> io::Result<()> {
     let other = random_path(root, rng);
     let is_special = path.symlink_metadata().is_ok_and(|it| !it.is_file() && !it.is_dir());
     let open = || File::options().write(true).create(true).truncate(false).open(&path);
-    let offset = rng.random_range(0..400_000);
+    // Large files take other ways, in a backup and in a move.
+    let offset = rng.random_range(0..400_000) + (u64::from(rng.random_ratio(1, 4)) << 20);
     match rng.random_range(0..14) {
         0 => fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)),
         1 => fs::rename(path, other),

@@ -11,6 +11,7 @@
 
 mod archive;
 mod attributes;
+mod compression;
 mod entry;
 mod receiver;
 mod sender;

@@ -14,8 +14,8 @@ use xebec_rpc::node::v1::{
     CloseFile, FileAttributes, FileBlock, FileRange, HardLink, OpenFile, SpecialFile, TreeChanges, open_file,
 };
 
-use crate::attributes;
 use crate::entry::{TreeEntry, at, check_depth};
+use crate::{attributes, compression};
 
 const COPY: &str = "copy";
 const SHARED: &str = "shared";
@@ -25,7 +25,7 @@ const MAX_CLEARED_BYTES: u64 = 1 << 20;
 /// The target of one copy. After an error, that copy cannot be continued.
 pub struct TreeReceiver {
     scratch: PathBuf,
-    /// Has a name of each file with several names.
+    /// Has each shared file, under its number.
     shared: TreeEntry,
     /// From the root to the current folder.
     folders: Vec<TreeEntry>,
@@ -68,7 +68,7 @@ impl TreeReceiver {
     /// # Errors
     /// If the disk fails, or no sender would send these changes.
     pub fn apply(&mut self, part: TreeChanges) -> io::Result<()> {
-        for change in part.changes {
+        for change in compression::expand(part.changes)? {
             let change = change.change.ok_or_else(|| invalid("is unknown: upgrade this node"))?;
             let applied = self.apply_change(change);
             applied.map_err(at(&self.current))?;
@@ -101,6 +101,10 @@ impl TreeReceiver {
             Change::Clear(range) => clear(self.file()?, range),
             Change::CloseFile(end) => self.close_file(end),
             Change::CreateSpecial(special) => self.create_special(special),
+            Change::Compressed(_) => Err(invalid("is compressed, and not the only one of its part")),
+            Change::RemoveShared(number) => {
+                Ok(rustix::fs::unlinkat(&self.shared.handle, number.to_string(), AtFlags::empty())?)
+            }
             Change::CreateLink(HardLink { name, shared }) => {
                 let name = checked_name(&name)?;
                 let folder = &self.folder().handle;

@@ -10,6 +10,7 @@ mod file_version;
 
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
+use std::fs::Metadata;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
@@ -20,15 +21,19 @@ use xebec_rpc::node::v1::tree_change::Change;
 use xebec_rpc::node::v1::{HardLink, SpecialFile, TreeChanges, open_file};
 
 use self::batch::ChangeBatch;
-use self::content::SentFile;
+use self::content::{BlockSize, SentFile};
 pub use self::file_copy::FileCopy;
 pub use self::file_version::{FileVersion, PassStart};
-use crate::attributes;
 use crate::entry::{TreeEntry, at, check_depth};
+use crate::{attributes, compression};
+
+/// A file of this size is not sent again when it gets another name, as the logs of a database do when it stops.
+const MIN_SHARED_BYTES: u64 = 1 << 20;
 
 /// The source of one copy. After an error, that copy cannot be continued.
 pub struct TreeSender {
     root: PathBuf,
+    block_size: BlockSize,
     sent: SentFolder,
     shared: SharedFiles,
 }
@@ -44,11 +49,21 @@ enum SentEntry {
     Special(Option<FileVersion>),
 }
 
-/// The regular files with several names, by their device and inode.
+/// The regular files that are large or have several names, by their device and inode.
 #[derive(Default)]
 struct SharedFiles {
     by_inode: HashMap<(u64, u64), SharedFile>,
+    last_number: u64,
     passes: u64,
+}
+
+impl SharedFiles {
+    fn takes(&self, file: &Metadata) -> bool {
+        // Some file systems give two files the same number.
+        let is_met_again =
+            || self.by_inode.get(&(file.dev(), file.ino())).is_some_and(|known| known.pass == self.passes);
+        file.nlink() > 1 || file.size() >= MIN_SHARED_BYTES && !is_met_again()
+    }
 }
 
 struct SharedFile {
@@ -59,10 +74,15 @@ struct SharedFile {
 }
 
 impl TreeSender {
-    /// The receiver must be new too.
+    /// The receiver must be new too. `total_bytes` is about what the tree takes of its disk.
     #[must_use]
-    pub fn new(root: &Path) -> Self {
-        Self { root: root.to_owned(), sent: SentFolder::new(), shared: SharedFiles::default() }
+    pub fn new(root: &Path, total_bytes: u64) -> Self {
+        Self {
+            root: root.to_owned(),
+            block_size: BlockSize::for_tree(total_bytes),
+            sent: SentFolder::new(),
+            shared: SharedFiles::default(),
+        }
     }
 
     /// Makes one pass. `send` is called at least once a second while there is progress.
@@ -72,7 +92,7 @@ impl TreeSender {
     pub fn send_pass(&mut self, send: &mut dyn FnMut(TreeChanges) -> io::Result<()>) -> io::Result<()> {
         let root = TreeEntry::open_root(&self.root)?;
         let start = PassStart::after_sync(&root)?;
-        self.send_pass_from(&root, start, send)
+        self.send_pass_from(&root, start, &mut |part| send(compression::compress(part)?))
     }
 
     fn send_pass_from(
@@ -82,8 +102,14 @@ impl TreeSender {
         send: &mut dyn FnMut(TreeChanges) -> io::Result<()>,
     ) -> io::Result<()> {
         self.shared.passes += 1;
-        let mut pass = TreePass { start, batch: ChangeBatch::new(send), shared: &mut self.shared };
+        let mut pass = TreePass {
+            start,
+            block_size: self.block_size,
+            batch: ChangeBatch::new(send),
+            shared: &mut self.shared,
+        };
         self.sent = pass.send_folder(root, Path::new(""), std::mem::take(&mut self.sent))?;
+        pass.remove_nameless_files()?;
         pass.batch.finish()?;
         tracing::debug!(root = %self.root.display(), pass = self.shared.passes, "sent a pass over a tree");
         Ok(())
@@ -92,6 +118,7 @@ impl TreeSender {
 
 struct TreePass<'a, 'b> {
     start: PassStart,
+    block_size: BlockSize,
     batch: ChangeBatch<'a>,
     shared: &'b mut SharedFiles,
 }
@@ -146,7 +173,7 @@ impl TreePass<'_, '_> {
         }
         let sent = if !entry.metadata.is_file() {
             self.send_special(entry, name, known)
-        } else if entry.metadata.nlink() > 1 {
+        } else if self.shared.takes(&entry.metadata) {
             self.send_link(entry, name, known)
         } else {
             self.send_file(entry, name, known)
@@ -164,7 +191,8 @@ impl TreePass<'_, '_> {
             Some(SentEntry::File(content)) => content,
             other => self.remove_known(name, other).map(|()| SentFile::default())?,
         };
-        content.update(entry, open_file::File::Name(name_bytes(name)), self.start, &mut self.batch)?;
+        let place = open_file::File::Name(name_bytes(name));
+        content.update(entry, place, self.start, self.block_size, &mut self.batch)?;
         Ok(SentEntry::File(content))
     }
 
@@ -174,14 +202,17 @@ impl TreePass<'_, '_> {
         name: &OsStr,
         known: Option<SentEntry>,
     ) -> io::Result<SentEntry> {
-        let SharedFiles { by_inode, passes } = &mut *self.shared;
-        let next_number = by_inode.len() as u64;
-        let new = || SharedFile { number: next_number, pass: 0, content: SentFile::default() };
+        let SharedFiles { by_inode, last_number, passes } = &mut *self.shared;
+        let new = || {
+            *last_number += 1;
+            SharedFile { number: *last_number, pass: 0, content: SentFile::default() }
+        };
         let file = by_inode.entry((entry.metadata.dev(), entry.metadata.ino())).or_insert_with(new);
         let number = file.number;
         if file.pass != *passes {
             file.pass = *passes;
-            file.content.update(entry, open_file::File::Shared(number), self.start, &mut self.batch)?;
+            let place = open_file::File::Shared(number);
+            file.content.update(entry, place, self.start, self.block_size, &mut self.batch)?;
         }
         if !matches!(known, Some(SentEntry::Link(known)) if known == number) {
             self.remove_known(name, known)?;
@@ -210,6 +241,12 @@ impl TreePass<'_, '_> {
         Ok(SentEntry::Special(version))
     }
 
+    fn remove_nameless_files(&mut self) -> io::Result<()> {
+        let SharedFiles { by_inode, passes, .. } = &mut *self.shared;
+        let mut nameless = by_inode.extract_if(|_, file| file.pass != *passes);
+        nameless.try_for_each(|(_, file)| self.batch.push(Change::RemoveShared(file.number)))
+    }
+
     fn remove_known(&mut self, name: &OsStr, known: Option<SentEntry>) -> io::Result<()> {
         if known.is_some() { self.remove(name) } else { Ok(()) }
     }
@@ -235,7 +272,7 @@ mod tests {
         let [first, second] = ["a", "b"].map(|name| folder.path().join(name));
         fs::write(&first, "1").and(fs::write(&second, "1")).expect("written");
         let written_at = fs::metadata(&first).expect("a file").ctime().unsigned_abs();
-        let mut sender = TreeSender::new(folder.path());
+        let mut sender = TreeSender::new(folder.path(), 2);
         let mut count_read_files = |age_seconds: u64| {
             let mut count = 0;
             let mut send = |part: TreeChanges| {

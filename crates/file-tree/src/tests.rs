@@ -14,11 +14,11 @@ use xebec_rpc::node::v1::{FileAttributes, OpenFile, SpecialFile, TreeChange, Tre
 use xebec_tests::random_tree::{assert_equal_trees, change_many};
 use xebec_tests::skips::root_or_skip;
 
-use crate::{TreeReceiver, TreeSender, write_archive};
+use crate::{TreeReceiver, TreeSender, compression, write_archive};
 
 struct TestCopy {
     source: TempDir,
-    _scratch: TempDir,
+    scratch: TempDir,
     sender: TreeSender,
     receiver: TreeReceiver,
 }
@@ -32,17 +32,17 @@ impl TestCopy {
     fn new() -> Self {
         let source = new_folder();
         let scratch = new_folder();
-        let sender = TreeSender::new(source.path());
+        let sender = TreeSender::new(source.path(), 0);
         let receiver = TreeReceiver::new(scratch.path()).expect("a receiver");
-        Self { source, _scratch: scratch, sender, receiver }
+        Self { source, scratch, sender, receiver }
     }
 
     /// Returns how much content was sent. `meanwhile` is called between the parts of the pass.
     fn pass(&mut self, mut meanwhile: impl FnMut(&Path)) -> usize {
         let mut sent_bytes = 0;
         let mut send = |part: TreeChanges| {
-            for change in &part.changes {
-                if let Some(Change::Write(block)) = &change.change {
+            for change in compression::expand(part.changes.clone())? {
+                if let Some(Change::Write(block)) = change.change {
                     sent_bytes += block.data.len();
                 }
             }
@@ -78,10 +78,35 @@ fn a_later_pass_sends_only_changed_blocks_and_holes_stay_holes() {
     file.write_all_at(&vec![1; 1 << 20], 1 << 40).expect("written");
     assert_eq!(copy.pass(|_| ()), 1 << 20);
     file.write_all_at(&[2], (1 << 40) + 100_000).expect("written");
-    assert_eq!(copy.pass(|_| ()), 32 << 10);
-    let copied = fs::metadata(copy.receiver.root().join("table")).expect("copied");
+    assert_eq!(copy.pass(|_| ()), 8 << 10);
+    // A block that turns to zeros lies between two that change.
+    let changed = [[3; 8 << 10], [0; 8 << 10], [3; 8 << 10]];
+    file.write_all_at(changed.as_flattened(), 1 << 40).expect("written");
+    assert_eq!(copy.pass(|_| ()), 16 << 10);
+    let mut copied = [[1; 8 << 10]; 3];
+    let table = File::open(copy.receiver.root().join("table")).expect("copied");
+    table.read_exact_at(copied.as_flattened_mut(), 1 << 40).expect("read");
+    assert!(copied == changed);
+    let copied = table.metadata().expect("a file");
     assert_eq!(copied.len(), (1 << 40) + (1 << 20));
     assert!(copied.blocks() * 512 <= 2 << 20);
+}
+
+#[test]
+fn a_large_file_is_not_sent_again_under_a_new_name_and_goes_with_its_last_one() {
+    let mut copy = TestCopy::new();
+    let old = copy.source.path().join("old");
+    let new = copy.source.path().join("new");
+    fs::write(&old, vec![1; 1 << 20]).expect("written");
+    assert_eq!(copy.pass(|_| ()), 1 << 20);
+    fs::rename(&old, &new).expect("renamed");
+    assert_eq!(copy.pass(|_| ()), 0);
+    assert_equal_trees(copy.source.path(), &copy.receiver.root(), 0);
+    fs::remove_file(&new).expect("removed");
+    copy.pass(|_| ());
+    for folder in fs::read_dir(copy.scratch.path()).expect("listed") {
+        assert_eq!(fs::read_dir(folder.expect("an entry").path()).expect("listed").count(), 0);
+    }
 }
 
 #[test]

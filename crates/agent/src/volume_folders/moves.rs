@@ -93,8 +93,9 @@ impl VolumeFolders {
         let volume = self.client.get(VOLUMES, "", volume).await?;
         self.pod_volumes.check_not_held(&volume).await?;
         let folder = self.pod_volumes.provide_folder(&volume)?;
-        let mut sender = TreeSender::new(&folder);
-        let total_bytes = blocking(move || Ok(disk_usage(&folder).bytes)).await?;
+        let measured = folder.clone();
+        let total_bytes = blocking(move || Ok(disk_usage(&measured).bytes)).await?;
+        let mut sender = TreeSender::new(&folder, total_bytes);
         while let Some(request) = requests.next().await {
             tracing::info!(volume = volume.name(), request.is_last, "sending a pass over a volume");
             if request.is_last {

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
 use bytes::Bytes;
@@ -16,9 +17,27 @@ use super::file_version::{FileVersion, PassStart};
 use crate::attributes;
 use crate::entry::TreeEntry;
 
-/// A smaller block sends less of a database's file, and a larger one needs less memory.
-const BLOCK_BYTES: u64 = 32 << 10;
-static ZEROS: [u8; BLOCK_BYTES as usize] = [0; BLOCK_BYTES as usize];
+/// How much is read at once. It is a multiple of every size of blocks.
+const PART_BYTES: u64 = 128 << 10;
+static ZEROS: [u8; PART_BYTES as usize] = [0; PART_BYTES as usize];
+
+/// The unit in which files are compared. A smaller block sends less of a database, and a larger one needs less memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct BlockSize(u64);
+
+impl BlockSize {
+    /// For copies on the same host, where a write costs little.
+    pub(super) const LOCAL: Self = Self(32 << 10);
+    /// A page of PostgreSQL.
+    const MIN_BYTES: u64 = 8 << 10;
+    /// Their hashes take 32 MiB, and those of the file that is being sent are held twice.
+    const MAX_BLOCKS: u64 = 2 << 20;
+
+    /// For a tree that takes this much of its disk.
+    pub(super) fn for_tree(total_bytes: u64) -> Self {
+        Self(total_bytes.div_ceil(Self::MAX_BLOCKS).next_power_of_two().clamp(Self::MIN_BYTES, PART_BYTES))
+    }
+}
 
 /// What the receiver has of a file.
 #[derive(Default)]
@@ -36,11 +55,13 @@ struct SentBlock {
 }
 
 impl SentFile {
+    /// `block_size` must be the same in each call.
     pub(super) fn update(
         &mut self,
         entry: &TreeEntry,
         place: open_file::File,
         start: PassStart,
+        block_size: BlockSize,
         batch: &mut ChangeBatch<'_>,
     ) -> io::Result<()> {
         let version = start.version(&entry.metadata);
@@ -50,7 +71,7 @@ impl SentFile {
         let size_bytes = entry.metadata.size();
         let file = entry.open_content(File::options().read(true))?;
         batch.push(Change::OpenFile(OpenFile { file: Some(place) }))?;
-        self.blocks = send_blocks(&file, size_bytes, &self.blocks, batch)?.into();
+        self.blocks = send_blocks(&file, size_bytes, block_size, &self.blocks, batch)?.into();
         self.version = version;
         batch.push(Change::CloseFile(CloseFile { size_bytes, attributes: Some(attributes::read(entry)?) }))
     }
@@ -59,33 +80,49 @@ impl SentFile {
 fn send_blocks(
     file: &File,
     size_bytes: u64,
+    BlockSize(block_bytes): BlockSize,
     earlier: &[SentBlock],
     batch: &mut ChangeBatch<'_>,
 ) -> io::Result<Vec<SentBlock>> {
-    let clear = |block: &SentBlock| Change::Clear(FileRange { offset: block.offset, length: BLOCK_BYTES });
+    let clear = |block: &SentBlock| Change::Clear(FileRange { offset: block.offset, length: block_bytes });
     let mut earlier = earlier.iter().peekable();
-    let mut blocks = Vec::new();
-    let mut buffer = vec![0; size_bytes.min(BLOCK_BYTES) as usize];
+    let mut blocks = Vec::with_capacity(earlier.len());
+    let mut buffer = vec![0; size_bytes.min(PART_BYTES) as usize];
     let mut next = 0;
     while next < size_bytes {
-        let offset = next;
-        let length = (size_bytes - offset).min(BLOCK_BYTES) as usize;
-        let data = read_block(file, offset, &mut buffer[..length])?;
-        if data == &ZEROS[..length] {
-            next = find_data(file, offset + BLOCK_BYTES)?.unwrap_or(size_bytes);
-            batch.count_visited(0)?;
-            continue;
+        let part_offset = next;
+        let length = (size_bytes - part_offset).min(PART_BYTES) as usize;
+        let part = read_part(file, part_offset, &mut buffer[..length])?;
+        let mut data_bytes = 0;
+        // Neighbors are sent as one.
+        let mut changed: Vec<Range<usize>> = Vec::new();
+        for (index, data) in part.chunks(block_bytes as usize).enumerate() {
+            if data == &ZEROS[..data.len()] {
+                continue;
+            }
+            data_bytes += data.len() as u64;
+            let start = index * block_bytes as usize;
+            let block = SentBlock { offset: part_offset + start as u64, hash: xxh3_64(data) };
+            while let Some(emptied) = earlier.next_if(|known| known.offset < block.offset) {
+                batch.push(clear(emptied))?;
+            }
+            if earlier.next_if(|known| known.offset == block.offset) != Some(&block) {
+                match changed.last_mut() {
+                    Some(range) if range.end == start => range.end += data.len(),
+                    _ => changed.push(start..start + data.len()),
+                }
+            }
+            blocks.push(block);
         }
-        next = offset + BLOCK_BYTES;
-        while let Some(emptied) = earlier.next_if(|block| block.offset < offset) {
-            batch.push(clear(emptied))?;
+        for range in changed {
+            let offset = part_offset + range.start as u64;
+            batch.push(Change::Write(FileBlock { offset, data: Bytes::copy_from_slice(&part[range]) }))?;
         }
-        let block = SentBlock { offset, hash: xxh3_64(data) };
-        if earlier.next_if(|known| known.offset == offset) != Some(&block) {
-            batch.push(Change::Write(FileBlock { offset, data: Bytes::copy_from_slice(data) }))?;
+        batch.count_visited(data_bytes)?;
+        next = part_offset + PART_BYTES;
+        if data_bytes == 0 {
+            next = find_data(file, next)?.unwrap_or(size_bytes);
         }
-        blocks.push(block);
-        batch.count_visited(length as u64)?;
     }
     // The new size cuts off those beyond it.
     for emptied in earlier.take_while(|block| block.offset < size_bytes) {
@@ -95,7 +132,7 @@ fn send_blocks(
 }
 
 /// What a file has lost meanwhile reads as zeros.
-fn read_block<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
+fn read_part<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
     let mut filled = 0;
     while filled < buffer.len() {
         match file.read_at(&mut buffer[filled..], offset + filled as u64)? {
@@ -107,11 +144,22 @@ fn read_block<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<
     Ok(buffer)
 }
 
-/// The start of the first block at or after `offset` that is not in a hole.
+/// The start of the first part at or after `offset` that is not in a hole.
 fn find_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
     match rustix::fs::seek(file, SeekFrom::Data(offset)) {
-        Ok(found) => Ok(Some(found - found % BLOCK_BYTES)),
+        Ok(found) => Ok(Some(found - found % PART_BYTES)),
         Err(Errno::NXIO) => Ok(None),
         Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocks_grow_with_the_tree_and_divide_a_part() {
+        let sizes = [0, 16 << 30, (16 << 30) + 1, 100 << 30, u64::MAX].map(BlockSize::for_tree);
+        assert_eq!(sizes, [8, 8, 16, 64, 128].map(|kibibytes: u64| BlockSize(kibibytes << 10)));
     }
 }

@@ -10,7 +10,7 @@ use xebec_rpc::node::v1::{FileBlock, TreeChanges, open_file};
 
 use super::PassStart;
 use super::batch::ChangeBatch;
-use super::content::SentFile;
+use super::content::{BlockSize, SentFile};
 use crate::entry::TreeEntry;
 use crate::receiver::clear;
 
@@ -65,7 +65,8 @@ impl FileCopy {
             })
         };
         let mut batch = ChangeBatch::new(&mut apply);
-        self.written.get_or_insert_default().update(source, open_file::File::Shared(0), start, &mut batch)?;
+        let written = self.written.get_or_insert_default();
+        written.update(source, open_file::File::Shared(0), start, BlockSize::LOCAL, &mut batch)?;
         batch.finish()
     }
 }
