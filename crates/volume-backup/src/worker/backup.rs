@@ -25,8 +25,9 @@ use super::tree_pass::{self, SavedVersions};
 use super::upload::upload;
 use super::{LOWEST_PRIORITY, ScratchFolder, record, set_priority};
 
-/// After a longer upload, another one follows, so that little is left to copy to the node's disk.
+/// After a longer upload, another one follows if much has changed, so that little is left to copy to the node's disk.
 const SHORT_UPLOAD: Duration = Duration::from_secs(60);
+const SMALL_CHANGE_BYTES: u64 = 256 << 20;
 const MAX_UPLOADS: usize = 3;
 /// After a longer scan, another one follows, so that little is left for the pause.
 const SHORT_SCAN: Duration = Duration::from_millis(200);
@@ -84,14 +85,23 @@ pub(super) fn run(
 
 impl<'a> BackupJob<'a> {
     fn upload_until_short(&mut self) -> Result<()> {
-        for _ in 0..MAX_UPLOADS {
+        for count in 1.. {
             let started_at = Instant::now();
             self.upload_as_they_change()?;
-            if started_at.elapsed() <= SHORT_UPLOAD {
+            if count == MAX_UPLOADS || started_at.elapsed() <= SHORT_UPLOAD || !self.has_changed_much()? {
                 break;
             }
         }
         Ok(())
+    }
+
+    fn has_changed_much(&self) -> Result<bool> {
+        for volume in &self.volumes {
+            if volume.versions.lags_by(Path::new(&volume.source.folder), SMALL_CHANGE_BYTES)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn upload_as_they_change(&mut self) -> Result<()> {

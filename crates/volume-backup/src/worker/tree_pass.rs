@@ -16,6 +16,8 @@ use super::upload::{ContentSource, EntrySink};
 /// this only by a multiple of what they take on the disk.
 const MAX_HOLE_BYTES: u64 = 1 << 40;
 const MAX_SPARSENESS: u64 = 100;
+/// What the smallest entry counts for.
+const MIN_ENTRY_BYTES: u64 = 4096;
 
 /// The versions that a snapshot has, as eight bytes for each entry.
 #[derive(Default)]
@@ -24,6 +26,38 @@ pub(super) struct SavedVersions(Vec<u64>);
 impl SavedVersions {
     pub(super) fn contains(&self, path: &Path, version: FileVersion) -> bool {
         self.0.binary_search(&fingerprint(path, version)).is_ok()
+    }
+
+    /// Whether a copy of what has changed in `folder` would be larger than `limit_bytes`. It reads only metadata.
+    pub(super) fn lags_by(&self, folder: &Path, limit_bytes: u64) -> Result<bool> {
+        let root = TreeEntry::open_root(folder).map_err(at(folder))?;
+        let start = PassStart::after_sync(&root)?;
+        Ok(self.count_changed_bytes(&root, Path::new(""), start, limit_bytes)? > limit_bytes)
+    }
+
+    /// It stops counting beyond the limit.
+    fn count_changed_bytes(
+        &self,
+        entry: &TreeEntry,
+        path: &Path,
+        start: PassStart,
+        limit_bytes: u64,
+    ) -> Result<u64> {
+        let is_saved = start.version(&entry.metadata).is_some_and(|version| self.contains(path, version));
+        let mut changed_bytes =
+            if is_saved { 0 } else { (entry.metadata.blocks() * 512).max(MIN_ENTRY_BYTES) };
+        if !entry.metadata.is_dir() {
+            return Ok(changed_bytes);
+        }
+        check_depth(path.iter().count())?;
+        for name in entry.list().map_err(at(path))? {
+            let Some(left_bytes) = limit_bytes.checked_sub(changed_bytes) else { break };
+            let path = path.join(&name);
+            if let Some(child) = entry.find_child(&name).map_err(at(&path))? {
+                changed_bytes += self.count_changed_bytes(&child, &path, start, left_bytes)?;
+            }
+        }
+        Ok(changed_bytes)
     }
 }
 
@@ -104,4 +138,22 @@ fn fingerprint(path: &Path, version: FileVersion) -> u64 {
     path.as_os_str().hash(&mut hasher);
     version.hash(&mut hasher);
     hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_snapshot_lags_by_the_room_of_the_entries_that_it_lacks() {
+        let volume = tempfile::tempdir_in("/dev/shm").expect("a folder");
+        fs::create_dir(volume.path().join("folder")).expect("created");
+        fs::write(volume.path().join("folder/empty"), "").expect("written");
+        fs::write(volume.path().join("table"), vec![1; 1 << 20]).expect("written");
+        let total_bytes = (1 << 20) + 3 * MIN_ENTRY_BYTES;
+        let lags_by = |bytes| SavedVersions::default().lags_by(volume.path(), bytes).expect("read");
+        assert_eq!([0, total_bytes - 1, total_bytes].map(lags_by), [true, true, false]);
+    }
 }
