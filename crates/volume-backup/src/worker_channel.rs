@@ -46,6 +46,8 @@ impl WorkerChannel {
         let mut command = Command::new("/proc/self/exe");
         // The times of files are written in the local zone.
         command.arg0("xebec").arg(WORKER_COMMAND).env_clear().env("TZ", "UTC0");
+        // Each of these threads holds a part of the repository's index while it reads it.
+        command.env("RAYON_NUM_THREADS", "2");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut worker = command.spawn().context("cannot start the worker process")?;
         let input = worker.stdin.take().expect("it is piped");

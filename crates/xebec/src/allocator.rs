@@ -15,8 +15,8 @@ const MAX_SMALL_BYTES: usize = 8 << 10;
 const MIN_MAPPED_BYTES: i32 = 512 << 10;
 /// The free memory that may stay at the end of each of the C library's heaps.
 const MAX_SPARE_BYTES: i32 = 1 << 20;
-/// Both thresholds of a process that reuses large blocks.
-const MAX_REUSED_BYTES: i32 = 8 << 20;
+/// Both thresholds of a process that reuses large blocks. A pack of a backup is larger, and goes back at once.
+const MAX_REUSED_BYTES: i32 = 2 << 20;
 
 unsafe extern "C" {
     safe fn mi_collect(force: bool);
@@ -27,7 +27,7 @@ pub(crate) fn configure() {
     set_thresholds(MIN_MAPPED_BYTES, MAX_SPARE_BYTES);
 }
 
-/// For the worker of backups. zstd allocates some MiB for each file, and would take as many page faults each time.
+/// For the worker of backups. zstd allocates a MiB for each file, and would take as many page faults each time.
 pub(crate) fn reuse_large_blocks() {
     set_thresholds(MAX_REUSED_BYTES, MAX_REUSED_BYTES);
 }

@@ -20,15 +20,15 @@ const KEPT_WINDOWS: usize = 8;
 
 pub(super) struct MasterBackend {
     parent: Arc<ParentLink>,
-    memory: Mutex<KeptFiles>,
+    /// The most recently used comes first.
+    windows: Mutex<VecDeque<PackWindow>>,
+    drafts: Mutex<DraftSnapshots>,
 }
 
 #[derive(Default)]
-struct KeptFiles {
-    /// The most recently used comes first.
-    windows: VecDeque<PackWindow>,
-    drafts: HashMap<Id, Bytes>,
-    newest_draft: Id,
+struct DraftSnapshots {
+    by_id: HashMap<Id, Bytes>,
+    newest: Id,
 }
 
 struct PackWindow {
@@ -47,13 +47,13 @@ impl PackWindow {
 
 impl MasterBackend {
     pub(super) fn new(parent: Arc<ParentLink>) -> Self {
-        Self { parent, memory: Mutex::default() }
+        Self { parent, windows: Mutex::default(), drafts: Mutex::default() }
     }
 
     /// Sends the snapshot that was saved last to the target, and returns its ID.
     pub(super) fn publish_snapshot(&self) -> Result<Id> {
-        let id = self.memory().newest_draft;
-        let content = self.memory().drafts.get(&id).cloned().context("no snapshot was saved")?;
+        let id = self.drafts().newest;
+        let content = self.drafts().by_id.get(&id).cloned().context("no snapshot was saved")?;
         self.call(FileType::Snapshot, &id, Action::Write(content))?;
         Ok(id)
     }
@@ -81,15 +81,16 @@ impl MasterBackend {
             .with_context(|| format!("the repository lacks {}/{}", file_type.dirname(), id.to_hex().as_str()))
     }
 
+    /// One thread at a time, because the next one mostly needs the same window.
     fn read_from_window(&self, pack: &Id, offset: u32, length: u32) -> Result<Bytes> {
-        {
-            let windows = &mut self.memory().windows;
-            let mut parts = windows.iter().map(|window| window.find(pack, offset, length)).enumerate();
-            if let Some((index, part)) = parts.find_map(|(index, part)| Some((index, part?))) {
-                windows.make_contiguous()[..=index].rotate_right(1);
-                return Ok(part);
-            }
+        let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        let find = |(index, window): (usize, &PackWindow)| Some((index, window.find(pack, offset, length)?));
+        let found = windows.iter().enumerate().find_map(find);
+        if let Some((index, part)) = found {
+            windows.make_contiguous()[..=index].rotate_right(1);
+            return Ok(part);
         }
+        windows.truncate(KEPT_WINDOWS - 1);
         let start = offset - offset % WINDOW_BYTES;
         let window_bytes = WINDOW_BYTES.max(offset - start + length);
         let window = PackWindow {
@@ -98,14 +99,12 @@ impl MasterBackend {
             content: self.read(FileType::Pack, pack, start, window_bytes)?,
         };
         let part = window.find(pack, offset, length).with_context(|| cut_off(pack))?;
-        let windows = &mut self.memory().windows;
-        windows.truncate(KEPT_WINDOWS - 1);
         windows.push_front(window);
         Ok(part)
     }
 
-    fn memory(&self) -> MutexGuard<'_, KeptFiles> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn drafts(&self) -> MutexGuard<'_, DraftSnapshots> {
+        self.drafts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -120,7 +119,7 @@ impl ReadBackend for MasterBackend {
     }
 
     fn read_full(&self, file_type: FileType, id: &Id) -> RusticResult<Bytes> {
-        let draft = self.memory().drafts.get(id).cloned();
+        let draft = self.drafts().by_id.get(id).cloned();
         draft.map_or_else(|| self.read(file_type, id, 0, u32::MAX), Ok).map_err(to_rustic)
     }
 
@@ -154,9 +153,9 @@ impl WriteBackend for MasterBackend {
         if file_type != FileType::Snapshot {
             return self.call(file_type, id, Action::Write(content)).map(drop).map_err(to_rustic);
         }
-        let mut memory = self.memory();
-        memory.drafts.insert(*id, content);
-        memory.newest_draft = *id;
+        let mut drafts = self.drafts();
+        drafts.by_id.insert(*id, content);
+        drafts.newest = *id;
         Ok(())
     }
 

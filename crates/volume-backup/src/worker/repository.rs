@@ -18,6 +18,8 @@ use super::record;
 
 /// A worker holds a few packs at a time, and so does the master for it.
 const PACK_SIZE: &str = "4MiB";
+/// rustic has zstd clear its tables for each file. At the usual level, that takes longer than to compress a small one.
+const ZSTD_LEVEL: i32 = 1;
 
 pub(super) struct RepositoryAccess {
     backend: Arc<MasterBackend>,
@@ -120,6 +122,7 @@ fn is_size_of_unused_pack(finding: &str) -> bool {
 fn new_config() -> Result<ConfigOptions> {
     let mut config = ConfigOptions::default();
     config.set_chunker = Some(Chunker::FixedSize);
+    config.set_compression = Some(ZSTD_LEVEL);
     config.set_datapack_size = Some(PACK_SIZE.parse().map_err(anyhow::Error::msg)?);
     config.set_datapack_growfactor = Some(0);
     config.set_treepack_growfactor = Some(0);

@@ -6,11 +6,13 @@
 use std::collections::HashMap;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::panic::resume_unwind;
+use std::thread;
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
-use rustic_core::repofile::{Node, NodeType, SnapshotFile};
-use rustic_core::{DataId, IndexedFullStatus, Repository};
+use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile};
+use rustic_core::{BlobId, DataId, IndexedFullStatus, Repository};
 use xebec_file_tree::TreeReceiver;
 use xebec_rpc::node::v1::tree_change::Change;
 use xebec_rpc::node::v1::{
@@ -21,6 +23,7 @@ use xebec_rpc::v1::VolumeBackup;
 use super::parent_link::ParentLink;
 use super::repository::{PlainError as _, RepositoryAccess};
 use super::{ScratchFolder, nodes, record};
+use crate::worker_channel::MAX_OPEN_CALLS;
 
 /// Zeros become a hole from this length on.
 const BLOCK_BYTES: usize = 4096;
@@ -106,9 +109,28 @@ impl TreeRestore<'_> {
     fn restore_file(&mut self, node: &Node, place: open_file::File) -> Result<()> {
         self.copy.apply(Change::OpenFile(OpenFile { file: Some(place) }))?;
         self.copy.offset = 0;
-        self.repository.dump(node, &mut self.copy).plain()?;
+        for ids in node.content.as_deref().unwrap_or_default().chunks(MAX_OPEN_CALLS) {
+            self.read_chunks(ids)?.iter().try_for_each(|chunk| self.copy.write_all(chunk))?;
+        }
         let end = CloseFile { size_bytes: node.meta.size, attributes: Some(nodes::to_attributes(node)) };
         Ok(self.copy.apply(Change::CloseFile(end))?)
+    }
+
+    /// All at once, since each may wait for a distant target.
+    fn read_chunks(&self, ids: &[DataId]) -> Result<Vec<Bytes>> {
+        let repository = self.repository;
+        let read = |id: &DataId| repository.cat_blob(BlobType::Data, &id.to_hex()).plain();
+        if let [only] = ids {
+            // Many small files are copies of each other.
+            return Ok(vec![repository.get_blob_cached(&BlobId::from(**only), BlobType::Data).plain()?]);
+        }
+        thread::scope(|scope| {
+            let readers = Vec::from_iter(ids.iter().map(|id| scope.spawn(move || read(id))));
+            readers
+                .into_iter()
+                .map(|reader| reader.join().unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        })
     }
 }
 

@@ -21,8 +21,9 @@ use super::nodes;
 use super::parent_link::ParentLink;
 use super::repository::PlainError as _;
 
-/// Each may hold a descriptor.
-const QUEUED_ENTRIES: usize = 64;
+/// So many entries are handed over at once, because waking a thread takes as long as looking at a file. Each entry of
+/// up to three batches may hold a descriptor.
+const BATCH_ENTRIES: usize = 128;
 
 /// rustic tells blobs apart by their hash alone. So it would keep only one of a folder's list and a chunk with the same
 /// bytes. Every other list has a secret, see [`nodes::ChangeMark`]. A chunk like this one gets a further line break,
@@ -35,9 +36,12 @@ pub(super) enum ContentSource {
     Copy(PathBuf),
 }
 
+type EntryBatch = Vec<ReadSourceEntry<ContentReader>>;
+
 /// Takes the entries of a volume: each folder before its entries, and those in the order of their names.
 pub(super) struct EntrySink {
-    queue: SyncSender<ReadSourceEntry<ContentReader>>,
+    queue: SyncSender<EntryBatch>,
+    batch: EntryBatch,
     root: PathBuf,
     parent: Arc<ParentLink>,
     read_error: Arc<OnceLock<String>>,
@@ -64,7 +68,13 @@ impl EntrySink {
 
     fn send(&mut self, entry: ReadSourceEntry<ContentReader>) -> Result<()> {
         self.count += 1;
-        self.queue.send(entry).map_err(|_| anyhow!("the upload has ended early"))
+        self.batch.push(entry);
+        if self.batch.len() < BATCH_ENTRIES { Ok(()) } else { self.flush() }
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH_ENTRIES));
+        self.queue.send(batch).map_err(|_| anyhow!("the upload has ended early"))
     }
 }
 
@@ -76,10 +86,11 @@ pub(super) fn upload(
     earlier_id: &str,
     produce: impl FnOnce(&mut EntrySink) -> Result<()> + Send,
 ) -> Result<SnapshotFile> {
-    let (queue, queued) = mpsc::sync_channel(QUEUED_ENTRIES);
+    let (queue, queued) = mpsc::sync_channel(1);
     let read_error = Arc::<OnceLock<String>>::default();
     let mut sink = EntrySink {
         queue,
+        batch: Vec::new(),
         root: root.to_owned(),
         parent: parent.clone(),
         read_error: read_error.clone(),
@@ -92,7 +103,8 @@ pub(super) fn upload(
             let above = root.parent().context("the root has no parent")?;
             let node = nodes::plain_folder(above.file_name().unwrap_or_default());
             sink.send(ReadSourceEntry { path: above.to_owned(), node, open: None })?;
-            produce(&mut sink).map(|()| sink.count)
+            produce(&mut sink)?;
+            sink.flush().map(|()| sink.count)
         });
         let source = QueuedEntries(Mutex::new(Some(queued)));
         let saved = repository.archive(&options, &source, SnapshotFile::default(), &[root.to_owned()]);
@@ -112,7 +124,7 @@ pub(super) fn upload(
     Ok(snapshot)
 }
 
-struct QueuedEntries(Mutex<Option<Receiver<ReadSourceEntry<ContentReader>>>>);
+struct QueuedEntries(Mutex<Option<Receiver<EntryBatch>>>);
 
 impl ReadSource for QueuedEntries {
     type Open = ContentReader;
@@ -124,7 +136,7 @@ impl ReadSource for QueuedEntries {
 
     fn entries(&self) -> Self::Iter {
         match self.0.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            Some(queued) => Box::new(queued.into_iter().map(Ok)),
+            Some(queued) => Box::new(queued.into_iter().flatten().map(Ok)),
             None => Box::new(iter::empty()),
         }
     }
