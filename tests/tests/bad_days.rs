@@ -122,9 +122,16 @@ fn quota_refuses_growth_until_objects_are_deleted() {
     let masters = Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n");
     assert_no_alert_while_healthy(&masters);
     let mut writer = RecordingWriter::default();
-    for _ in 0..16 {
-        masters.eventually("a write", || writer.try_write(&masters, 1_000_000));
-    }
+    // A write whose answer is lost may be stored all the same.
+    let store = |writer: &mut RecordingWriter, count: usize| {
+        masters.eventually("a write", || {
+            if masters.xctl().run(&["get", "configmaps", "-o", "name"])?.matches("/w-").count() < count {
+                writer.try_write(&masters, 1_000_000)?;
+            }
+            Ok(())
+        });
+    };
+    (1..=16).for_each(|count| store(&mut writer, count));
     let refusal = writer.write_until_full(&masters, 1_000_000);
     assert!(
         refusal.contains("its quota is 16.00 MiB")
@@ -132,7 +139,7 @@ fn quota_refuses_growth_until_objects_are_deleted() {
         "{refusal}"
     );
     writer.delete_one(&masters);
-    masters.eventually("a write", || writer.try_write(&masters, 1_000_000));
+    store(&mut writer, 16);
     let metrics = masters.kubectl().run(&["get", "--raw", "/metrics"]).expect("served");
     let rules = include_str!("../../packaging/prometheus/alerts.yaml");
     for name in rules
