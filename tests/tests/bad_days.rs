@@ -122,10 +122,12 @@ fn quota_refuses_growth_until_objects_are_deleted() {
     let masters = Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n");
     assert_no_alert_while_healthy(&masters);
     let mut writer = RecordingWriter::default();
+    let count_stored =
+        || anyhow::Ok(masters.xctl().run(&["get", "configmaps", "-o", "name"])?.matches("/w-").count());
     // A write whose answer is lost may be stored all the same.
     let store = |writer: &mut RecordingWriter, count: usize| {
         masters.eventually("a write", || {
-            if masters.xctl().run(&["get", "configmaps", "-o", "name"])?.matches("/w-").count() < count {
+            if count_stored()? < count {
                 writer.try_write(&masters, 1_000_000)?;
             }
             Ok(())
@@ -139,6 +141,7 @@ fn quota_refuses_growth_until_objects_are_deleted() {
         "{refusal}"
     );
     writer.delete_one(&masters);
+    assert_eq!(masters.eventually("a list", count_stored), 15);
     store(&mut writer, 16);
     let metrics = masters.kubectl().run(&["get", "--raw", "/metrics"]).expect("served");
     let rules = include_str!("../../packaging/prometheus/alerts.yaml");
