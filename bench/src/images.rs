@@ -7,7 +7,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
@@ -15,8 +15,8 @@ use xebec_tests::registry::{Registry, RegistryOptions};
 
 use self::fixture::ImageShape;
 use crate::BenchOptions;
-use crate::process::{ChildProcess, exited_children_cpu_time, run_to_completion};
-use crate::report::{Report, goal_status};
+use crate::process::{ChildProcess, exited_children_cpu_time, run_to_completion, time_command};
+use crate::report::Report;
 use crate::stats::{as_millis, median_by};
 use crate::wait::eventually;
 
@@ -46,14 +46,8 @@ pub(crate) fn measure(options: &BenchOptions, report: &mut Report) -> Result<()>
         }
         let mut add_row = |unit: &str, metric: fn(&PullCost) -> f64| {
             let own = median_by(&xebec, metric);
-            let baseline = median_by(&containerd, metric);
-            report.add_row([
-                format!("{title}, {unit}"),
-                format!("{own:.0}"),
-                format!("{baseline:.0}"),
-                format!("{:.2} (≤ {GOAL_RATIO})", own / baseline),
-                goal_status(own / baseline, GOAL_RATIO),
-            ]);
+            let peer = median_by(&containerd, metric);
+            report.add_cost_row(format!("{title}, {unit}"), own, peer, GOAL_RATIO);
         };
         add_row("ms", |cost| as_millis(cost.elapsed));
         add_row("CPU ms", |cost| as_millis(cost.cpu));
@@ -63,7 +57,7 @@ pub(crate) fn measure(options: &BenchOptions, report: &mut Report) -> Result<()>
 
 fn pull_with_xebec(xebec: &Path, image: &str) -> Result<PullCost> {
     let dir = TempDir::with_prefix("xebec-bench-images-")?;
-    time_command(Command::new(xebec).args(["image", "pull", image, "--data-dir"]).arg(dir.path()))
+    measure_pull(Command::new(xebec).args(["image", "pull", image, "--data-dir"]).arg(dir.path()))
 }
 
 fn pull_with_containerd(image: &str) -> Result<PullCost> {
@@ -86,17 +80,14 @@ fn pull_with_containerd(image: &str) -> Result<PullCost> {
     };
     eventually("containerd", || run_to_completion(&mut ctr(&["version"])))?;
     let cpu_before = exited_children_cpu_time() + daemon.cpu_time();
-    let client = time_command(&mut ctr(&["image", "pull", "--plain-http", image]))?;
+    let client = measure_pull(&mut ctr(&["image", "pull", "--plain-http", image]))?;
     // Once the daemon has exited, its time counts together with that of its decompressors.
     daemon.kill();
     Ok(PullCost { cpu: exited_children_cpu_time().saturating_sub(cpu_before), ..client })
 }
 
-fn time_command(command: &mut Command) -> Result<PullCost> {
-    // No run pays for the unwritten pages of the one before.
-    nix::unistd::sync();
-    let start = Instant::now();
+fn measure_pull(command: &mut Command) -> Result<PullCost> {
     let cpu_before = exited_children_cpu_time();
-    run_to_completion(command)?;
-    Ok(PullCost { elapsed: start.elapsed(), cpu: exited_children_cpu_time() - cpu_before })
+    let elapsed = time_command(command)?;
+    Ok(PullCost { elapsed, cpu: exited_children_cpu_time() - cpu_before })
 }

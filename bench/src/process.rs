@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use nix::sys::resource::{UsageWho, getrusage};
@@ -109,6 +109,14 @@ pub(crate) fn read_output(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
     ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+/// Runs a command, which does not pay for the unwritten pages of an earlier one.
+pub(crate) fn time_command(command: &mut Command) -> Result<Duration> {
+    nix::unistd::sync();
+    let start = Instant::now();
+    run_to_completion(command)?;
+    Ok(start.elapsed())
 }
 
 /// CPU time of all descendants that have exited and were waited for.

@@ -23,6 +23,18 @@ impl Report {
         table.add_row(Vec::from_iter(cells));
     }
 
+    /// Adds a row with a cost of Xebec, that of its peer, and their ratio, which is to stay below `goal_ratio`.
+    pub(crate) fn add_cost_row(&mut self, title: String, own: f64, peer: f64, goal_ratio: f64) {
+        let ratio = own / peer;
+        self.add_row([
+            title,
+            format!("{own:.1}"),
+            format!("{peer:.1}"),
+            format!("{ratio:.2} (≤ {goal_ratio})"),
+            goal_status(ratio, goal_ratio),
+        ]);
+    }
+
     /// Prints the last table.
     pub(crate) fn print_last(&self) {
         if let Some((title, table)) = self.tables.last() {

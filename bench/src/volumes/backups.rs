@@ -8,12 +8,12 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::cluster::{VolumeCluster, time_command};
+use super::cluster::VolumeCluster;
 use super::database::BenchDatabase;
 use super::file_tree::FileTree;
 use super::memory_peak;
 use crate::BenchOptions;
-use crate::process::run_to_completion;
+use crate::process::{run_to_completion, time_command};
 use crate::report::{Report, goal_status};
 use crate::stats::{median_by, percentile};
 
@@ -100,13 +100,7 @@ fn add_rows(report: &mut Report, title: &str, rounds: &[CostPair]) {
     let mut add_row = |unit: &str, goal: f64, metric: fn(&BackupCost) -> f64| {
         let own = median_by(rounds, |pair| metric(&pair.xebec));
         let peer = median_by(rounds, |pair| metric(&pair.restic));
-        report.add_row([
-            format!("{title}, {unit}"),
-            format!("{own:.1}"),
-            format!("{peer:.1}"),
-            format!("{:.2} (≤ {goal})", own / peer),
-            goal_status(own / peer, goal),
-        ]);
+        report.add_cost_row(format!("{title}, {unit}"), own, peer, goal);
     };
     add_row("s", TIME_GOAL, |cost| cost.seconds);
     add_row("MiB", MEMORY_GOAL, |cost| cost.peak_mib);

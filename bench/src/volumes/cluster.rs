@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Result;
 use serde_json::json;
@@ -99,12 +99,4 @@ impl VolumeCluster {
         std::fs::write(&path, "three masts")?;
         Ok(path)
     }
-}
-
-/// Runs a command, which does not pay for the unwritten pages of an earlier one.
-pub(super) fn time_command(command: &mut Command) -> Result<Duration> {
-    nix::unistd::sync();
-    let start = Instant::now();
-    read_output(command)?;
-    Ok(start.elapsed())
 }

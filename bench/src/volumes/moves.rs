@@ -9,11 +9,11 @@ use tempfile::TempDir;
 use xebec_client::Reason;
 use xebec_model::{condition, pod};
 
-use super::cluster::{VolumeCluster, time_command};
+use super::cluster::VolumeCluster;
 use super::database::BenchDatabase;
 use super::file_tree::FileTree;
 use crate::BenchOptions;
-use crate::process::ChildProcess;
+use crate::process::{ChildProcess, time_command};
 use crate::report::{Report, goal_status};
 use crate::stats::median_by;
 
