@@ -18,8 +18,8 @@ use crate::attributes;
 use crate::entry::TreeEntry;
 
 /// How much is read at once. It is a multiple of every size of blocks.
-const PART_BYTES: u64 = 128 << 10;
-static ZEROS: [u8; PART_BYTES as usize] = [0; PART_BYTES as usize];
+const CHUNK_BYTES: u64 = 128 << 10;
+static ZEROS: [u8; CHUNK_BYTES as usize] = [0; CHUNK_BYTES as usize];
 
 /// The unit in which files are compared. A smaller block sends less of a database, and a larger one needs less memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl BlockSize {
 
     /// For a tree that takes this much of its disk.
     pub(super) fn for_tree(total_bytes: u64) -> Self {
-        Self(total_bytes.div_ceil(Self::MAX_BLOCKS).next_power_of_two().clamp(Self::MIN_BYTES, PART_BYTES))
+        Self(total_bytes.div_ceil(Self::MAX_BLOCKS).next_power_of_two().clamp(Self::MIN_BYTES, CHUNK_BYTES))
     }
 }
 
@@ -84,55 +84,79 @@ fn send_blocks(
     earlier: &[SentBlock],
     batch: &mut ChangeBatch<'_>,
 ) -> io::Result<Vec<SentBlock>> {
-    let clear = |block: &SentBlock| Change::Clear(FileRange { offset: block.offset, length: block_bytes });
-    let mut earlier = earlier.iter().peekable();
-    let mut blocks = Vec::with_capacity(earlier.len());
-    let mut buffer = vec![0; size_bytes.min(PART_BYTES) as usize];
-    let mut next = 0;
-    while next < size_bytes {
-        let part_offset = next;
-        let length = (size_bytes - part_offset).min(PART_BYTES) as usize;
-        let part = read_part(file, part_offset, &mut buffer[..length])?;
+    let mut comparison = BlockComparison { block_bytes, earlier, blocks: Vec::with_capacity(earlier.len()) };
+    let mut buffer = vec![0; size_bytes.min(CHUNK_BYTES) as usize];
+    let mut offset = 0;
+    while offset < size_bytes {
+        let length = (size_bytes - offset).min(CHUNK_BYTES) as usize;
+        let chunk = read_chunk(file, offset, &mut buffer[..length])?;
+        let data_bytes = comparison.send_chunk(offset, chunk, batch)?;
+        batch.count_visited(data_bytes)?;
+        offset += CHUNK_BYTES;
+        if data_bytes == 0 {
+            offset = find_data(file, offset)?.unwrap_or(size_bytes);
+        }
+    }
+    // The new size cuts off the blocks beyond it.
+    comparison.clear_before(size_bytes, batch)?;
+    Ok(comparison.blocks)
+}
+
+/// Compares a file with what the receiver has of it, from its start to its end.
+struct BlockComparison<'a> {
+    block_bytes: u64,
+    /// The receiver's blocks that are still to be compared.
+    earlier: &'a [SentBlock],
+    /// The file's blocks so far.
+    blocks: Vec<SentBlock>,
+}
+
+impl BlockComparison<'_> {
+    /// Returns the size of the chunk's blocks that have data.
+    fn send_chunk(&mut self, offset: u64, chunk: &[u8], batch: &mut ChangeBatch<'_>) -> io::Result<u64> {
         let mut data_bytes = 0;
         // Neighbors are sent as one.
         let mut changed: Vec<Range<usize>> = Vec::new();
-        for (index, data) in part.chunks(block_bytes as usize).enumerate() {
+        for (index, data) in chunk.chunks(self.block_bytes as usize).enumerate() {
             if data == &ZEROS[..data.len()] {
                 continue;
             }
             data_bytes += data.len() as u64;
-            let start = index * block_bytes as usize;
-            let block = SentBlock { offset: part_offset + start as u64, hash: xxh3_64(data) };
-            while let Some(emptied) = earlier.next_if(|known| known.offset < block.offset) {
-                batch.push(clear(emptied))?;
-            }
-            if earlier.next_if(|known| known.offset == block.offset) != Some(&block) {
+            let start = index * self.block_bytes as usize;
+            let block = SentBlock { offset: offset + start as u64, hash: xxh3_64(data) };
+            self.clear_before(block.offset, batch)?;
+            if self.take_earlier_if(|known| known.offset == block.offset) != Some(block) {
                 match changed.last_mut() {
                     Some(range) if range.end == start => range.end += data.len(),
                     _ => changed.push(start..start + data.len()),
                 }
             }
-            blocks.push(block);
+            self.blocks.push(block);
         }
         for range in changed {
-            let offset = part_offset + range.start as u64;
-            batch.push(Change::Write(FileBlock { offset, data: Bytes::copy_from_slice(&part[range]) }))?;
+            let offset = offset + range.start as u64;
+            batch.push(Change::Write(FileBlock { offset, data: Bytes::copy_from_slice(&chunk[range]) }))?;
         }
-        batch.count_visited(data_bytes)?;
-        next = part_offset + PART_BYTES;
-        if data_bytes == 0 {
-            next = find_data(file, next)?.unwrap_or(size_bytes);
+        Ok(data_bytes)
+    }
+
+    /// Clears the receiver's blocks before `offset` that the file has no data for.
+    fn clear_before(&mut self, offset: u64, batch: &mut ChangeBatch<'_>) -> io::Result<()> {
+        while let Some(emptied) = self.take_earlier_if(|known| known.offset < offset) {
+            batch.push(Change::Clear(FileRange { offset: emptied.offset, length: self.block_bytes }))?;
         }
+        Ok(())
     }
-    // The new size cuts off those beyond it.
-    for emptied in earlier.take_while(|block| block.offset < size_bytes) {
-        batch.push(clear(emptied))?;
+
+    fn take_earlier_if(&mut self, condition: impl Fn(&SentBlock) -> bool) -> Option<SentBlock> {
+        let (next, rest) = self.earlier.split_first().filter(|(next, _)| condition(next))?;
+        self.earlier = rest;
+        Some(*next)
     }
-    Ok(blocks)
 }
 
 /// What a file has lost meanwhile reads as zeros.
-fn read_part<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
+fn read_chunk<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&'a [u8]> {
     let mut filled = 0;
     while filled < buffer.len() {
         match file.read_at(&mut buffer[filled..], offset + filled as u64)? {
@@ -144,10 +168,10 @@ fn read_part<'a>(file: &File, offset: u64, buffer: &'a mut [u8]) -> io::Result<&
     Ok(buffer)
 }
 
-/// The start of the first part at or after `offset` that is not in a hole.
+/// The start of the first chunk at or after `offset` that is not in a hole.
 fn find_data(file: &File, offset: u64) -> io::Result<Option<u64>> {
     match rustix::fs::seek(file, SeekFrom::Data(offset)) {
-        Ok(found) => Ok(Some(found - found % PART_BYTES)),
+        Ok(found) => Ok(Some(found - found % CHUNK_BYTES)),
         Err(Errno::NXIO) => Ok(None),
         Err(error) => Err(error.into()),
     }
@@ -158,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blocks_grow_with_the_tree_and_divide_a_part() {
+    fn blocks_grow_with_the_tree_and_divide_a_chunk() {
         let sizes = [0, 16 << 30, (16 << 30) + 1, 100 << 30, u64::MAX].map(BlockSize::for_tree);
         assert_eq!(sizes, [8, 8, 16, 64, 128].map(|kibibytes: u64| BlockSize(kibibytes << 10)));
     }
