@@ -52,8 +52,8 @@ impl MasterBackend {
 
     /// Sends the snapshot that was saved last to the target, and returns its ID.
     pub(super) fn publish_snapshot(&self) -> Result<Id> {
-        let id = self.drafts().newest;
-        let content = self.drafts().by_id.get(&id).cloned().context("no snapshot was saved")?;
+        let id = lock(&self.drafts).newest;
+        let content = lock(&self.drafts).by_id.get(&id).cloned().context("no snapshot was saved")?;
         self.call(FileType::Snapshot, &id, Action::Write(content))?;
         Ok(id)
     }
@@ -83,7 +83,7 @@ impl MasterBackend {
 
     /// One thread at a time, because the next one mostly needs the same window.
     fn read_from_window(&self, pack: &Id, offset: u32, length: u32) -> Result<Bytes> {
-        let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut windows = lock(&self.windows);
         let find = |(index, window): (usize, &PackWindow)| Some((index, window.find(pack, offset, length)?));
         let found = windows.iter().enumerate().find_map(find);
         if let Some((index, part)) = found {
@@ -102,10 +102,6 @@ impl MasterBackend {
         windows.push_front(window);
         Ok(part)
     }
-
-    fn drafts(&self) -> MutexGuard<'_, DraftSnapshots> {
-        self.drafts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl ReadBackend for MasterBackend {
@@ -119,7 +115,7 @@ impl ReadBackend for MasterBackend {
     }
 
     fn read_full(&self, file_type: FileType, id: &Id) -> RusticResult<Bytes> {
-        let draft = self.drafts().by_id.get(id).cloned();
+        let draft = lock(&self.drafts).by_id.get(id).cloned();
         draft.map_or_else(|| self.read(file_type, id, 0, u32::MAX), Ok).map_err(to_rustic)
     }
 
@@ -153,7 +149,7 @@ impl WriteBackend for MasterBackend {
         if file_type != FileType::Snapshot {
             return self.call(file_type, id, Action::Write(content)).map(drop).map_err(to_rustic);
         }
-        let mut drafts = self.drafts();
+        let mut drafts = lock(&self.drafts);
         drafts.by_id.insert(*id, content);
         drafts.newest = *id;
         Ok(())
@@ -162,6 +158,10 @@ impl WriteBackend for MasterBackend {
     fn remove(&self, file_type: FileType, id: &Id, _: bool) -> RusticResult<()> {
         self.call(file_type, id, Action::Remove(true)).map(drop).map_err(to_rustic)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn cut_off(id: &Id) -> String {

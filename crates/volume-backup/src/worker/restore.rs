@@ -109,8 +109,15 @@ impl TreeRestore<'_> {
     fn restore_file(&mut self, node: &Node, place: open_file::File) -> Result<()> {
         self.copy.apply(Change::OpenFile(OpenFile { file: Some(place) }))?;
         self.copy.offset = 0;
-        for ids in node.content.as_deref().unwrap_or_default().chunks(MAX_OPEN_CALLS) {
-            self.read_chunks(ids)?.iter().try_for_each(|chunk| self.copy.write_all(chunk))?;
+        let content = node.content.as_deref().unwrap_or_default();
+        if let [only] = content {
+            // Many small files are copies of each other.
+            let chunk = self.repository.get_blob_cached(&BlobId::from(**only), BlobType::Data).plain()?;
+            self.copy.write_all(&chunk)?;
+        } else {
+            for ids in content.chunks(MAX_OPEN_CALLS) {
+                self.read_chunks(ids)?.iter().try_for_each(|chunk| self.copy.write_all(chunk))?;
+            }
         }
         let end = CloseFile { size_bytes: node.meta.size, attributes: Some(nodes::to_attributes(node)) };
         Ok(self.copy.apply(Change::CloseFile(end))?)
@@ -120,10 +127,6 @@ impl TreeRestore<'_> {
     fn read_chunks(&self, ids: &[DataId]) -> Result<Vec<Bytes>> {
         let repository = self.repository;
         let read = |id: &DataId| repository.cat_blob(BlobType::Data, &id.to_hex()).plain();
-        if let [only] = ids {
-            // Many small files are copies of each other.
-            return Ok(vec![repository.get_blob_cached(&BlobId::from(**only), BlobType::Data).plain()?]);
-        }
         thread::scope(|scope| {
             let readers = Vec::from_iter(ids.iter().map(|id| scope.spawn(move || read(id))));
             readers
