@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, FallocateFlags, FileType, Mode};
+use rustix::fs::{Advice, AtFlags, FallocateFlags, FileType, Mode};
 use rustix::io::Errno;
 use xebec_rpc::node::v1::tree_change::Change;
 use xebec_rpc::node::v1::{
@@ -21,6 +21,8 @@ const COPY: &str = "copy";
 const SHARED: &str = "shared";
 /// The most that one change clears.
 const MAX_CLEARED_BYTES: u64 = 1 << 20;
+/// After so many bytes, the disk starts to write a file, and so has little left at the end of a pass.
+const WRITEBACK_BYTES: usize = 1 << 20;
 
 /// The target of one copy. After an error, that copy cannot be continued.
 pub struct TreeReceiver {
@@ -31,7 +33,27 @@ pub struct TreeReceiver {
     folders: Vec<TreeEntry>,
     /// The path of the current folder or the open file, for errors.
     current: PathBuf,
-    open: Option<(TreeEntry, File)>,
+    open: Option<ReceivedFile>,
+}
+
+struct ReceivedFile {
+    entry: TreeEntry,
+    content: File,
+    /// Written since the last start of writeback.
+    dirty_bytes: usize,
+}
+
+impl ReceivedFile {
+    fn write(&mut self, FileBlock { offset, data }: FileBlock) -> io::Result<()> {
+        self.content.write_all_at(&data, offset)?;
+        self.dirty_bytes += data.len();
+        if self.dirty_bytes >= WRITEBACK_BYTES {
+            self.dirty_bytes = 0;
+            // It does not wait for the disk, and also keeps the copy from displacing the cache of other pods.
+            rustix::fs::fadvise(&self.content, 0, None, Advice::DontNeed)?;
+        }
+        Ok(())
+    }
 }
 
 impl TreeReceiver {
@@ -97,8 +119,8 @@ impl TreeReceiver {
             Change::LeaveFolder(attributes) => self.leave_folder(&attributes),
             Change::Remove(name) => self.remove(checked_name(&name)?),
             Change::OpenFile(OpenFile { file }) => self.open_file(file),
-            Change::Write(FileBlock { offset, data }) => self.file()?.write_all_at(&data, offset),
-            Change::Clear(range) => clear(self.file()?, range),
+            Change::Write(block) => self.file()?.write(block),
+            Change::Clear(range) => clear(&self.file()?.content, range),
             Change::CloseFile(end) => self.close_file(end),
             Change::CreateSpecial(special) => self.create_special(special),
             Change::Compressed(_) => Err(invalid("is compressed, and not the only one of its part")),
@@ -123,8 +145,8 @@ impl TreeReceiver {
         self.folders.last().expect("the root is never left")
     }
 
-    fn file(&self) -> io::Result<&File> {
-        self.open.as_ref().map(|(_, file)| file).ok_or_else(|| invalid("needs an open file"))
+    fn file(&mut self) -> io::Result<&mut ReceivedFile> {
+        self.open.as_mut().ok_or_else(|| invalid("needs an open file"))
     }
 
     fn enter_folder(&mut self, name: &OsStr) -> io::Result<()> {
@@ -167,15 +189,15 @@ impl TreeReceiver {
         let owner_only = Mode::RUSR | Mode::WUSR;
         unless_existing(rustix::fs::mknodat(&folder.handle, &name, FileType::RegularFile, owner_only, 0))?;
         let entry = folder.child(&name)?;
-        let file = entry.open_content(File::options().write(true))?;
-        self.open = Some((entry, file));
+        let content = entry.open_content(File::options().write(true))?;
+        self.open = Some(ReceivedFile { entry, content, dirty_bytes: 0 });
         Ok(())
     }
 
     fn close_file(&mut self, end: CloseFile) -> io::Result<()> {
-        let (entry, file) = self.open.take().ok_or_else(|| invalid("needs an open file"))?;
-        file.set_len(end.size_bytes)?;
-        attributes::apply(&entry, &end.attributes.unwrap_or_default())?;
+        let file = self.open.take().ok_or_else(|| invalid("needs an open file"))?;
+        file.content.set_len(end.size_bytes)?;
+        attributes::apply(&file.entry, &end.attributes.unwrap_or_default())?;
         self.current.pop();
         Ok(())
     }
