@@ -47,6 +47,9 @@ pub struct LastBackup {
     pub id: String,
     /// When it began.
     pub time: Timestamp,
+    /// Only objects that are saved after this time lead a restored cluster to it.
+    #[serde(default)]
+    pub ended_at: Timestamp,
     /// The last cluster that knew the data to be on its node. A restored cluster has another ID.
     pub cluster_id: String,
 }

@@ -1,6 +1,6 @@
 //! What the stored objects say about the backups of each claim, and of the whole cluster. Pure.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
@@ -8,7 +8,7 @@ use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::storage::folder_node;
+use xebec_model::storage::{EARLIER_CLAIM, folder_node};
 use xebec_model::volume_backup::{BACKUP, BackupStatus, is_scheduled};
 use xebec_model::{namespace, node};
 use xebec_rpc::v1::{self, BackupOverview};
@@ -16,6 +16,10 @@ use xebec_state::{Key, State};
 
 use super::settings::{BackupSettings, DueTime};
 use super::upkeep_record::UpkeepRecord;
+
+/// An undone claim has data, but its new volume knows of no backup. The objects are saved with its first one, so its
+/// user gets this long to create the Secrets again.
+const UNDONE_CLAIM_DELAY: SignedDuration = SignedDuration::from_hours(1);
 
 /// A claim with its volume.
 #[derive(Clone)]
@@ -48,8 +52,17 @@ impl BoundClaim {
         if !is_scheduled(&self.claim) || folder_node(&self.volume).is_none() {
             return None;
         }
-        let last = self.status.last.as_ref().map(|last| last.time).or(CREATION_TIMESTAMP.find(&self.volume));
-        settings.due_time(last, now)
+        if let Some(last) = &self.status.last {
+            return settings.due_time(Some(last.time), now);
+        }
+        let created_at = CREATION_TIMESTAMP.find(&self.volume);
+        let mut time = settings.due_time(created_at, now)?;
+        if self.volume.annotation(EARLIER_CLAIM).is_some()
+            && let Some(latest) = created_at.and_then(|time| time.checked_add(UNDONE_CLAIM_DELAY).ok())
+        {
+            time.due_at = time.due_at.min(latest);
+        }
+        Some(time)
     }
 
     /// The status as it follows from the settings and the time.
@@ -67,6 +80,23 @@ impl BoundClaim {
         }
         status
     }
+}
+
+/// The objects follow the schedule, and also the end of each claim's backup.
+pub(crate) fn objects_due_time(
+    claims: &[BoundClaim],
+    record: &UpkeepRecord,
+    settings: &BackupSettings,
+    now: Timestamp,
+) -> Option<DueTime> {
+    let mut time = settings.due_time(record.objects_saved_at, now)?;
+    let ends = claims.iter().filter_map(|bound| Some(bound.status.last.as_ref()?.ended_at));
+    if let Some(newest) = ends.filter(|end| *end <= now).max()
+        && record.objects_saved_at < Some(newest)
+    {
+        time.due_at = time.due_at.min(newest);
+    }
+    Some(time)
 }
 
 pub(crate) fn find_namespace_uid(state: &State, name: &str) -> String {
@@ -125,4 +155,97 @@ pub(crate) fn overview(state: &State, now: Timestamp) -> BackupOverview {
         }
     }
     overview
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+    use xebec_model::volume_backup::LastBackup;
+    use xebec_model::volume_move::place_on_node;
+    use xebec_state::{Operation, Transaction};
+
+    use super::*;
+    use crate::backups::retention::BackupRetention;
+    use crate::json_record::put_json;
+
+    fn time(day_and_time: &str) -> Timestamp {
+        format!("2026-03-{day_and_time}:00Z").parse().expect("a time")
+    }
+
+    fn settings() -> BackupSettings {
+        BackupSettings {
+            target: "/b/".to_owned(),
+            is_enabled: true,
+            schedule: "0 3 * * *".to_owned(),
+            retention: BackupRetention::default(),
+            repository_id: String::new(),
+            since: time("01T00:00"),
+            sealed_keys: String::new(),
+        }
+    }
+
+    /// Both objects get the annotations, and were created at noon of the second day.
+    fn new_claim(name: &str, annotations: &Value, node: Option<&str>) -> BoundClaim {
+        let metadata = json!({"name": name, "namespace": "shop", "uid": name, "annotations": annotations,
+            "creationTimestamp": rfc3339(time("02T12:00"))});
+        let claim = Object::from_typed(&json!({"metadata": metadata, "spec": {"volumeName": name}}));
+        let mut volume =
+            Object::from_typed(&json!({"metadata": metadata, "spec": {"claimRef": {"uid": name}}}));
+        if let Some(node) = node {
+            place_on_node(&mut volume, node, "/volumes");
+        }
+        BoundClaim { claim, volume, status: BackupStatus::default() }
+    }
+
+    #[test]
+    fn each_claim_that_has_not_opted_out_counts_and_becomes_overdue() {
+        let claims = [
+            new_claim("data", &json!({}), Some("n1")),
+            new_claim("undone", &json!({EARLIER_CLAIM: "1"}), Some("n1")),
+            new_claim("cache", &json!({BACKUP: "false"}), Some("n1")),
+            new_claim("share", &json!({}), None),
+        ];
+        let mut operations = vec![put_json(BackupSettings::key(), &settings())];
+        for BoundClaim { claim, volume, .. } in claims {
+            operations
+                .push(Operation::Put(Key::new(VOLUMES.plural, "", volume.name()), volume.to_json().into()));
+            operations
+                .push(Operation::Put(Key::new(CLAIMS.plural, "shop", claim.name()), claim.to_json().into()));
+        }
+        let mut state = State::default();
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        let describe = |now: &str| {
+            let overview = overview(&state, time(now));
+            let of_claims =
+                overview.problems.iter().filter_map(|problem| problem.strip_prefix("claim shop/"));
+            let problems =
+                Vec::from_iter(of_claims.map(|problem| problem.split(" of the").next().unwrap_or_default()));
+            format!("{} of {} due; {}", overview.due_claims, overview.claims, problems.join("; "))
+        };
+        assert_eq!(
+            ["02T12:59", "02T13:00", "03T03:00", "03T09:00"].map(describe),
+            [
+                "0 of 3 due; share: only volumes",
+                "1 of 3 due; share: only volumes",
+                "2 of 3 due; share: only volumes",
+                "2 of 3 due; data: its backup is overdue; share: only volumes; undone: its backup is overdue",
+            ]
+        );
+    }
+
+    #[test]
+    fn objects_that_were_saved_during_a_long_backup_are_due_at_its_end() {
+        let mut claim = new_claim("data", &json!({}), Some("n1"));
+        claim.status.last = Some(LastBackup {
+            id: String::new(),
+            time: time("03T03:00"),
+            ended_at: time("03T05:00"),
+            cluster_id: String::new(),
+        });
+        let due_at = |saved_at: &str| {
+            let record = UpkeepRecord { objects_saved_at: Some(time(saved_at)), ..UpkeepRecord::default() };
+            objects_due_time(&[claim.clone()], &record, &settings(), time("03T06:00")).map(|it| it.due_at)
+        };
+        assert_eq!(["03T03:45", "03T05:01"].map(due_at), [Some(time("03T05:00")), Some(time("04T03:00"))]);
+    }
 }

@@ -27,7 +27,7 @@ use xebec_volume_backup::FENCED_TIME;
 use self::claims::ClaimGroup;
 use crate::backups::RECORDS;
 use crate::backups::settings::{BackupSettings, DueTime};
-use crate::backups::survey::BoundClaim;
+use crate::backups::survey::{BoundClaim, objects_due_time};
 use crate::backups::upkeep_record::UpkeepRecord;
 use crate::leader::LeaderTerm;
 use crate::leader::volume_restores::new_order_id;
@@ -234,18 +234,7 @@ impl BackupLoop {
     }
 
     fn start_objects_job(&mut self, claims: &[BoundClaim], record: &UpkeepRecord, settings: &BackupSettings) {
-        let now = self.now();
-        let newest = claims
-            .iter()
-            .filter_map(|bound| Some(bound.status.last.as_ref()?.time))
-            .filter(|time| *time <= now)
-            .max();
-        let mut time = settings.due_time(record.objects_saved_at, now);
-        if let Some((time, newest)) = time.as_mut().zip(newest)
-            && record.objects_saved_at < Some(newest)
-        {
-            time.due_at = time.due_at.min(newest);
-        }
+        let time = objects_due_time(claims, record, settings, self.now());
         if self.is_wanted(&JobSubject::Objects, time, false)
             && let Some(latest) = time.and_then(|time| time.due_at.checked_add(MAX_OBJECTS_DELAY).ok())
             && (self.jobs.is_empty() || self.has_passed(latest))

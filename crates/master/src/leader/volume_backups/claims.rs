@@ -183,9 +183,12 @@ impl JobContext {
         let report = |volume: &mut Object| {
             let mut status = BackupStatus::from_volume(volume);
             if let Some(backup) = backup {
-                let cluster_id = self.master.cluster_id.clone();
-                status.last =
-                    Some(LastBackup { id: backup.id.clone(), time: start_time(backup), cluster_id });
+                status.last = Some(LastBackup {
+                    id: backup.id.clone(),
+                    time: start_time(backup),
+                    ended_at: self.master.now(),
+                    cluster_id: self.master.cluster_id.clone(),
+                });
                 status.is_overdue = false;
             }
             status.error.clone_from(&error);
