@@ -71,8 +71,11 @@ pub(super) fn run(
     for (volume, instant) in job.volumes.iter_mut().zip(instants.iter().flatten()) {
         volume.upload_instant(parent, repository, instant)?;
     }
-    let describe = |outcome: Result<()>| outcome.err().map(|error| format!("{error:#}")).unwrap_or_default();
-    let inconsistency = describe(pre_hooks.and(instants.map(drop)));
+    let describe =
+        |error: Option<&anyhow::Error>| error.map(|error| format!("{error:#}")).unwrap_or_default();
+    let inconsistency = describe(pre_hooks.as_ref().err().or(instants.as_ref().err()));
+    // Without a pause every backup is inconsistent, so that mark does not report a hook.
+    let warning = describe(pre_hooks.and(post_hooks).err().as_ref());
     let pause_millis = job.pause.as_micros().div_ceil(1000).try_into()?;
     let complete = |volume: VolumeUpload| VolumeBackup {
         inconsistency: inconsistency.clone(),
@@ -80,7 +83,7 @@ pub(super) fn run(
         ..volume.backup
     };
     let backups = job.volumes.into_iter().map(complete).collect();
-    Ok(JobResult { key: None, backups, warning: describe(post_hooks) })
+    Ok(JobResult { key: None, backups, warning })
 }
 
 impl<'a> BackupJob<'a> {
