@@ -176,7 +176,12 @@ impl VolumeRestore {
         tracing::info!(volume = volume.name(), backup.id, "restored a volume");
         let message =
             format!("The claim has the data of backup {:.8}, which began at {:.19}Z", backup.id, backup.time);
-        self.record(&volume, EventType::Normal, "Restored", message).await;
+        if backup.inconsistency.is_empty() {
+            self.record(&volume, EventType::Normal, "Restored", message).await;
+        } else {
+            let message = format!("{message}, and is not that of one instant: {}", backup.inconsistency);
+            self.record(&volume, EventType::Warning, "Restored", message).await;
+        }
         self.commit().await
     }
 
