@@ -3,6 +3,7 @@
 use xebec_api::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
 use xebec_model::storage::{EARLIER_CLAIM, SELECTED_NODE, is_ephemeral_claim};
+use xebec_model::volume_restore::source_backup;
 use xebec_model::{persistent_volume, persistent_volume_claim, pod};
 use xebec_state::State;
 
@@ -101,7 +102,10 @@ fn rebind_claim(
     persistent_volume_claim::spec::VOLUME_NAME.remove(claim);
     let Some(ClaimFolder { node, is_confirmed }) = folder else {
         ANNOTATIONS.remove_key(claim, EARLIER_CLAIM);
-        return Some("its data does not come back: it gets a new, empty volume".to_owned());
+        return Some(match source_backup(claim) {
+            Some(backup) => format!("its data does not come back: it is filled from backup {backup:?} again"),
+            None => "its data does not come back: it gets a new, empty volume".to_owned(),
+        });
     };
     ANNOTATIONS.insert(claim, SELECTED_NODE, node.as_str());
     Some(if *is_confirmed {
