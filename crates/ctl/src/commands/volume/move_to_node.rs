@@ -56,6 +56,9 @@ pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Outp
     let group = group.with_context(|| format!("claim {name:?} is not bound, or ends with its pod"))?;
     let Some(target) = &args.node else { return cancel(session, &group, out).await };
     if source == target {
+        if group.volumes.iter().any(|volume| volume.annotation(MOVE_TO).is_some()) {
+            return cancel(session, &group, out).await;
+        }
         return Ok(out.line(format!("persistentvolumeclaim/{name} is on node {target} already"))?);
     }
     let node = session.client.get(node::KIND, "", target).await?;
