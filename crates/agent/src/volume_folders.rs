@@ -6,13 +6,13 @@
 
 mod archives;
 pub(crate) mod disk_room;
+mod early_removal;
 mod moves;
 mod plan;
 mod restores;
 mod sizes;
 pub(crate) mod store;
 
-use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use jiff::SignedDuration;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reason};
@@ -36,7 +36,7 @@ use self::disk_room::DiskRoom;
 use self::moves::NewestArrivals;
 use self::plan::{FolderInventory, FolderStep, LocalVolume};
 use self::sizes::FolderSizes;
-use self::store::{FolderOwner, FolderStore, INCOMING, VolumeFolder, is_volume_name};
+use self::store::{FolderStore, INCOMING, VolumeFolder, is_volume_name};
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
@@ -174,43 +174,6 @@ impl VolumeFolders {
             }
         };
         self.is_swept.get_or_init(sweep).await;
-    }
-
-    /// Removes kept folders, the oldest first, for as long as the disk `is_short`. Needs no master, since a full disk
-    /// may have stopped it.
-    pub(crate) async fn make_room(&self, is_short: impl Fn() -> bool) -> Result<(), VolumeError> {
-        if !is_short() || !self.list().await?.iter().any(|folder| folder.is_kept) {
-            return Ok(());
-        }
-        // An undo may have happened while the agent was down.
-        let _ = timeout(RETRY_INTERVAL, self.volumes.synced()).await;
-        let mut tried = HashSet::new();
-        let mut outcome = Ok(());
-        loop {
-            // A removal can take minutes, in which an undo may ask for the next folder.
-            let _turn = self.turn.lock().await;
-            let inventory = self.take_inventory(self.cached_volumes()).await?;
-            let oldest = inventory.dispensable().into_iter().find(|it| !tried.contains(&it.volume));
-            let Some(folder) = oldest else { return outcome };
-            if !is_short() {
-                return outcome;
-            }
-            tried.insert(folder.volume.clone());
-            self.report_early_removal(folder);
-            outcome = outcome.and(self.execute(FolderStep::Remove(folder.clone())).await);
-        }
-    }
-
-    fn report_early_removal(&self, folder: &VolumeFolder) {
-        tracing::warn!(?folder, "the disk is short, so the folder of a deleted claim goes early");
-        if let Some(FolderOwner { namespace, claim, .. }) = &folder.owner
-            && let Some(node) = self.own_node.get("", &self.node_name)
-        {
-            let message = format!(
-                "The disk is short, so the data of the deleted claim {namespace}/{claim} is removed early"
-            );
-            self.events.warning(&node, "", "DeletedVolumeRemoved", message);
-        }
     }
 
     /// The claim that exceeds its request the most, among those on the disk that has `disk`.

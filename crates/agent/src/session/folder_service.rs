@@ -120,7 +120,7 @@ impl Folders for FolderService {
         let first = parts.message().await?.unwrap_or_default();
         let more = parts.map(|part| part.map(|part| part.data).map_err(io::Error::other));
         let archive = SyncIoBridge::new(StreamReader::new(stream::iter([Ok(first.data)]).chain(more)));
-        Box::pin(self.folders.import(&first.volume, archive)).await.map_err(refusal)?;
+        Box::pin(self.folders.clone().import(&first.volume, archive)).await.map_err(refusal)?;
         Ok(Response::new(ImportVolumeResponse {}))
     }
 

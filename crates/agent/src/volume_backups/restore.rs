@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
 use xebec_file_tree::TreeReceiver;
 use xebec_files::rename_durably;
-use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
+use xebec_model::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::node::v1::{JobStep, RestoreTask, WorkerJob};
 use xebec_volume_backup::WorkerChannel;
@@ -31,6 +31,12 @@ impl BackupJobs {
             return Ok(());
         };
         tracing::info!(volume = name, order_id, "restoring a volume");
+        let size_bytes = if is_local_disk(&volume) {
+            local_disk::size_bytes(&volume)
+        } else {
+            task.backup.as_ref().map_or(0, |backup| backup.size_bytes)
+        };
+        Box::pin(self.folders.make_room_for(size_bytes)).await?;
         job.task = Some(Task::Restore(task));
         let run = |scratch: PathBuf| async move {
             let copy = Box::pin(self.build_folder(leader, job, &volume, &scratch)).await?;

@@ -5,6 +5,7 @@
 use std::fs::{self, Permissions};
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::PermissionsExt;
+use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 use xebec_file_tree::write_archive;
@@ -36,7 +37,7 @@ impl VolumeFolders {
     }
 
     pub(crate) async fn import(
-        &self,
+        self: Arc<Self>,
         volume: &str,
         archive: impl Read + Send + 'static,
     ) -> Result<(), VolumeError> {
@@ -48,7 +49,6 @@ impl VolumeFolders {
         tracing::info!(volume, "importing a volume");
         let cancel = CancellationToken::new();
         let _running = cancel.clone().drop_guard();
-        let eviction = self.eviction.clone();
         let unpack = move || {
             let hold = hold;
             let scratch = create_scratch(hold.files.parent().ok_or(io::ErrorKind::NotFound)?)?;
@@ -58,7 +58,7 @@ impl VolumeFolders {
             fs::set_permissions(&files, Permissions::from_mode(0o777))?;
             // A local disk has its room already.
             let is_disk = is_local_disk(&hold.volume);
-            let check_room = || if is_disk { Ok(()) } else { eviction.check_disk_room(&files, 0) };
+            let check_room = || if is_disk { Ok(()) } else { self.provide_room_blocking() };
             unpack_volume(archive, &files, claim_ref::NAMESPACE.get(&hold.volume), &cancel, &check_room)?;
             // It replaces only an empty folder.
             rename_durably(&files, &hold.files)

@@ -16,7 +16,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_file_tree::{TreeReceiver, TreeSender};
-use xebec_files::create_folder;
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_rpc::node::v1::{
@@ -150,7 +149,12 @@ impl VolumeFolders {
         let writer = CopyWriter { eviction: self.eviction.clone(), parts: queued, answers: answers.clone() };
         let root = self.root().to_owned();
         let copy = spawn_blocking(move || writer.write(&root));
+        let mut has_made_room = false;
         while let Some(part) = parts.next().await {
+            if !has_made_room {
+                Box::pin(self.make_room_for(part.total_bytes)).await?;
+                has_made_room = true;
+            }
             let is_end = part.is_last && part.changes.as_ref().is_some_and(|changes| changes.ends_pass);
             if queue.send(part).await.is_err() || is_end {
                 break;
@@ -172,10 +176,8 @@ impl VolumeFolders {
             return Ok(());
         }
         let image_bytes = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
-        create_folder(self.root())?;
-        let check_room = || self.eviction.check_disk_room(self.root(), image_bytes);
-        self.make_room(|| check_room().is_err()).await?;
-        Ok(check_room()?)
+        self.make_room_for(image_bytes).await?;
+        Ok(self.eviction.check_disk_room(self.root(), image_bytes)?)
     }
 
     async fn put_in_place(&self, copy: &Path, arrival: &FolderArrival<'_>) -> Result<(), VolumeError> {

@@ -99,7 +99,7 @@ impl FolderTransfer {
         let progress = PassProgress { visited_bytes: changes.visited_bytes, total_bytes };
         let ends_pass = changes.ends_pass;
         self.target
-            .send(ReceiveFolderRequest { changes: Some(changes), is_last, ..Default::default() })
+            .send(ReceiveFolderRequest { changes: Some(changes), is_last, total_bytes, ..Default::default() })
             .await?;
         if ends_pass {
             self.target.receive().await?;
