@@ -50,7 +50,7 @@ plain_busybox_root() {
 network_tools_root() {
     local program
     shell_root "$1"
-    for program in bash curl dig getent ip nc.openbsd nslookup printenv socat ss; do
+    for program in bash curl dd dig getent ip nc.openbsd nslookup printenv socat ss; do
         add_program "$1" "$(command -v $program)" "/bin/${program%.*}"
     done
 }

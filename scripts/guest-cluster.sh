@@ -19,7 +19,7 @@ make_data_disk() {
     local archive
     # A test finds the agent by this name.
     install -D "$XEBEC" "$WORK/disk/kubelet"
-    for archive in "$ARCHIVES"/{agnhost,busybox,nginx,pause}:*.tar; do
+    for archive in "$ARCHIVES"/{agnhost,busybox,glibc-dns-testing,nginx,pause}:*.tar; do
         "$XEBEC" image import --data-dir "$WORK/disk/node" "$archive"
     done
     GUEST_DATA_DISK=$WORK/disk.img

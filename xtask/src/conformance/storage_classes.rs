@@ -25,9 +25,10 @@ const SUBJECTS: [&str; 8] = [
 ];
 
 /// A test whose name has all parts of an entry skips itself, because of what the classes' descriptions say.
-const SKIPPING_TESTS: [&[&str]; 8] = [
+const SKIPPING_TESTS: [&[&str]; 9] = [
     &["different node"],
     &["its clone"],
+    &["restored snapshot"],
     &["local-path", "block volmode"],
     &["local-path", "mount options"],
     &["filesystem volmode", "different volume mode"],
