@@ -1,4 +1,4 @@
-# Run with `promtool test rules`. One of three masters goes away, and the store fills up.
+# Run with `promtool test rules`. One of three masters goes away, the store fills up, and a backup fails.
 rule_files: [alerts.yaml]
 tests:
   - interval: 1m
@@ -9,6 +9,7 @@ tests:
       - {series: 'xebec_raft_voters{job="a", instance="m1"}', values: 3x20}
       - {series: 'xebec_store_object_bytes{job="a", instance="m1"}', values: 0+5x20}
       - {series: 'xebec_store_limit_bytes{job="a", instance="m1"}', values: 100x20}
+      - {series: 'xebec_backup_problems{job="a", instance="m1"}', values: 0x9 1x10}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
       - expr: count by (alertname, alertstate) (ALERTS)
@@ -17,3 +18,4 @@ tests:
           - {labels: '{alertname="XebecMasterMissing", alertstate="firing"}', value: 1}
           - {labels: '{alertname="XebecStoreFull", alertstate="firing"}', value: 1}
           - {labels: '{alertname="XebecStoreNearlyFull", alertstate="pending"}', value: 1}
+          - {labels: '{alertname="XebecBackupFails", alertstate="pending"}', value: 1}

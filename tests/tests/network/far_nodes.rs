@@ -69,6 +69,21 @@ pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
         .expect("names and exec work there");
 }
 
+pub(crate) fn a_volume_moves_from_one_nat_to_another(demo: &Demo) {
+    demo.apply(
+        "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: cargo},
+        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}",
+    );
+    let commands = r#"
+        cd "$XEBEC_DEMO_DIR"; xctl() { "$XEBEC_BIN" ctl --kubeconfig KUBECONFIG "$@"; }
+        echo tea >hold; tar -c hold | xctl volume import cargo --node n3 >&2
+        xctl volume move cargo n4 | tail -n 1
+        xctl volume export cargo | tar -xO"#;
+    let output =
+        demo.run_documented_commands(&commands.replace("KUBECONFIG", &demo.kubeconfig().to_string_lossy()));
+    assert_eq!(output.expect("moved"), "claim default/cargo moved to node n4\ntea\n");
+}
+
 pub(crate) fn a_running_cluster_turns_encryption_on(demo: &Demo) {
     let identity = || {
         let node = demo.api().get(node::KIND, CLUSTER_WIDE, "n1").expect("a Node");

@@ -75,6 +75,7 @@ fn main() -> ExitCode {
             shared_addresses::a_pool_address_follows_the_ready_pods,
             far_nodes::encryption_comes_and_goes_without_a_failed_call,
             far_nodes::nodes_behind_two_nats_reach_each_other,
+            far_nodes::a_volume_moves_from_one_nat_to_another,
             far_nodes::a_running_cluster_turns_encryption_on,
             a_cluster_gets_another_domain_and_other_node_ports,
             far_nodes::an_outside_node_joins_a_cluster_behind_nat

@@ -15,9 +15,9 @@ chown -R 999:998 . && chmod 2750 sub && chmod 700 .
 tar -S -czf ../tree.tgz . && tar -cf ../truncated.tar . && truncate -s 1M ../truncated.tar
 ";
 
-fn claim(class: &str) -> String {
+pub(crate) fn claim(name: &str, class: &str) -> String {
     format!(
-        "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {class}}}, spec: {{storageClassName: {class},
+        "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {name}}}, spec: {{storageClassName: {class},
         accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 32Mi}}}}}}}}"
     )
 }
@@ -43,7 +43,7 @@ pub(crate) fn an_archive_fills_an_empty_claim_and_comes_back_the_same(demo: &Dem
     let refusal = |commands: &str| format!("{:#}", shell(commands).expect_err("it is refused"));
     shell(SAMPLE_FILES).expect("the files are created");
     for class in ["local-path", "local-disk"] {
-        demo.apply(&claim(class));
+        demo.apply(&claim(class, class));
         let import = format!("xctl volume import pvc/{class}");
         for (arguments, expected) in [
             ("tree.tgz", "choose its node with --node"),

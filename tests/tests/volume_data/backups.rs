@@ -1,7 +1,7 @@
 //! Backups to a folder, of a pod that never stops writing to two claims.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
@@ -47,18 +47,19 @@ const READER: &str =
     containers: [{name: main, image: 'xebec.local/busybox:1', command: [/bin/busybox, sleep, '1000'],
       volumeMounts: [{name: folder, mountPath: /folder}, {name: disk, mountPath: /disk}]}]}}";
 
+pub(crate) fn enable_backups(demo: &Demo, target: &Path) {
+    let passphrase = demo.dir().join("passphrase");
+    fs::write(&passphrase, "three masts\n").expect("written");
+    xctl(demo, &format!("backups enable {} --passphrase-file {}", target.display(), passphrase.display()));
+}
+
 /// Returns the target.
 pub(crate) fn back_up_ledger(demo: &Demo) -> PathBuf {
     demo.apply(LEDGER);
     run_in(demo, "ledger-0", "busybox test -s /disk/lines");
     let target = demo.dir().join("target");
-    let passphrase = demo.dir().join("passphrase");
     if !target.exists() {
-        fs::write(&passphrase, "three masts\n").expect("written");
-        xctl(
-            demo,
-            &format!("backups enable {} --passphrase-file {}", target.display(), passphrase.display()),
-        );
+        enable_backups(demo, &target);
     }
     xctl(demo, "volume backup folder-ledger-0");
     target
@@ -125,6 +126,28 @@ pub(crate) fn a_canceled_restore_leaves_the_data_and_the_pod(demo: &Demo) {
     xctl(demo, "volume backup folder-ledger-0");
     assert!(run_in(demo, "ledger-0", "busybox ls /folder").contains("after-the-backup"));
     assert_eq!(pod_uid(), uid);
+}
+
+/// Without a pause, the hook is all that makes a backup consistent.
+pub(crate) fn a_failed_hook_is_reported_by_the_backup_and_by_its_restore(demo: &Demo) {
+    back_up_ledger(demo);
+    xctl(demo, "annotate pvc/folder-ledger-0 pvc/disk-ledger-0 xebec.io/backup-pause-seconds=0");
+    xctl(demo, "volume backup folder-ledger-0");
+    xctl(demo, "annotate pod/ledger-0 --overwrite pre.hook.backup.velero.io/command=false");
+    let cause = "the pre hook of pod ledger-0 has failed: its command exited with 1";
+    eventually("the node to know the hook", TIMEOUT, || {
+        let outcome = try_xctl(demo, "volume backup folder-ledger-0");
+        ensure!(outcome.as_ref().is_err_and(|error| error.to_string().contains(cause)), "{outcome:?}");
+        Ok(())
+    });
+    xctl(demo, "volume restore doubtful --from folder-ledger-0 --node n1 --force");
+    let events = xctl(demo, "get events --field-selector type=Warning,reason=Restored");
+    assert!(events.contains(&format!("is not that of one instant: {cause}")), "{events}");
+
+    xctl(demo, "delete pvc/doubtful");
+    xctl(demo, "annotate pod/ledger-0 pre.hook.backup.velero.io/on-error=Continue");
+    xctl(demo, "annotate pvc/folder-ledger-0 pvc/disk-ledger-0 xebec.io/backup-pause-seconds-");
+    eventually("a good backup", TIMEOUT, || try_xctl(demo, "volume backup folder-ledger-0"));
 }
 
 pub(crate) fn a_vanished_target_is_reported_until_it_returns(demo: &Demo) {

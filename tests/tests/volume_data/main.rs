@@ -5,6 +5,8 @@ mod archives;
 mod backups;
 mod moves;
 mod pauses;
+mod raw_devices;
+mod small_disks;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -20,17 +22,21 @@ fn main() -> ExitCode {
     suite::run(
         Demo::up,
         test_cases![
+            small_disks::kept_folders_make_way_for_an_import_a_move_and_a_restore,
             archives::an_archive_fills_an_empty_claim_and_comes_back_the_same,
             archives::a_claim_is_not_exported_without_the_right_to_create_pods,
             moves::claims_of_a_pod_move_together_and_back_with_its_last_write,
             moves::a_canceled_move_leaves_the_data_where_it_was,
             moves::a_move_ends_with_one_copy_whichever_process_is_killed,
+            moves::a_move_replaces_the_copy_of_an_earlier_attempt_but_no_orphan,
             moves::a_drain_takes_the_volumes_along_and_an_undo_finds_them,
             backups::the_claims_of_a_pod_are_restored_to_one_instant,
             backups::a_canceled_restore_leaves_the_data_and_the_pod,
+            backups::a_failed_hook_is_reported_by_the_backup_and_by_its_restore,
             pauses::a_pause_ends_at_its_limit_and_fails_no_probe,
             pauses::a_pause_ends_with_its_agent,
             backups::a_vanished_target_is_reported_until_it_returns,
+            raw_devices::a_raw_device_moves_and_is_restored_away_from_its_lost_node,
             backups::a_tenant_sees_only_the_backups_of_the_own_namespace,
         ],
     )

@@ -1,5 +1,7 @@
 //! `xctl volume move` and `xctl drain --move-volumes`, under a pod that writes until its last moment.
 
+use std::fs;
+
 use anyhow::ensure;
 use serde_json::Value;
 use xebec_tests::demo::Demo;
@@ -96,6 +98,14 @@ fn begin_held_move(demo: &Demo, target: &str) {
     });
 }
 
+fn wait_until_no_copy_arrives(demo: &Demo, node: &str) {
+    let unfinished = demo.dir().join(node).join("data/local-path/.incoming");
+    eventually("the unfinished copies to go", TIMEOUT, || {
+        ensure!(unfinished.read_dir()?.next().is_none());
+        Ok(())
+    });
+}
+
 pub(crate) fn claims_of_a_pod_move_together_and_back_with_its_last_write(demo: &Demo) {
     for claim in CLAIMS {
         let before = find_writer(demo);
@@ -109,15 +119,15 @@ pub(crate) fn a_canceled_move_leaves_the_data_where_it_was(demo: &Demo) {
     let before = find_writer(demo);
     begin_held_move(demo, before.other_node);
     xctl(demo, "volume move folder-writer-0 --cancel");
+    wait_until_no_copy_arrives(demo, before.other_node);
+    begin_held_move(demo, before.other_node);
+    let report = xctl(demo, &format!("volume move folder-writer-0 {}", before.node));
+    assert_eq!(report.matches(&format!("stays on node {}", before.node)).count(), 2, "{report}");
     xctl(demo, "delete pdb/writer pod/writer-0");
     let after = find_writer(demo);
     assert_eq!(after.node, before.node);
     assert_eq!(after.runs, before.runs + 1);
-    let unfinished = demo.dir().join(before.other_node).join("data/local-path/.incoming");
-    eventually("the unfinished copies to go", TIMEOUT, || {
-        ensure!(unfinished.read_dir()?.next().is_none());
-        Ok(())
-    });
+    wait_until_no_copy_arrives(demo, before.other_node);
 }
 
 pub(crate) fn a_move_ends_with_one_copy_whichever_process_is_killed(demo: &Demo) {
@@ -141,6 +151,31 @@ pub(crate) fn a_move_ends_with_one_copy_whichever_process_is_killed(demo: &Demo)
         });
         assert_moved(demo, &before);
     }
+}
+
+/// The target is left with such a copy if a process is killed just before the commit.
+pub(crate) fn a_move_replaces_the_copy_of_an_earlier_attempt_but_no_orphan(demo: &Demo) {
+    let before = find_writer(demo);
+    let [volume, _] = volume_names(demo);
+    let root = |node: &str| demo.dir().join(node).join("data/local-path");
+    let leftover = root(before.other_node).join(&volume);
+    fs::create_dir(&leftover).expect("created");
+    fs::write(leftover.join("runs"), "outdated").expect("written");
+    // The other claim would wait for this one for a minute.
+    xctl(demo, &format!("annotate pv/{volume} xebec.io/move-to={}", before.other_node));
+    eventually("the move to fail", TIMEOUT, || {
+        let events = try_xctl(demo, "get events -A --field-selector reason=VolumeMoveFailed")?;
+        ensure!(events.contains("has an orphaned folder"), "{events}");
+        Ok(())
+    });
+    assert_eq!(find_writer(demo).runs, before.runs);
+
+    let record = fs::read(root(&before.node).join(".owners").join(&volume)).expect("read");
+    let mut record: Value = serde_json::from_slice(&record).expect("JSON");
+    record["is_arriving"] = true.into();
+    fs::write(root(before.other_node).join(".owners").join(&volume), record.to_string()).expect("written");
+    xctl(demo, &format!("volume move folder-writer-0 {}", before.other_node));
+    assert_moved(demo, &before);
 }
 
 pub(crate) fn a_drain_takes_the_volumes_along_and_an_undo_finds_them(demo: &Demo) {

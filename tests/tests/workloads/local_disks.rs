@@ -164,7 +164,8 @@ pub(crate) fn volumes_of_earlier_and_later_pods_are_where_the_kubelet_has_them(d
         let uid = xctl(demo, &format!("get pod {name} -o jsonpath={{.metadata.uid}}"));
         let folder = format!("/host_pods/{}", uid.trim());
         let volume = volume_name(demo, name);
-        let read = format!("busybox cat {folder}/volumes/*/{volume}/file {folder}/volumes/*/scratch/file");
+        let kinds = format!("{folder}/volumes/kubernetes.io~");
+        let read = format!("busybox cat {kinds}local-volume/{volume}/file {kinds}empty-dir/scratch/file");
         assert_eq!(run_in(demo, "node-agent", &read), format!("{name}\nscratch"));
         let data = image_path(demo, name);
         xctl(demo, &format!("delete pod/{name}"));
