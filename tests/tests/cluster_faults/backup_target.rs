@@ -72,6 +72,7 @@ impl BackupTarget {
             (TargetFault::Full, TargetPlace::Folder(disk)) => {
                 disk.fill(0);
                 run.hold();
+                wait_for_problem(run.cluster)?;
                 disk.free();
             }
             (TargetFault::Vanished, TargetPlace::Folder(disk)) => {
@@ -79,6 +80,7 @@ impl BackupTarget {
                 let away = disk.path().join("away");
                 fs::rename(&folder, &away)?;
                 run.hold();
+                wait_for_problem(run.cluster)?;
                 // A write that was under way may have created its folders anew.
                 repeat("the return of the target", || {
                     if folder.exists() {
@@ -145,6 +147,14 @@ impl BackupTarget {
         }
         command
     }
+}
+
+fn wait_for_problem(cluster: &FaultCluster) -> Result<()> {
+    repeat("the report of a failed backup", || {
+        let status = cluster.xctl().output(&["backups", "status"])?;
+        ensure!(String::from_utf8(status.stdout)?.contains("has failed"));
+        Ok(())
+    })
 }
 
 fn start_time(snapshot: &Value) -> Result<Timestamp> {

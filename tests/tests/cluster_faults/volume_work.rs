@@ -57,20 +57,30 @@ pub(crate) fn keep_moving(run: &EventRun) -> Result<()> {
         run.cluster.try_operate(&format!("volume move -n shop data-db-0 {node}")).map(drop)
     };
     run.hold_and_repeat(&mut move_on);
-    // One of two moves leaves its node.
-    repeat("a move", || move_on().and_then(|()| move_on()))
+    // Each move replaces what a failed one has left on its node.
+    repeat("a move to each node", || NODES.iter().try_for_each(|_| move_on()))?;
+    repeat("the old nodes to set their copies aside", || {
+        let folders = run.cluster.try_operate("volume list -n shop")?;
+        ensure!(!folders.contains("Orphaned"), "{folders}");
+        Ok(())
+    })
 }
 
 /// Returns what is wrong with the claim and its backups, once the cluster has healed.
 pub(crate) fn judge_volume(cluster: &FaultCluster, target: &BackupTarget) -> Result<Vec<String>> {
-    for step in ["volume backup -n shop data-db-0", "backups prune", "backups status", "backups disable"] {
-        cluster.operate(step)?;
-    }
+    cluster.operate("volume backup -n shop data-db-0")?;
     let listing = cluster.xctl().json(&["volume", "list", "-n", "shop"])?;
     let folders = listing["folders"].as_array().context("it lists no folders")?;
     let bound = folders.iter().filter(|folder| folder["state"] == "Bound").count();
     ensure!(bound == 1, "the claim has {bound} valid copies: {listing:#}");
-    let backups = target.read_all()?;
+    // A pruning would remove the backups from the time of the faults, and mend what another one has done wrong.
+    cluster.operate("backups disable")?;
+    let mut backups = target.read_all()?;
+    target.enable(cluster, true)?;
+    for step in ["backups prune", "backups status", "backups disable"] {
+        cluster.operate(step)?;
+    }
+    backups.extend(target.read_all()?);
     ensure!(!backups.is_empty(), "no backup is left");
     let witness = cluster.read_witness("rows");
     Ok(backups.iter().filter_map(|backup| judge::judge_backup(&witness, backup)).collect())
