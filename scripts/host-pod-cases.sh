@@ -10,6 +10,7 @@ POD_CASES=(
     app_armor_confines_containers_and_exec
     nfs_shares_are_mounted_and_released
     local_disk_grows_under_its_pod
+    backup_pauses_a_pod_and_is_restored
     mounts_propagate_over_a_restart
     node_returns_to_its_defaults
 )
@@ -128,6 +129,25 @@ EOF
     on 1 xctl delete pod disk
     await "the loop device is gone" on 1 '[ -z "$(losetup)" ]'
     on 1 'e2fsck -fn /var/lib/xebec/node/local-path/*/disk.img; xctl delete pvc disk'
+}
+
+backup_pauses_a_pod_and_is_restored() {
+    on 1 xctl apply -f - <<'EOF'
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: busy, labels: {case: pod}}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}
+EOF
+    local mount='volumeMounts: [{name: claim, mountPath: /claim}]'
+    local volume='volumes: [{name: claim, persistentVolumeClaim: {claimName: busy}}]'
+    run_pod writer "$mount, command: [sh, -c, 'while :; do echo >>/claim/lines; sleep 0.2; done']" "$volume"
+    in_pod writer 'echo saved >/claim/file'
+    on 1 'echo three masts >passphrase; xctl backups enable /srv/target --passphrase-file passphrase; xctl volume backup busy'
+    on 1 'xctl volume backups busy' | grep -E ' [1-9][0-9]*ms +yes$'
+    in_pod writer 'echo later >/claim/file'
+    on 1 'xctl volume restore busy --force; xctl backups disable'
+    run_pod reader "$mount" "$volume"
+    prints reader 'cat /claim/file' saved
 }
 
 mounts_propagate_over_a_restart() {
