@@ -2,6 +2,7 @@
 
 mod page_server;
 
+use std::fs;
 use std::net::TcpStream;
 use std::process::{Command, ExitCode};
 
@@ -28,6 +29,7 @@ fn main() -> ExitCode {
             three_mistakes_are_found_and_taken_back,
             every_view_keeps_text_as_text_and_fits_a_phone,
             the_map_has_routes_and_the_claims_of_a_stateful_set,
+            a_failed_backup_is_among_the_problems,
             a_log_follows_the_next_container,
             a_reader_is_offered_no_write,
             the_map_shows_pods_leave_a_lost_node
@@ -184,6 +186,27 @@ fn the_map_has_routes_and_the_claims_of_a_stateful_set(demo: &mut Demo) {
     browser.click("//div[@data-name='store']//div[@class='chips']/a[contains(., 'data-store-0')]");
     browser.expect("//dd[.='Bound']");
     xctl(demo, "delete namespace depot --wait=false");
+}
+
+fn a_failed_backup_is_among_the_problems(demo: &mut Demo) {
+    let passphrase = demo.dir().join("passphrase");
+    let target = demo.dir().join("target");
+    fs::write(&passphrase, "three masts").expect("written");
+    demo.apply(
+        "{apiVersion: v1, kind: PersistentVolumeClaim,
+        metadata: {name: cargo, annotations: {volume.kubernetes.io/selected-node: n1}},
+        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}",
+    );
+    xctl(demo, "wait pvc/cargo --for jsonpath={.status.phase}=Bound");
+    xctl(demo, &format!("backups enable {} --passphrase-file {}", target.display(), passphrase.display()));
+    fs::rename(&target, target.with_extension("away")).expect("renamed");
+    demo.xctl(&["volume", "backup", "cargo"]).expect_err("the target is gone");
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
+    browser.expect(
+        "//div[@class='problems'][contains(., 'cargo') and contains(., 'its last backup has failed')]",
+    );
+    xctl(demo, "backups disable");
+    xctl(demo, "delete pvc/cargo");
 }
 
 fn a_log_follows_the_next_container(demo: &mut Demo) {

@@ -6,6 +6,7 @@ mod backups;
 mod moves;
 mod pauses;
 mod raw_devices;
+mod replacements;
 mod small_disks;
 
 use std::process::ExitCode;
@@ -32,6 +33,7 @@ fn main() -> ExitCode {
             moves::a_drain_takes_the_volumes_along_and_an_undo_finds_them,
             backups::the_claims_of_a_pod_are_restored_to_one_instant,
             backups::a_canceled_restore_leaves_the_data_and_the_pod,
+            replacements::a_restore_ends_with_both_copies_wherever_its_agent_is_killed,
             backups::a_failed_hook_is_reported_by_the_backup_and_by_its_restore,
             pauses::a_pause_ends_at_its_limit_and_fails_no_probe,
             pauses::a_pause_ends_with_its_agent,

@@ -1,13 +1,14 @@
 //! The pause of a backup ends, whatever happens meanwhile. A test makes it last by stopping the worker in it.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::{fs, thread};
 
 use anyhow::{Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use xebec_tests::child_process::KillOnDrop;
+use xebec_tests::child_process::{KillOnDrop, expect_success};
 use xebec_tests::demo::Demo;
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
@@ -65,8 +66,21 @@ impl PausablePod {
     }
 }
 
+fn find_workers() -> Vec<i32> {
+    pids_with_command_line(b"xebec\0backup-worker\0")
+}
+
+/// The pods wait for its first thread, so only that one has the usual priority.
+fn assert_paused_worker_gives_way() {
+    let [pid] = find_workers()[..] else { panic!("one backup has one worker") };
+    assert_eq!(fs::read_to_string(format!("/proc/{pid}/oom_score_adj")).expect("read"), "1000\n");
+    let threads = expect_success(Command::new("ps").args(["-Lo", "ni=", "-p", &pid.to_string()]));
+    let others = BTreeSet::from_iter(threads.split_whitespace().skip(1));
+    assert_eq!(others, BTreeSet::from(["19"]), "{threads}");
+}
+
 fn signal_workers(signal: Signal) {
-    for pid in pids_with_command_line(b"xebec\0backup-worker\0") {
+    for pid in find_workers() {
         // It may have ended.
         let _ = kill(Pid::from_raw(pid), signal);
     }
@@ -76,6 +90,7 @@ pub(crate) fn a_pause_ends_at_its_limit_and_fails_no_probe(demo: &Demo) {
     back_up_ledger(demo);
     let pod = PausablePod::find(demo);
     let mut backup = eventually("a pause", TIMEOUT, || pod.catch_in_pause(demo));
+    assert_paused_worker_gives_way();
     pod.wait_for_end_of_pause();
     signal_workers(Signal::SIGCONT);
     assert!(!backup.0.wait().expect("it ends").success());
