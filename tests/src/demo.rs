@@ -404,6 +404,16 @@ impl Demo {
         Ok(stdout.into_owned())
     }
 
+    /// Runs shell commands in the demo's folder, where `xctl` is the admin's. Returns their stdout.
+    ///
+    /// # Errors
+    /// With the output, when one of them fails.
+    pub fn run_shell(&self, commands: &str) -> Result<String> {
+        let kubeconfig = self.kubeconfig();
+        let xctl = format!(r#"xctl() {{ "$XEBEC_BIN" ctl --kubeconfig '{}' "$@"; }}"#, kubeconfig.display());
+        self.run_documented_commands(&format!("cd \"$XEBEC_DEMO_DIR\"; {xctl}\n{commands}"))
+    }
+
     fn run_script(&self, name: &str, args: &[&str]) -> Result<String> {
         let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts");
         let output = Command::new(scripts.join(name))

@@ -74,13 +74,11 @@ pub(crate) fn a_volume_moves_from_one_nat_to_another(demo: &Demo) {
         "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: cargo},
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}",
     );
-    let commands = r#"
-        cd "$XEBEC_DEMO_DIR"; xctl() { "$XEBEC_BIN" ctl --kubeconfig KUBECONFIG "$@"; }
-        echo tea >hold; tar -c hold | xctl volume import cargo --node n3 >&2
+    let output = demo.run_shell(
+        "echo tea >hold; tar -c hold | xctl volume import cargo --node n3 >&2
         xctl volume move cargo n4 | tail -n 1
-        xctl volume export cargo | tar -xO"#;
-    let output =
-        demo.run_documented_commands(&commands.replace("KUBECONFIG", &demo.kubeconfig().to_string_lossy()));
+        xctl volume export cargo | tar -xO",
+    );
     assert_eq!(output.expect("moved"), "claim default/cargo moved to node n4\ntea\n");
 }
 

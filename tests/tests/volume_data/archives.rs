@@ -32,14 +32,8 @@ fn reader(claim: &str) -> String {
 }
 
 pub(crate) fn an_archive_fills_an_empty_claim_and_comes_back_the_same(demo: &Demo) {
-    let folder = demo.dir().join("archives");
-    fs::create_dir(&folder).expect("created");
-    let preamble = format!(
-        r#"cd {}; xctl() {{ "$XEBEC_BIN" ctl --kubeconfig {} "$@"; }}"#,
-        folder.display(),
-        demo.kubeconfig().display()
-    );
-    let shell = |commands: &str| demo.run_documented_commands(&format!("{preamble}\n{commands}"));
+    fs::create_dir(demo.dir().join("archives")).expect("created");
+    let shell = |commands: &str| demo.run_shell(&format!("cd archives\n{commands}"));
     let refusal = |commands: &str| format!("{:#}", shell(commands).expect_err("it is refused"));
     shell(SAMPLE_FILES).expect("the files are created");
     for class in ["local-path", "local-disk"] {
