@@ -107,9 +107,14 @@ impl BackupTarget {
         self.read_rows(snapshots.last().context("there is no backup")?)
     }
 
-    /// Also reads all data of the repository, which must be at rest.
-    pub(crate) fn read_all(&self) -> Result<Vec<SavedRows>> {
+    /// Has restic read all data of the repository, which must be at rest.
+    pub(crate) fn check(&self) -> Result<()> {
         self.restic(&["check", "--read-data"])?;
+        ensure!(!self.list_snapshots()?.is_empty(), "no backup is left");
+        Ok(())
+    }
+
+    pub(crate) fn read_all(&self) -> Result<Vec<SavedRows>> {
         self.list_snapshots()?.iter().map(|snapshot| self.read_rows(snapshot)).collect()
     }
 

@@ -75,13 +75,13 @@ pub(crate) fn judge_volume(cluster: &FaultCluster, target: &BackupTarget) -> Res
     ensure!(bound == 1, "the claim has {bound} valid copies: {listing:#}");
     // A pruning would remove the backups from the time of the faults, and mend what another one has done wrong.
     cluster.operate("backups disable")?;
-    let mut backups = target.read_all()?;
+    target.check()?;
+    let backups = target.read_all()?;
     target.enable(cluster, true)?;
     for step in ["backups prune", "backups status", "backups disable"] {
         cluster.operate(step)?;
     }
-    backups.extend(target.read_all()?);
-    ensure!(!backups.is_empty(), "no backup is left");
+    target.check()?;
     let witness = cluster.read_witness("rows");
     Ok(backups.iter().filter_map(|backup| judge::judge_backup(&witness, backup)).collect())
 }
