@@ -46,7 +46,12 @@ impl ChildProcess {
 
     /// Resident memory in MiB.
     pub(crate) fn rss_mib(&self) -> Result<f64> {
-        resident_mib(self.child.id().try_into()?)
+        self.status_mib("VmRSS:")
+    }
+
+    /// See [`proportional_mib`].
+    pub(crate) fn proportional_mib(&self) -> Result<f64> {
+        proportional_mib(self.child.id().try_into()?)
     }
 
     /// Private resident memory in MiB. Excludes file-backed pages, such as those of the binary, which
@@ -86,11 +91,6 @@ impl Drop for ChildProcess {
 /// The resident memory of any process, with each shared page divided among those that share it.
 pub(crate) fn proportional_mib(id: i32) -> Result<f64> {
     read_mib(&format!("/proc/{id}/smaps_rollup"), "Pss:")
-}
-
-/// The resident memory of any process.
-pub(crate) fn resident_mib(id: i32) -> Result<f64> {
-    read_mib(&format!("/proc/{id}/status"), "VmRSS:")
 }
 
 fn read_mib(path: &str, label: &str) -> Result<f64> {

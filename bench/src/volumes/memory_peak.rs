@@ -1,4 +1,4 @@
-//! The most memory that a backup takes at one time.
+//! The most memory that a backup takes at one time. A page that several processes share counts once.
 
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Result;
 use xebec_tests::stop_flag::StopOnDrop;
 
-use crate::process::{ChildProcess, resident_mib};
+use crate::process::{ChildProcess, proportional_mib};
 use crate::sandbox::other_processes;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
@@ -19,16 +19,17 @@ pub(super) fn while_running<T>(
     servers: &[&ChildProcess],
     work: impl FnOnce() -> Result<T>,
 ) -> Result<(T, f64)> {
-    let servers_mib = || servers.iter().map(|server| server.rss_mib()).sum::<Result<f64>>();
+    let servers_mib = || servers.iter().map(|server| server.proportional_mib()).sum::<Result<f64>>();
     let idle_mib = servers_mib()?;
     let is_over = AtomicBool::new(false);
     let sample = || {
         let mut peak_mib = 0.0_f64;
         while !is_over.load(Ordering::Relaxed) {
             let workers = other_processes()?.into_iter().filter(|id| has_argument(*id, word));
-            let workers_mib: f64 = workers.filter_map(|id| resident_mib(id).ok()).sum();
+            let workers_mib: f64 = workers.filter_map(|id| proportional_mib(id).ok()).sum();
             if workers_mib > 0.0 {
-                peak_mib = peak_mib.max(workers_mib + (servers_mib()? - idle_mib).max(0.0));
+                // The servers' share of the binary shrinks by what a worker gets of it.
+                peak_mib = peak_mib.max(workers_mib + servers_mib()? - idle_mib);
             }
             thread::sleep(SAMPLE_INTERVAL);
         }
