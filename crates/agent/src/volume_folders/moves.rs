@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{fs, io};
@@ -135,7 +136,7 @@ impl VolumeFolders {
     pub(crate) async fn receive_folder(
         &self,
         volume: &Object,
-        mut parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
+        parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
         answers: &mpsc::Sender<ReceiveFolderResponse>,
     ) -> Result<(), VolumeError> {
         let outdated = || VolumeError::OutdatedMove(volume.name().to_owned());
@@ -144,17 +145,14 @@ impl VolumeFolders {
         let arrival = FolderArrival { newest: &self.arrivals, volume: local, number: rand::random() };
         self.arrivals.all().insert(volume.name().to_owned(), arrival.number);
         self.sweep_once().await;
-        Box::pin(self.prepare_arrival(&arrival)).await?;
+        let mut parts = parts.peekable();
+        let total_bytes = Pin::new(&mut parts).peek().await.ok_or_else(outdated)?.total_bytes;
+        Box::pin(self.prepare_arrival(&arrival, total_bytes)).await?;
         let (queue, queued) = mpsc::channel(QUEUED_PARTS);
         let writer = CopyWriter { eviction: self.eviction.clone(), parts: queued, answers: answers.clone() };
         let root = self.root().to_owned();
         let copy = spawn_blocking(move || writer.write(&root));
-        let mut has_made_room = false;
         while let Some(part) = parts.next().await {
-            if !has_made_room {
-                Box::pin(self.make_room_for(part.total_bytes)).await?;
-                has_made_room = true;
-            }
             let is_end = part.is_last && part.changes.as_ref().is_some_and(|changes| changes.ends_pass);
             if queue.send(part).await.is_err() || is_end {
                 break;
@@ -170,10 +168,14 @@ impl VolumeFolders {
     }
 
     /// Refuses what would otherwise fail only after the pods have stopped.
-    async fn prepare_arrival(&self, arrival: &FolderArrival<'_>) -> Result<(), VolumeError> {
+    async fn prepare_arrival(
+        &self,
+        arrival: &FolderArrival<'_>,
+        total_bytes: u64,
+    ) -> Result<(), VolumeError> {
         arrival.find_replaced(&self.take_inventory(self.fetch_volumes().await?).await?)?;
         if arrival.volume.owner.content == FolderContent::Files {
-            return Ok(());
+            return self.make_room_for(total_bytes).await;
         }
         let image_bytes = arrival.volume.capacity_bytes.try_into().unwrap_or(u64::MAX);
         self.make_room_for(image_bytes).await?;
