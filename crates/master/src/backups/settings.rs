@@ -98,19 +98,25 @@ impl BackupKeys {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_backup_is_due_at_the_next_run_or_at_once_for_a_new_repository() {
-        let time = |text: &str| format!("2026-03-{text}:00Z").parse::<Timestamp>().expect("a time");
-        let due = |schedule: &str, last: Option<&str>| {
-            let settings = BackupSettings {
+    impl BackupSettings {
+        pub(crate) fn sample(schedule: &str, since: Timestamp) -> Self {
+            Self {
                 target: "/b/".to_owned(),
                 is_enabled: true,
                 schedule: schedule.to_owned(),
                 retention: BackupRetention::default(),
                 repository_id: String::new(),
-                since: time("02T12:00"),
+                since,
                 sealed_keys: String::new(),
-            };
+            }
+        }
+    }
+
+    #[test]
+    fn a_backup_is_due_at_the_next_run_or_at_once_for_a_new_repository() {
+        let time = |text: &str| format!("2026-03-{text}:00Z").parse::<Timestamp>().expect("a time");
+        let due = |schedule: &str, last: Option<&str>| {
+            let settings = BackupSettings::sample(schedule, time("02T12:00"));
             settings.due_time(last.map(time), time("09T00:00")).map(|it| [it.due_at, it.overdue_at])
         };
         assert_eq!(due("0 3 * * *", None), Some(["02T12:00", "02T18:00"].map(time)));

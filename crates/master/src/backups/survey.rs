@@ -165,7 +165,6 @@ mod tests {
     use xebec_state::{Operation, Transaction};
 
     use super::*;
-    use crate::backups::retention::BackupRetention;
     use crate::json_record::put_json;
 
     fn time(day_and_time: &str) -> Timestamp {
@@ -173,15 +172,7 @@ mod tests {
     }
 
     fn settings() -> BackupSettings {
-        BackupSettings {
-            target: "/b/".to_owned(),
-            is_enabled: true,
-            schedule: "0 3 * * *".to_owned(),
-            retention: BackupRetention::default(),
-            repository_id: String::new(),
-            since: time("01T00:00"),
-            sealed_keys: String::new(),
-        }
+        BackupSettings::sample("0 3 * * *", time("01T00:00"))
     }
 
     /// Both objects get the annotations, and were created at noon of the second day.
