@@ -67,7 +67,7 @@ async fn open_tunnel(shared: &Arc<MasterContext>, node: &str) -> Result<DuplexSt
     }
     // The error of the session here is more specific than a missing session elsewhere.
     Err(local_error
-        .unwrap_or_else(|| format!("node {node} has no session with any master: is its agent running?")))
+        .unwrap_or_else(|| format!("node {node} has no session with any master: check that its agent runs")))
 }
 
 async fn dial_through_peer(

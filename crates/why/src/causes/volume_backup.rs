@@ -7,6 +7,7 @@ use xebec_model::volume_restore::{RestoreOrder, RestorePhase};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
+use crate::wording::inline_message;
 
 pub(crate) fn explain_problem(facts: &ClusterFacts, claim: &Object, volume: &Object) -> Option<Explanation> {
     if !is_scheduled(claim) {
@@ -21,7 +22,8 @@ pub(crate) fn explain_problem(facts: &ClusterFacts, claim: &Object, volume: &Obj
         None => "It has no backup.".to_owned(),
     };
     let command = facts.command(claim.namespace(), format!("volume backup {}", claim.name()));
-    let explanation = Explanation::unhealthy(claim, format!("is at risk: {problem}.")).reason(newest);
+    let explanation =
+        Explanation::unhealthy(claim, format!("is at risk: {}.", inline_message(problem))).reason(newest);
     Some(explanation.fix(format!("Once that is mended, {command} makes one at once.")))
 }
 
@@ -44,8 +46,13 @@ pub(crate) fn explain_restore(facts: &ClusterFacts, claim: &Object, order: &Rest
     if order.error.is_empty() {
         return explanation;
     }
+    let error = inline_message(&order.error);
+    // No backup has been chosen yet, and the error has its own remedy.
+    if order.phase == RestorePhase::Checking {
+        return explanation.reason(format!("The leader cannot tell yet: {error}."));
+    }
     let command = facts.command(claim.namespace(), format!("volume restore {} --from BACKUP", claim.name()));
     explanation
-        .reason(format!("The last attempt has failed: {}.", order.error))
+        .reason(format!("The last attempt has failed: {error}."))
         .fix(format!("The leader tries again; {command} chooses another backup."))
 }

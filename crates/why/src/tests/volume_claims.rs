@@ -2,6 +2,7 @@
 
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
+use xebec_model::volume_restore::{BackupChoice, RESTORE, RestoreOrder, RestorePhase};
 
 use super::{Situation, node, owned_by, pod, pod_with_state};
 
@@ -140,4 +141,32 @@ fn bound_claim_has_lost_its_folder() {
     let lost = situation(bound).with(user);
     lost.check(CLAIM, &expect!["PersistentVolumeClaim data lacks its data: the folder /data/pvc-1 on node n1 is gone; restore that folder, or create it with mode 777 to start without the data."]);
     lost.check("Pod/db-0", &expect!["Pod db-0 lacks its data: the folder /data/pvc-1 on node n1 is gone; restore that folder, or create it with mode 777 to start without the data."]);
+}
+
+#[test]
+fn restore_has_failed_or_waits_for_a_node() {
+    let check = |phase: RestorePhase, error: &str, expected: &Expect| {
+        let mut bound = claim("local-path");
+        bound["spec"]["volumeName"] = "pvc-1".into();
+        bound["status"]["phase"] = "Bound".into();
+        let new_order = RestoreOrder::new("1".to_owned(), BackupChoice::Named("data".to_owned()));
+        let order = RestoreOrder { phase, error: error.to_owned(), ..new_order };
+        let mut restored = volume("pvc-1", "2Gi", "Bound");
+        restored["metadata"]["annotations"] = json!({RESTORE: json!(order).to_string()});
+        situation(bound).with(restored).check(CLAIM, expected);
+    };
+    check(
+        RestorePhase::Copying,
+        "a pack is\ncut off.",
+        &expect![
+            "PersistentVolumeClaim data is being restored from a backup; the leader tries again; `xctl volume restore data --from BACKUP` chooses another backup. The last attempt has failed: a pack is cut off."
+        ],
+    );
+    check(
+        RestorePhase::Checking,
+        "node n2 may still have the data: start it",
+        &expect![
+            "PersistentVolumeClaim data may lack its data, because the cluster was restored. The leader cannot tell yet: node n2 may still have the data: start it."
+        ],
+    );
 }
