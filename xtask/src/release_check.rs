@@ -12,7 +12,7 @@ use clap::{Args, ValueEnum};
 
 pub(crate) use self::released_data::previous_release;
 use crate::checklist::Checklist;
-use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
+use crate::commands::{WorkspaceDirs, cargo_command, named_or_release_binary, run_checked};
 use crate::conformance::ConformanceArgs;
 use crate::faults::FaultSubject;
 use crate::result_journal::ResultJournal;
@@ -40,7 +40,7 @@ enum CheckPart {
     ReleasedData,
     /// Compare answers with kube-apiserver, Traefik and nginx, run other people's clients, and upgrade a busy proxy.
     Compatibility,
-    /// Run many rounds of power losses, and some seeds of `faults`.
+    /// Run many rounds of power losses, the whole model check of replicated volumes, and some seeds of `faults`.
     Faults,
     /// Follow the tutorial, and restore many backups of busy databases.
     UserData,
@@ -82,10 +82,13 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         CheckPart::UserData => test_in_turns("user_data", dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
+            let model = journal.resume("replication model", check_replication_model);
             let run_seeds = |subject, count| {
                 faults::run_schedules(dirs, binary, subject, &Vec::from_iter(0..count), journal)
             };
-            power_losses.and(run_seeds(FaultSubject::Masters, 4)).and(run_seeds(FaultSubject::Cluster, 18))
+            let masters = run_seeds(FaultSubject::Masters, 4);
+            let clusters = run_seeds(FaultSubject::Cluster, 18);
+            power_losses.and(model).and(masters).and(clusters)
         }
         CheckPart::Conformance => conformance::run(&ConformanceArgs::whole_suite(binary), journal),
         CheckPart::Extended => conformance::run(&ConformanceArgs::extended_suite(binary), journal),
@@ -108,4 +111,10 @@ fn test_in_turns(suite: &str, dirs: &WorkspaceDirs, binary: &Path) -> Result<()>
 fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let suite = TestSuite::build_integration_test("durability")?;
     run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_POWER_LOSS_RUNS", "36"))
+}
+
+fn check_replication_model() -> Result<()> {
+    let mut test = cargo_command();
+    test.args(["test", "--locked", "--package=xebec-replication", "--lib"]);
+    run_checked(test.env("XEBEC_MODEL_FAULTS", "any"))
 }

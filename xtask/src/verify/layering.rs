@@ -26,6 +26,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("service-routes", &[]),
     ("ingress-routes", &["service-routes"]),
     ("network-policy", &["service-routes"]),
+    ("replication", &[]),
     ("tls", &[]),
     ("controllers", &["ingress-routes", "kinds", "schema", "service-routes", "tls"]),
     ("why", &["history", "ingress-routes", "kinds", "network-policy", "scheduler", "service-routes", "tls"]),
@@ -141,6 +142,7 @@ const PURE_CRATES: &[&str] = &[
     "service-routes",
     "ingress-routes",
     "network-policy",
+    "replication",
     "tls",
     "why",
 ];

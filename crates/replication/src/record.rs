@@ -1,0 +1,143 @@
+//! What the masters know of a volume's copies. Each change of it is a compare-and-swap.
+//!
+//! ```text
+//!   Out ── connects ─► Joined ── sees the resync end ─► Synced ── its peer does ─► Current ◄─► Alone
+//!    ▲                                                                                │
+//!    ╰──────────── its disk fails, it is attached anew, or its peer goes on alone ────╯
+//! ```
+
+/// One of a volume's two copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Side {
+    /// The primary of a new volume.
+    First,
+    /// The other one.
+    Second,
+}
+
+impl Side {
+    /// Both, in the order of their indexes.
+    pub const BOTH: [Self; 2] = [Self::First, Self::Second];
+
+    /// The other copy.
+    #[must_use]
+    pub fn peer(self) -> Self {
+        match self {
+            Self::First => Self::Second,
+            Self::Second => Self::First,
+        }
+    }
+
+    pub(crate) fn index(self) -> usize {
+        self as usize
+    }
+}
+
+/// How far a copy is trusted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Standing {
+    /// It may lack writes, and has not asked for them.
+    Out,
+    /// It may lack writes, and waits for its peer or gets them.
+    Joined,
+    /// It has seen the end of its resync. Its peer may not have.
+    Synced,
+    /// It has each confirmed write for as long as its disk stays up to date.
+    Current,
+    /// It has each confirmed write, also after a crash. It is disconnected.
+    Alone,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct CopyRecord {
+    pub(crate) standing: Standing,
+    /// The copy that was opened last has the higher one. Each copy also keeps its own, which outlasts a restore.
+    pub(crate) epoch: u64,
+    /// Its disk has failed. It can still show which copy is newer, but never becomes current.
+    pub(crate) is_damaged: bool,
+}
+
+/// The one record of a replicated volume.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct VolumeRecord {
+    pub(crate) primary: Side,
+    pub(crate) copies: [CopyRecord; 2],
+}
+
+/// The refusal to make a copy the primary.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("that copy may lack confirmed writes: wait until it is current")]
+pub struct NotCurrent;
+
+impl VolumeRecord {
+    /// For a volume whose first copy exists, and is consistent for DRBD.
+    #[must_use]
+    pub fn new_volume() -> Self {
+        let copies = [Standing::Alone, Standing::Out].map(|standing| CopyRecord {
+            standing,
+            epoch: 0,
+            is_damaged: false,
+        });
+        Self { primary: Side::First, copies }
+    }
+
+    /// The copy that pods use, or are to use.
+    #[must_use]
+    pub fn primary(&self) -> Side {
+        self.primary
+    }
+
+    /// How far a copy is trusted.
+    #[must_use]
+    pub fn standing(&self, side: Side) -> Standing {
+        self.copies[side.index()].standing
+    }
+
+    /// Whether a copy may become the primary.
+    #[must_use]
+    pub fn is_current(&self, side: Side) -> bool {
+        matches!(self.standing(side), Standing::Current | Standing::Alone)
+    }
+
+    /// Names the primary. That is safe at any time, whatever the old one is doing.
+    ///
+    /// # Errors
+    /// If the copy is not current.
+    pub fn hand_over(self, primary: Side) -> Result<Self, NotCurrent> {
+        if self.is_current(primary) { Ok(Self { primary, ..self }) } else { Err(NotCurrent) }
+    }
+
+    /// For a record that may have been set back. The copies connect anew, and so find out which one is newer.
+    #[must_use]
+    pub fn after_restore(self) -> Self {
+        Side::BOTH.into_iter().fold(self, |record, side| record.with_standing(side, Standing::Out))
+    }
+
+    pub(crate) fn epoch(&self, side: Side) -> u64 {
+        self.copies[side.index()].epoch
+    }
+
+    pub(crate) fn is_damaged(&self, side: Side) -> bool {
+        self.copies[side.index()].is_damaged
+    }
+
+    pub(crate) fn with_damage(mut self, side: Side, is_damaged: bool) -> Self {
+        self.copies[side.index()].is_damaged = is_damaged;
+        self
+    }
+
+    pub(crate) fn with_standing(mut self, side: Side, standing: Standing) -> Self {
+        self.copies[side.index()].standing = standing;
+        self
+    }
+
+    pub(crate) fn with_epoch_at_least(mut self, side: Side, epoch: u64) -> Self {
+        self.copies[side.index()].epoch = self.epoch(side).max(epoch);
+        self
+    }
+
+    pub(crate) fn with_primary_alone(self) -> Self {
+        assert!(self.is_current(self.primary), "only a current copy goes on alone");
+        self.with_standing(self.primary, Standing::Alone).with_standing(self.primary.peer(), Standing::Out)
+    }
+}
