@@ -15,7 +15,7 @@ pub enum LocalCopy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct DeviceStatus {
     /// Only a primary can be opened.
-    pub role: Role,
+    pub role: DeviceRole,
     /// Of this node's copy.
     pub disk: DiskState,
     /// The connection may have broken seconds ago.
@@ -28,7 +28,7 @@ pub struct DeviceStatus {
 
 /// The role of a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Role {
+pub enum DeviceRole {
     /// It takes writes.
     Primary,
     /// It gets those of its peer.
@@ -58,7 +58,7 @@ pub enum LinkState {
     /// Writes go to the peer too.
     Connected {
         /// The role of the peer.
-        peer_role: Role,
+        peer_role: DeviceRole,
         /// The disk of the peer.
         peer_disk: DiskState,
     },

@@ -47,6 +47,6 @@ mod step;
 #[cfg(test)]
 mod tests;
 
-pub use device::{DeviceStatus, DiskState, LinkState, LocalCopy, Role};
-pub use record::{NotCurrent, Side, Standing, VolumeRecord};
+pub use device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
+pub use record::{CopySide, CopyStanding, NotCurrent, VolumeRecord};
 pub use step::{CopyCommand, CopyFacts, CopyStep, CopyWait, decide_step};

@@ -8,14 +8,14 @@
 
 /// One of a volume's two copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Side {
+pub enum CopySide {
     /// The primary of a new volume.
     First,
     /// The other one.
     Second,
 }
 
-impl Side {
+impl CopySide {
     /// Both, in the order of their indexes.
     pub const BOTH: [Self; 2] = [Self::First, Self::Second];
 
@@ -35,7 +35,7 @@ impl Side {
 
 /// How far a copy is trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Standing {
+pub enum CopyStanding {
     /// It may lack writes, and has not asked for them.
     Out,
     /// It may lack writes, and waits for its peer or gets them.
@@ -50,7 +50,7 @@ pub enum Standing {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct CopyRecord {
-    pub(crate) standing: Standing,
+    pub(crate) standing: CopyStanding,
     /// The copy that was opened last has the higher one. Each copy also keeps its own, which outlasts a restore.
     pub(crate) epoch: u64,
     /// Its disk has failed. It can still show which copy is newer, but never becomes current.
@@ -60,7 +60,7 @@ pub(crate) struct CopyRecord {
 /// The one record of a replicated volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct VolumeRecord {
-    pub(crate) primary: Side,
+    pub(crate) primary: CopySide,
     pub(crate) copies: [CopyRecord; 2],
 }
 
@@ -73,71 +73,72 @@ impl VolumeRecord {
     /// For a volume whose first copy exists, and is consistent for DRBD.
     #[must_use]
     pub fn new_volume() -> Self {
-        let copies = [Standing::Alone, Standing::Out].map(|standing| CopyRecord {
+        let copies = [CopyStanding::Alone, CopyStanding::Out].map(|standing| CopyRecord {
             standing,
             epoch: 0,
             is_damaged: false,
         });
-        Self { primary: Side::First, copies }
+        Self { primary: CopySide::First, copies }
     }
 
     /// The copy that pods use, or are to use.
     #[must_use]
-    pub fn primary(&self) -> Side {
+    pub fn primary(&self) -> CopySide {
         self.primary
     }
 
     /// How far a copy is trusted.
     #[must_use]
-    pub fn standing(&self, side: Side) -> Standing {
+    pub fn standing(&self, side: CopySide) -> CopyStanding {
         self.copies[side.index()].standing
     }
 
     /// Whether a copy may become the primary.
     #[must_use]
-    pub fn is_current(&self, side: Side) -> bool {
-        matches!(self.standing(side), Standing::Current | Standing::Alone)
+    pub fn is_current(&self, side: CopySide) -> bool {
+        matches!(self.standing(side), CopyStanding::Current | CopyStanding::Alone)
     }
 
     /// Names the primary. That is safe at any time, whatever the old one is doing.
     ///
     /// # Errors
     /// If the copy is not current.
-    pub fn hand_over(self, primary: Side) -> Result<Self, NotCurrent> {
+    pub fn hand_over(self, primary: CopySide) -> Result<Self, NotCurrent> {
         if self.is_current(primary) { Ok(Self { primary, ..self }) } else { Err(NotCurrent) }
     }
 
     /// For a record that may have been set back. The copies connect anew, and so find out which one is newer.
     #[must_use]
     pub fn after_restore(self) -> Self {
-        Side::BOTH.into_iter().fold(self, |record, side| record.with_standing(side, Standing::Out))
+        CopySide::BOTH.into_iter().fold(self, |record, side| record.with_standing(side, CopyStanding::Out))
     }
 
-    pub(crate) fn epoch(&self, side: Side) -> u64 {
+    pub(crate) fn epoch(&self, side: CopySide) -> u64 {
         self.copies[side.index()].epoch
     }
 
-    pub(crate) fn is_damaged(&self, side: Side) -> bool {
+    pub(crate) fn is_damaged(&self, side: CopySide) -> bool {
         self.copies[side.index()].is_damaged
     }
 
-    pub(crate) fn with_damage(mut self, side: Side, is_damaged: bool) -> Self {
+    pub(crate) fn with_damage(mut self, side: CopySide, is_damaged: bool) -> Self {
         self.copies[side.index()].is_damaged = is_damaged;
         self
     }
 
-    pub(crate) fn with_standing(mut self, side: Side, standing: Standing) -> Self {
+    pub(crate) fn with_standing(mut self, side: CopySide, standing: CopyStanding) -> Self {
         self.copies[side.index()].standing = standing;
         self
     }
 
-    pub(crate) fn with_epoch_at_least(mut self, side: Side, epoch: u64) -> Self {
+    pub(crate) fn with_epoch_at_least(mut self, side: CopySide, epoch: u64) -> Self {
         self.copies[side.index()].epoch = self.epoch(side).max(epoch);
         self
     }
 
     pub(crate) fn with_primary_alone(self) -> Self {
         assert!(self.is_current(self.primary), "only a current copy goes on alone");
-        self.with_standing(self.primary, Standing::Alone).with_standing(self.primary.peer(), Standing::Out)
+        self.with_standing(self.primary, CopyStanding::Alone)
+            .with_standing(self.primary.peer(), CopyStanding::Out)
     }
 }

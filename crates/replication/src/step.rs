@@ -1,13 +1,13 @@
 //! The next step for one copy. The numbers in the comments are those of [the rules](crate#rules).
 
-use crate::device::{DeviceStatus, DiskState, LinkState, LocalCopy, Role};
-use crate::record::{Side, Standing, VolumeRecord};
+use crate::device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
+use crate::record::{CopySide, CopyStanding, VolumeRecord};
 
 /// All that a decision depends on.
 #[derive(Clone, Copy, Debug)]
 pub struct CopyFacts {
     /// Which copy this node has.
-    pub side: Side,
+    pub side: CopySide,
     /// It may be outdated.
     pub record: VolumeRecord,
     /// It was read after the record.
@@ -109,11 +109,11 @@ pub fn decide_step(facts: &CopyFacts) -> CopyStep {
         return give_up_disk(side, record, device);
     }
     // A primary that has crashed resyncs the blocks that it was writing, also to a current peer.
-    if device.disk == DiskState::Inconsistent && record.standing(side) == Standing::Current {
-        return commit(record.with_standing(side, Standing::Joined));
+    if device.disk == DiskState::Inconsistent && record.standing(side) == CopyStanding::Current {
+        return commit(record.with_standing(side, CopyStanding::Joined));
     }
     let may_serve = record.primary() == side && record.is_current(side);
-    let is_primary = device.role == Role::Primary;
+    let is_primary = device.role == DeviceRole::Primary;
     if is_primary && !may_serve {
         return step_down(side, record, device);
     }
@@ -125,11 +125,13 @@ pub fn decide_step(facts: &CopyFacts) -> CopyStep {
         return open(side, record);
     }
     match record.standing(side) {
-        Standing::Alone => serve_alone(side, record, device),
+        CopyStanding::Alone => serve_alone(side, record, device),
         _ if record.is_damaged(side) && record.is_current(side.peer()) => {
             replace_damaged(side, record, device)
         }
-        Standing::Current if may_serve && device.disk == DiskState::UpToDate => lead(facts, record, device),
+        CopyStanding::Current if may_serve && device.disk == DiskState::UpToDate => {
+            lead(facts, record, device)
+        }
         _ => follow(side, record, device),
     }
 }
@@ -143,31 +145,35 @@ fn commit_then(record: VolumeRecord, command: CopyCommand) -> CopyStep {
 }
 
 /// A copy that is alone has missed nothing, so it keeps its standing.
-fn leave(side: Side, record: VolumeRecord) -> VolumeRecord {
-    if record.standing(side) == Standing::Alone { record } else { record.with_standing(side, Standing::Out) }
+fn leave(side: CopySide, record: VolumeRecord) -> VolumeRecord {
+    if record.standing(side) == CopyStanding::Alone {
+        record
+    } else {
+        record.with_standing(side, CopyStanding::Out)
+    }
 }
 
-fn replace_missing(side: Side, record: VolumeRecord) -> CopyStep {
+fn replace_missing(side: CopySide, record: VolumeRecord) -> CopyStep {
     match (record.standing(side), record.standing(side.peer())) {
-        (Standing::Alone, _) => CopyStep::Wait(CopyWait::LostData),
+        (CopyStanding::Alone, _) => CopyStep::Wait(CopyWait::LostData),
         // Rule 10.
-        (_, Standing::Alone) => {
+        (_, CopyStanding::Alone) => {
             commit_then(leave(side, record).with_damage(side, false), CopyCommand::Create)
         }
-        (Standing::Out, _) => CopyStep::Wait(CopyWait::PeerToGoOnAlone),
+        (CopyStanding::Out, _) => CopyStep::Wait(CopyWait::PeerToGoOnAlone),
         _ => commit(leave(side, record)),
     }
 }
 
 /// The commit lets the leader name the peer. The next attach shows whether the disk works again.
-fn give_up_disk(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
-    let left = leave(side, record).with_damage(side, record.standing(side) != Standing::Alone);
+fn give_up_disk(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+    let left = leave(side, record).with_damage(side, record.standing(side) != CopyStanding::Alone);
     if device.link == LinkState::Connecting {
         // Without its metadata, it cannot tell whether the peer is stale.
         CopyStep::Run(CopyCommand::Disconnect)
     } else if left != record {
         commit(left)
-    } else if device.role == Role::Primary {
+    } else if device.role == DeviceRole::Primary {
         step_down(side, record, device)
     } else if device.link == LinkState::StandAlone {
         commit_then(left, CopyCommand::Detach)
@@ -177,23 +183,23 @@ fn give_up_disk(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyS
 }
 
 /// Rule 14.
-fn replace_damaged(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+fn replace_damaged(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
     if device.link != LinkState::StandAlone {
         CopyStep::Run(CopyCommand::Disconnect)
-    } else if record.standing(side.peer()) == Standing::Alone {
+    } else if record.standing(side.peer()) == CopyStanding::Alone {
         commit_then(record, CopyCommand::Remove)
     } else {
         CopyStep::Wait(CopyWait::PeerToGoOnAlone)
     }
 }
 
-fn step_down(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+fn step_down(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
     if device.is_open {
         // Rule 9.
         CopyStep::Run(CopyCommand::Close)
     } else if !device.is_suspended {
         CopyStep::Run(CopyCommand::Demote)
-    } else if record.standing(side) == Standing::Current {
+    } else if record.standing(side) == CopyStanding::Current {
         // It stays current meanwhile, so the leader can name it again if the peer is gone.
         CopyStep::Wait(CopyWait::PeerToGoOnAlone)
     } else if device.link == LinkState::StandAlone {
@@ -204,21 +210,21 @@ fn step_down(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyStep
     }
 }
 
-fn serve_alone(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+fn serve_alone(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
     if device.disk == DiskState::Inconsistent {
         CopyStep::Wait(CopyWait::LostData)
-    } else if device.role == Role::Secondary || device.is_suspended {
+    } else if device.role == DeviceRole::Secondary || device.is_suspended {
         go_on_alone(side, record)
-    } else if record.standing(side.peer()) == Standing::Joined {
+    } else if record.standing(side.peer()) == CopyStanding::Joined {
         // Rule 8.
-        connect(side, record.with_standing(side, Standing::Current))
+        connect(side, record.with_standing(side, CopyStanding::Current))
     } else {
         CopyStep::Wait(CopyWait::Nothing)
     }
 }
 
 /// Rules 1 and 7.
-fn go_on_alone(side: Side, record: VolumeRecord) -> CopyStep {
+fn go_on_alone(side: CopySide, record: VolumeRecord) -> CopyStep {
     assert_eq!(record.primary(), side, "only the primary goes on alone");
     CopyStep::Commit {
         first: Some(CopyCommand::Flush),
@@ -228,13 +234,13 @@ fn go_on_alone(side: Side, record: VolumeRecord) -> CopyStep {
 }
 
 /// For rule 11, the epoch rises above the peer's. That follows the promotion, so the epochs have the order of the primaries.
-fn open(side: Side, record: VolumeRecord) -> CopyStep {
+fn open(side: CopySide, record: VolumeRecord) -> CopyStep {
     let epoch = record.epoch(side).max(record.epoch(side.peer()).saturating_add(1));
     commit_then(record.with_epoch_at_least(side, epoch), CopyCommand::Open { epoch })
 }
 
 /// A proposal to go on alone may still be on its way, and must not win once the copy is connected. The commit voids it.
-fn connect(side: Side, record: VolumeRecord) -> CopyStep {
+fn connect(side: CopySide, record: VolumeRecord) -> CopyStep {
     // Rule 11. The epochs are equal only if no pod has had either copy.
     let rank = |side| (record.epoch(side), record.primary() == side);
     let discards_changes = rank(side) < rank(side.peer());
@@ -243,14 +249,14 @@ fn connect(side: Side, record: VolumeRecord) -> CopyStep {
 
 /// For the named primary, while it is current.
 fn lead(facts: &CopyFacts, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
-    let is_primary = device.role == Role::Primary;
+    let is_primary = device.role == DeviceRole::Primary;
     match device.link {
         LinkState::StandAlone => go_on_alone(facts.side, record),
         LinkState::Connecting if device.is_suspended || !is_primary => CopyStep::Run(CopyCommand::Disconnect),
         LinkState::Connected { peer_disk, .. } if is_primary && peer_disk != DiskState::Diskless => {
             follow(facts.side, record, device)
         }
-        LinkState::Connected { peer_role: Role::Secondary, peer_disk: DiskState::UpToDate } => {
+        LinkState::Connected { peer_role: DeviceRole::Secondary, peer_disk: DiskState::UpToDate } => {
             commit_then(record, CopyCommand::Promote)
         }
         _ if facts.is_peer_overdue => CopyStep::Run(CopyCommand::Disconnect),
@@ -258,9 +264,10 @@ fn lead(facts: &CopyFacts, record: VolumeRecord, device: DeviceStatus) -> CopySt
     }
 }
 
-fn ask_for_peer(side: Side, record: VolumeRecord) -> CopyStep {
-    let joined = if record.is_current(side) { record } else { record.with_standing(side, Standing::Joined) };
-    if record.standing(side.peer()) != Standing::Out {
+fn ask_for_peer(side: CopySide, record: VolumeRecord) -> CopyStep {
+    let joined =
+        if record.is_current(side) { record } else { record.with_standing(side, CopyStanding::Joined) };
+    if record.standing(side.peer()) != CopyStanding::Out {
         connect(side, joined)
     } else if joined != record {
         commit(joined)
@@ -271,20 +278,20 @@ fn ask_for_peer(side: Side, record: VolumeRecord) -> CopyStep {
 }
 
 /// Takes the steps by which both copies become current.
-fn follow(side: Side, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+fn follow(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
     let standing = record.standing(side);
     match device.link {
         LinkState::StandAlone => ask_for_peer(side, record),
         // The peer may have gone on alone, and then this copy must discard its changes.
-        _ if standing == Standing::Out => CopyStep::Run(CopyCommand::Disconnect),
+        _ if standing == CopyStanding::Out => CopyStep::Run(CopyCommand::Disconnect),
         // Rule 5.
-        _ if device.is_in_sync() && standing == Standing::Joined && !record.is_damaged(side) => {
-            commit(record.with_standing(side, Standing::Synced))
+        _ if device.is_in_sync() && standing == CopyStanding::Joined && !record.is_damaged(side) => {
+            commit(record.with_standing(side, CopyStanding::Synced))
         }
-        _ if device.is_in_sync() && record.standing(side.peer()) == Standing::Synced => {
-            commit(record.with_standing(side.peer(), Standing::Current))
+        _ if device.is_in_sync() && record.standing(side.peer()) == CopyStanding::Synced => {
+            commit(record.with_standing(side.peer(), CopyStanding::Current))
         }
-        _ if standing == Standing::Current && device.disk == DiskState::UpToDate => {
+        _ if standing == CopyStanding::Current && device.disk == DiskState::UpToDate => {
             CopyStep::Wait(CopyWait::Nothing)
         }
         _ if record.is_damaged(side) && record.is_damaged(side.peer()) => CopyStep::Wait(CopyWait::LostData),

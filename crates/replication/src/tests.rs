@@ -11,7 +11,7 @@ use stateright::{Checker as _, HasDiscoveries, Model, Property};
 use self::broken_rules::BrokenRule;
 use self::cluster::{AGENT_EVENTS, Cluster, Event, Fault, KERNEL_EVENTS, TIMEOUT};
 use self::recovery::{fails_over, heals};
-use crate::Side;
+use crate::CopySide;
 
 const NO_LOSS: &str = "no confirmed write is lost";
 /// A number, or `any`. That takes minutes, and is for the release check.
@@ -33,21 +33,21 @@ struct ModelState {
 
 impl Model for VolumeModel {
     type State = ModelState;
-    type Action = (Side, Event);
+    type Action = (CopySide, Event);
 
     fn init_states(&self) -> Vec<ModelState> {
         vec![ModelState { cluster: Cluster::new(), faults_left: self.max_faults }]
     }
 
-    fn actions(&self, state: &ModelState, actions: &mut Vec<(Side, Event)>) {
+    fn actions(&self, state: &ModelState, actions: &mut Vec<(CopySide, Event)>) {
         let faults = if state.faults_left == Some(0) { &[] } else { self.faults };
         let events = AGENT_EVENTS.into_iter().chain([TIMEOUT, Event::HandOver]).chain(KERNEL_EVENTS);
         for event in events.chain(faults.iter().copied().map(Event::Fault)) {
-            actions.extend(Side::BOTH.map(|side| (side, event)));
+            actions.extend(CopySide::BOTH.map(|side| (side, event)));
         }
     }
 
-    fn next_state(&self, state: &ModelState, (side, event): (Side, Event)) -> Option<ModelState> {
+    fn next_state(&self, state: &ModelState, (side, event): (CopySide, Event)) -> Option<ModelState> {
         let cluster = state.cluster.after(side, event, self.broken)?;
         let cost = u8::from(matches!(event, Event::Fault(_)));
         Some(ModelState { cluster, faults_left: state.faults_left.map(|left| left - cost) })
@@ -69,8 +69,8 @@ impl Model for VolumeModel {
 }
 
 /// See [`Cluster`] for why that is enough.
-fn name(side: Side) -> &'static str {
-    if side == Side::First { "primary" } else { "secondary" }
+fn name(side: CopySide) -> &'static str {
+    if side == CopySide::First { "primary" } else { "secondary" }
 }
 
 fn check(max_faults: Option<u8>, checks_progress: bool) {

@@ -1,7 +1,7 @@
 //! Breaks one rule of the crate at a time, from outside. The code of the decisions has no switches for that.
 
 use crate::{
-    CopyCommand, CopyFacts, CopyStep, CopyWait, DiskState, LinkState, LocalCopy, Standing, decide_step,
+    CopyCommand, CopyFacts, CopyStanding, CopyStep, CopyWait, DiskState, LinkState, LocalCopy, decide_step,
 };
 
 /// In the order of [the rules](crate#rules). The cluster itself breaks those that are not the agent's.
@@ -65,12 +65,12 @@ fn replace_step(rule: BrokenRule, facts: &CopyFacts, step: CopyStep) -> Option<C
     Some(match (rule, then) {
         (Rule::CommitFirst, Some(Command::GoOnAlone)) if is_suspended => CopyStep::Run(Command::GoOnAlone),
         (Rule::LeaveBeforeAttach, Some(Command::Attach)) => with_standing(standing),
-        (Rule::PeerConfirmsResync, None) if record.standing(side) == Standing::Synced => {
-            with_standing(Standing::Current)
+        (Rule::PeerConfirmsResync, None) if record.standing(side) == CopyStanding::Synced => {
+            with_standing(CopyStanding::Current)
         }
         (Rule::FlushFirst, _) => CopyStep::Commit { first: None, record, then },
         (Rule::AloneStaysDisconnected, Some(connect @ Command::Connect { .. }))
-            if standing == Standing::Alone =>
+            if standing == CopyStanding::Alone =>
         {
             if stands_alone {
                 CopyStep::Run(connect)

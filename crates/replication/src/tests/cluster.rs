@@ -3,7 +3,7 @@
 use super::broken_rules::{BrokenRule, decide_without};
 use super::drbd::{DevicePair, KernelEvent};
 use crate::record::CopyRecord;
-use crate::{CopyCommand, CopyFacts, CopyStep, Side, Standing, VolumeRecord};
+use crate::{CopyCommand, CopyFacts, CopySide, CopyStanding, CopyStep, VolumeRecord};
 
 /// More than the epochs that a cluster holds at one time.
 const MAX_EPOCHS: usize = 16;
@@ -64,7 +64,7 @@ pub(super) const KERNEL_EVENTS: [Event; 5] = [
 pub(super) const TIMEOUT: Event = Event::Decide { is_peer_overdue: true };
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-struct Agent {
+struct AgentState {
     /// It is on its way to the masters. Of two for one record only one can win, so a newer one takes its place.
     proposal: Option<VolumeRecord>,
     /// What it does once the proposal is committed.
@@ -78,21 +78,25 @@ struct Agent {
 pub(super) struct Cluster {
     pub(super) record: VolumeRecord,
     pub(super) pair: DevicePair,
-    agents: [Agent; 2],
+    agents: [AgentState; 2],
 }
 
 /// A record of the time before the first pod.
-fn paired_record(primary: Side) -> VolumeRecord {
-    let copy = CopyRecord { standing: Standing::Current, epoch: 0, is_damaged: false };
+fn paired_record(primary: CopySide) -> VolumeRecord {
+    let copy = CopyRecord { standing: CopyStanding::Current, epoch: 0, is_damaged: false };
     VolumeRecord { primary, copies: [copy; 2] }
 }
 
 impl Cluster {
     pub(super) fn new() -> Self {
-        Self { record: VolumeRecord::new_volume(), pair: DevicePair::new(), agents: [Agent::default(); 2] }
+        Self {
+            record: VolumeRecord::new_volume(),
+            pair: DevicePair::new(),
+            agents: [AgentState::default(); 2],
+        }
     }
 
-    pub(super) fn facts(&self, side: Side, is_peer_overdue: bool) -> CopyFacts {
+    pub(super) fn facts(&self, side: CopySide, is_peer_overdue: bool) -> CopyFacts {
         CopyFacts {
             side,
             record: self.record,
@@ -103,25 +107,25 @@ impl Cluster {
     }
 
     /// `None` if the event cannot happen, or changes nothing.
-    pub(super) fn after(&self, side: Side, event: Event, broken: Option<BrokenRule>) -> Option<Self> {
+    pub(super) fn after(&self, side: CopySide, event: Event, broken: Option<BrokenRule>) -> Option<Self> {
         let mut next = *self;
         next.apply(side, event, broken)?;
         if next == *self {
             return None;
         }
-        if next.record.primary() == Side::Second {
+        if next.record.primary() == CopySide::Second {
             next.swap_sides();
         }
         next.renumber_epochs();
         (next != *self).then_some(next)
     }
 
-    fn is_idle(&self, side: Side) -> bool {
+    fn is_idle(&self, side: CopySide) -> bool {
         let agent = &self.agents[side.index()];
         agent.licensed_command.is_none() && agent.next_command.is_none()
     }
 
-    fn apply(&mut self, side: Side, event: Event, broken: Option<BrokenRule>) -> Option<()> {
+    fn apply(&mut self, side: CopySide, event: Event, broken: Option<BrokenRule>) -> Option<()> {
         let is_idle = self.is_idle(side);
         let agent = &mut self.agents[side.index()];
         match event {
@@ -140,7 +144,7 @@ impl Cluster {
             Event::HandOver if self.record.primary() != side => {
                 let mut record = self.record;
                 if broken == Some(BrokenRule::OnlyCurrentPrimary) {
-                    record.copies.iter_mut().for_each(|copy| copy.standing = Standing::Current);
+                    record.copies.iter_mut().for_each(|copy| copy.standing = CopyStanding::Current);
                 }
                 self.commit(record.hand_over(side).ok()?, broken);
             }
@@ -151,14 +155,14 @@ impl Cluster {
         Some(())
     }
 
-    fn try_command(&mut self, side: Side, command: CopyCommand) {
+    fn try_command(&mut self, side: CopySide, command: CopyCommand) {
         let mut pair = self.pair;
         if pair.run(side, command).is_some() {
             self.pair = pair;
         }
     }
 
-    fn begin(&mut self, side: Side, step: CopyStep) -> Option<()> {
+    fn begin(&mut self, side: CopySide, step: CopyStep) -> Option<()> {
         let agent = &mut self.agents[side.index()];
         match step {
             CopyStep::Wait(_) => return None,
@@ -176,12 +180,13 @@ impl Cluster {
     fn commit(&mut self, record: VolumeRecord, broken: Option<BrokenRule>) {
         self.record = record;
         if broken != Some(BrokenRule::CompareAndSwap) {
-            self.agents =
-                self.agents.map(|agent| Agent { next_command: agent.next_command, ..Agent::default() });
+            self.agents = self
+                .agents
+                .map(|agent| AgentState { next_command: agent.next_command, ..AgentState::default() });
         }
     }
 
-    fn suffer(&mut self, side: Side, fault: Fault, broken: Option<BrokenRule>) -> Option<()> {
+    fn suffer(&mut self, side: CopySide, fault: Fault, broken: Option<BrokenRule>) -> Option<()> {
         if self.find_exceeded_limit(side, fault).is_some_and(|limit| broken != Some(limit)) {
             return None;
         }
@@ -213,8 +218,8 @@ impl Cluster {
     }
 
     /// See [what is not promised](crate#what-is-not-promised).
-    fn find_exceeded_limit(&self, side: Side, fault: Fault) -> Option<BrokenRule> {
-        let has_holes = |side: Side| self.pair.files[side.index()].is_some_and(|file| file.has_holes);
+    fn find_exceeded_limit(&self, side: CopySide, fault: Fault) -> Option<BrokenRule> {
+        let has_holes = |side: CopySide| self.pair.files[side.index()].is_some_and(|file| file.has_holes);
         match fault {
             Fault::PowerCut | Fault::FailedDisk if self.pair.has_only_cached_write(side) => {
                 Some(BrokenRule::LastCacheSurvives)
@@ -222,14 +227,14 @@ impl Cluster {
             Fault::PowerCut if has_holes(side) && !self.record.is_damaged(side) => {
                 Some(BrokenRule::DamageIsRecorded)
             }
-            Fault::Restore if Side::BOTH.into_iter().any(has_holes) => Some(BrokenRule::DamageIsRecorded),
+            Fault::Restore if CopySide::BOTH.into_iter().any(has_holes) => Some(BrokenRule::DamageIsRecorded),
             _ => None,
         }
     }
 
-    fn restart_agent(&mut self, side: Side) {
+    fn restart_agent(&mut self, side: CopySide) {
         let agent = &mut self.agents[side.index()];
-        *agent = Agent { proposal: agent.proposal, ..Agent::default() };
+        *agent = AgentState { proposal: agent.proposal, ..AgentState::default() };
     }
 
     fn records(&mut self) -> impl Iterator<Item = &mut VolumeRecord> {
@@ -260,8 +265,8 @@ impl Cluster {
         self.visit_epochs(|_, epoch| *epoch = numbers[*epoch as usize]);
     }
 
-    fn visit_epochs(&mut self, mut visit: impl FnMut(Side, &mut u64)) {
-        for side in Side::BOTH {
+    fn visit_epochs(&mut self, mut visit: impl FnMut(CopySide, &mut u64)) {
+        for side in CopySide::BOTH {
             self.records().for_each(|record| visit(side, &mut record.copies[side.index()].epoch));
             if let Some(file) = &mut self.pair.files[side.index()] {
                 visit(side, &mut file.epoch);

@@ -5,11 +5,11 @@
 
 mod handshake;
 
-use crate::{CopyCommand, DeviceStatus, DiskState, LinkState, LocalCopy, Role, Side};
+use crate::{CopyCommand, CopySide, DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
 
 /// What DRBD's identifiers say of a copy, beside those of its peer. The greater one is the source of a resync.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Generation {
+enum DataGeneration {
     #[default]
     Shared,
     /// It has not heard that the resync from it has ended. Until then, it begins no generation of its own.
@@ -25,7 +25,7 @@ pub(super) struct CopyFile {
     /// It has dropped writes that the peer takes for flushed, so a resync leaves them out.
     pub(super) has_holes: bool,
     is_consistent: bool,
-    generation: Generation,
+    generation: DataGeneration,
     is_primary: bool,
     has_crashed_as_primary: bool,
     /// It knows that its peer lacks writes, and so does not stall for it.
@@ -34,7 +34,7 @@ pub(super) struct CopyFile {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Device {
+struct KernelDevice {
     status: DeviceStatus,
     discards_changes: bool,
     /// A write is on this disk, and waits for the peer.
@@ -44,7 +44,7 @@ struct Device {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DevicePair {
     pub(super) files: [Option<CopyFile>; 2],
-    devices: [Option<Device>; 2],
+    devices: [Option<KernelDevice>; 2],
     /// Each side notices the end of the connection in its own time.
     is_connected: bool,
     /// The only whole copy was overwritten, or a write was confirmed on top of data that lacks an earlier one.
@@ -67,8 +67,8 @@ impl CopyFile {
     }
 
     fn begin_generation(&mut self) {
-        if self.generation == Generation::Shared {
-            self.generation = Generation::Own;
+        if self.generation == DataGeneration::Shared {
+            self.generation = DataGeneration::Own;
             self.flush();
         }
     }
@@ -96,7 +96,7 @@ impl DevicePair {
         self.devices.reverse();
     }
 
-    pub(super) fn observe(&self, side: Side) -> LocalCopy {
+    pub(super) fn observe(&self, side: CopySide) -> LocalCopy {
         match (self.files[side.index()], self.status(side)) {
             (None, _) => LocalCopy::Missing,
             (Some(_), None) => LocalCopy::Detached,
@@ -104,12 +104,12 @@ impl DevicePair {
         }
     }
 
-    pub(super) fn status(&self, side: Side) -> Option<DeviceStatus> {
+    pub(super) fn status(&self, side: CopySide) -> Option<DeviceStatus> {
         Some(self.devices[side.index()]?.status)
     }
 
     /// Whether some confirmed write is nowhere but in the cache of this side.
-    pub(super) fn has_only_cached_write(&self, side: Side) -> bool {
+    pub(super) fn has_only_cached_write(&self, side: CopySide) -> bool {
         let is_cached = self.files[side.index()].is_some_and(|file| file.is_whole && !file.is_whole_on_disk);
         is_cached && self.files[side.peer().index()].is_some_and(|file| !file.is_whole)
     }
@@ -118,7 +118,7 @@ impl DevicePair {
         self.is_connected = false;
     }
 
-    pub(super) fn cut_power(&mut self, side: Side) {
+    pub(super) fn cut_power(&mut self, side: CopySide) {
         self.is_connected = false;
         self.devices[side.index()] = None;
         if let Some(file) = self.file(side) {
@@ -127,7 +127,7 @@ impl DevicePair {
     }
 
     /// It works again at the next attach, and its metadata tells nothing of the failure.
-    pub(super) fn fail_disk(&mut self, side: Side) -> Option<()> {
+    pub(super) fn fail_disk(&mut self, side: CopySide) -> Option<()> {
         let file = self.working_file(side)?;
         file.has_holes |= file.is_whole && !file.is_whole_on_disk;
         file.lose_cache();
@@ -137,7 +137,7 @@ impl DevicePair {
         if self.is_connected {
             self.tell_peer(side);
             let peer = self.status(side.peer())?;
-            if peer.disk == DiskState::UpToDate && [own.role, peer.role].contains(&Role::Primary) {
+            if peer.disk == DiskState::UpToDate && [own.role, peer.role].contains(&DeviceRole::Primary) {
                 self.file(side.peer())?.begin_generation();
             }
             if let Some(file) = self.working_file(side.peer()) {
@@ -149,7 +149,7 @@ impl DevicePair {
         Some(())
     }
 
-    pub(super) fn run(&mut self, side: Side, command: CopyCommand) -> Option<()> {
+    pub(super) fn run(&mut self, side: CopySide, command: CopyCommand) -> Option<()> {
         match command {
             CopyCommand::Create => self.files[side.index()] = Some(CopyFile::default()),
             CopyCommand::Remove => {
@@ -177,7 +177,7 @@ impl DevicePair {
             CopyCommand::Open { epoch } => {
                 self.working_file(side)?.epoch = epoch;
                 let status = &mut self.device(side)?.status;
-                assert_eq!(status.role, Role::Primary);
+                assert_eq!(status.role, DeviceRole::Primary);
                 status.is_open = true;
             }
             CopyCommand::Close => {
@@ -191,7 +191,7 @@ impl DevicePair {
         Some(())
     }
 
-    pub(super) fn happen(&mut self, side: Side, event: KernelEvent) -> Option<()> {
+    pub(super) fn happen(&mut self, side: CopySide, event: KernelEvent) -> Option<()> {
         let status = self.status(side)?;
         match (event, status.link) {
             (KernelEvent::Write, _) if status.is_open && !status.is_suspended => self.write(side),
@@ -203,7 +203,7 @@ impl DevicePair {
                 if self.is_connected && status.disk == DiskState::Inconsistent =>
             {
                 let source = self.file(side.peer())?;
-                source.generation = Generation::StillSource;
+                source.generation = DataGeneration::StillSource;
                 let is_source_whole = source.is_whole;
                 let file = self.file(side)?;
                 file.is_whole = is_source_whole && !file.has_holes;
@@ -217,32 +217,32 @@ impl DevicePair {
         }
     }
 
-    fn note_overwrite(&mut self, side: Side) {
+    fn note_overwrite(&mut self, side: CopySide) {
         let [own, peer] = [side, side.peer()].map(|side| self.files[side.index()]);
         self.has_lost_write |=
             own.is_some_and(|file| file.is_whole) && peer.is_some_and(|file| !file.is_whole);
     }
 
-    fn file(&mut self, side: Side) -> Option<&mut CopyFile> {
+    fn file(&mut self, side: CopySide) -> Option<&mut CopyFile> {
         self.files[side.index()].as_mut()
     }
 
-    fn working_file(&mut self, side: Side) -> Option<&mut CopyFile> {
+    fn working_file(&mut self, side: CopySide) -> Option<&mut CopyFile> {
         if self.status(side)?.disk == DiskState::Diskless { None } else { self.file(side) }
     }
 
-    fn device(&mut self, side: Side) -> Option<&mut Device> {
+    fn device(&mut self, side: CopySide) -> Option<&mut KernelDevice> {
         self.devices[side.index()].as_mut()
     }
 
-    fn tell_peer(&mut self, side: Side) -> Option<()> {
+    fn tell_peer(&mut self, side: CopySide) -> Option<()> {
         let own = self.status(side)?;
         self.device(side.peer())?.status.link =
             LinkState::Connected { peer_role: own.role, peer_disk: own.disk };
         Some(())
     }
 
-    fn notice_finished_resync(&mut self, side: Side) -> Option<()> {
+    fn notice_finished_resync(&mut self, side: CopySide) -> Option<()> {
         let LinkState::Connected { peer_disk: DiskState::Inconsistent, .. } = self.status(side)?.link else {
             return None;
         };
@@ -250,23 +250,23 @@ impl DevicePair {
             return None;
         }
         if let Some(file) = self.working_file(side) {
-            file.generation = Generation::Shared;
+            file.generation = DataGeneration::Shared;
             file.is_peer_outdated = false;
             file.has_crashed_as_primary = false;
         }
         self.tell_peer(side.peer())
     }
 
-    fn suspend_without_data(&mut self, side: Side) -> Option<()> {
+    fn suspend_without_data(&mut self, side: CopySide) -> Option<()> {
         let status = &mut self.device(side)?.status;
         let has_good_peer =
             matches!(status.link, LinkState::Connected { peer_disk: DiskState::UpToDate, .. });
         status.is_suspended |=
-            status.role == Role::Primary && status.disk != DiskState::UpToDate && !has_good_peer;
+            status.role == DeviceRole::Primary && status.disk != DiskState::UpToDate && !has_good_peer;
         Some(())
     }
 
-    fn attach(&mut self, side: Side) -> Option<()> {
+    fn attach(&mut self, side: CopySide) -> Option<()> {
         let file = self.file(side)?;
         file.has_holes &= file.is_consistent;
         file.has_crashed_as_primary |= std::mem::take(&mut file.is_primary);
@@ -276,18 +276,18 @@ impl DevicePair {
             (true, true) => DiskState::UpToDate,
         };
         let status = DeviceStatus {
-            role: Role::Secondary,
+            role: DeviceRole::Secondary,
             disk,
             link: LinkState::StandAlone,
             is_suspended: false,
             is_open: false,
         };
         self.devices[side.index()] =
-            Some(Device { status, discards_changes: false, has_pending_write: false });
+            Some(KernelDevice { status, discards_changes: false, has_pending_write: false });
         Some(())
     }
 
-    fn write(&mut self, side: Side) -> Option<()> {
+    fn write(&mut self, side: CopySide) -> Option<()> {
         let is_connected = self.is_connected;
         let device = self.device(side)?;
         device.has_pending_write = true;
@@ -296,7 +296,7 @@ impl DevicePair {
     }
 
     /// The peer gets the write if it is connected, but does not flush it.
-    fn confirm_pending_write(&mut self, side: Side) -> Option<()> {
+    fn confirm_pending_write(&mut self, side: CopySide) -> Option<()> {
         if !std::mem::take(&mut self.device(side)?.has_pending_write) {
             return Some(());
         }
@@ -322,12 +322,12 @@ impl DevicePair {
         Some(())
     }
 
-    fn lose_link(&mut self, side: Side) -> Option<()> {
+    fn lose_link(&mut self, side: CopySide) -> Option<()> {
         let status = self.status(side)?;
         let LinkState::Connected { peer_disk, .. } = status.link else { return None };
         self.is_connected = false;
         self.device(side)?.status.link = LinkState::Connecting;
-        if status.role == Role::Secondary {
+        if status.role == DeviceRole::Secondary {
             Some(())
         } else if status.disk == DiskState::UpToDate && peer_disk == DiskState::Inconsistent {
             self.confirm_pending_write(side)
@@ -337,7 +337,7 @@ impl DevicePair {
         }
     }
 
-    fn resume(&mut self, side: Side) -> Option<()> {
+    fn resume(&mut self, side: CopySide) -> Option<()> {
         if std::mem::take(&mut self.device(side)?.status.is_suspended)
             && let Some(file) = self.working_file(side)
         {
@@ -346,10 +346,10 @@ impl DevicePair {
         self.confirm_pending_write(side)
     }
 
-    fn promote(&mut self, side: Side) -> Option<()> {
+    fn promote(&mut self, side: CopySide) -> Option<()> {
         let status = self.status(side)?;
         let is_allowed = match status.link {
-            LinkState::Connected { peer_role, .. } => self.is_connected && peer_role == Role::Secondary,
+            LinkState::Connected { peer_role, .. } => self.is_connected && peer_role == DeviceRole::Secondary,
             _ => self.file(side)?.is_peer_outdated,
         };
         if !is_allowed || status.disk != DiskState::UpToDate {
@@ -364,12 +364,12 @@ impl DevicePair {
             file.begin_generation();
         }
         file.flush();
-        self.set_role(side, Role::Primary)
+        self.set_role(side, DeviceRole::Primary)
     }
 
     /// Force makes any disk up to date.
-    fn go_on_alone(&mut self, side: Side) -> Option<()> {
-        if self.status(side)?.role == Role::Secondary {
+    fn go_on_alone(&mut self, side: CopySide) -> Option<()> {
+        if self.status(side)?.role == DeviceRole::Secondary {
             let file = self.working_file(side)?;
             file.is_consistent = true;
             file.is_peer_outdated = true;
@@ -380,7 +380,7 @@ impl DevicePair {
     }
 
     /// ext4 ends an unmount with a write that waits for the peer's flush. The link may have broken just after that.
-    fn demote(&mut self, side: Side) -> Option<()> {
+    fn demote(&mut self, side: CopySide) -> Option<()> {
         if self.is_connected
             && let Some(file) = self.working_file(side.peer())
         {
@@ -397,10 +397,10 @@ impl DevicePair {
             file.is_primary = false;
         }
         self.device(side)?.status.is_open = false;
-        self.set_role(side, Role::Secondary)
+        self.set_role(side, DeviceRole::Secondary)
     }
 
-    fn set_role(&mut self, side: Side, role: Role) -> Option<()> {
+    fn set_role(&mut self, side: CopySide, role: DeviceRole) -> Option<()> {
         self.device(side)?.status.role = role;
         if self.is_connected
             && let LinkState::Connected { peer_role, .. } = &mut self.device(side.peer())?.status.link

@@ -3,15 +3,19 @@
 use expect_test::expect;
 
 use super::cluster::{AGENT_EVENTS, Cluster, Event, Fault, KERNEL_EVENTS, TIMEOUT};
-use crate::{CopyStep, CopyWait, DiskState, Side, Standing, decide_step};
+use crate::{CopySide, CopyStanding, CopyStep, CopyWait, DiskState, decide_step};
 
-const PRIMARY: Side = Side::First;
-const SECONDARY: Side = Side::Second;
+const PRIMARY: CopySide = CopySide::First;
+const SECONDARY: CopySide = CopySide::Second;
 /// A cluster that needs more events than this goes round in circles.
 const MAX_EVENTS: usize = 200;
 
 /// Lets the hosts work until nothing is left to do, and shows each decision to `observe`. Timeouts come last.
-fn settle(mut cluster: Cluster, hosts: &[Side], mut observe: impl FnMut(Side, CopyStep)) -> Option<Cluster> {
+fn settle(
+    mut cluster: Cluster,
+    hosts: &[CopySide],
+    mut observe: impl FnMut(CopySide, CopyStep),
+) -> Option<Cluster> {
     for _ in 0..MAX_EVENTS {
         let hand_over = (!cluster.record.is_current(PRIMARY)).then_some(Event::HandOver);
         let events = KERNEL_EVENTS.into_iter().chain(AGENT_EVENTS).chain(hand_over).chain([TIMEOUT]);
@@ -35,11 +39,11 @@ fn serves(cluster: &Cluster) -> bool {
 
 /// Whether both copies become current. If one is lost while the other is not current, or both are damaged, a person must decide.
 pub(super) fn heals(cluster: &Cluster) -> bool {
-    settle(*cluster, &Side::BOTH, |_, _| ()).is_some_and(|settled| {
-        let [first, second] = Side::BOTH.map(|side| settled.record.standing(side));
-        let is_paired = first == Standing::Current && second == Standing::Current;
-        let has_good_copy = Side::BOTH.into_iter().any(|side| settled.is_sure_of(side));
-        let are_both_damaged = Side::BOTH.into_iter().all(|side| settled.record.is_damaged(side));
+    settle(*cluster, &CopySide::BOTH, |_, _| ()).is_some_and(|settled| {
+        let [first, second] = CopySide::BOTH.map(|side| settled.record.standing(side));
+        let is_paired = first == CopyStanding::Current && second == CopyStanding::Current;
+        let has_good_copy = CopySide::BOTH.into_iter().any(|side| settled.is_sure_of(side));
+        let are_both_damaged = CopySide::BOTH.into_iter().all(|side| settled.record.is_damaged(side));
         let needs_person = settled.pair.files.contains(&None) && !has_good_copy || are_both_damaged;
         is_paired && serves(&settled) || needs_person
     })
@@ -57,26 +61,26 @@ pub(super) fn fails_over(cluster: &Cluster) -> bool {
 }
 
 impl Cluster {
-    fn is_sure_of(&self, side: Side) -> bool {
+    fn is_sure_of(&self, side: CopySide) -> bool {
         let is_up_to_date = self.pair.status(side).is_some_and(|device| device.disk == DiskState::UpToDate);
         self.record.is_current(side) && is_up_to_date
     }
 }
 
-fn paired_cluster_after(events: &[(Side, Event)]) -> Cluster {
-    let paired = settle(Cluster::new(), &Side::BOTH, |_, _| ()).expect("it settles");
+fn paired_cluster_after(events: &[(CopySide, Event)]) -> Cluster {
+    let paired = settle(Cluster::new(), &CopySide::BOTH, |_, _| ()).expect("it settles");
     events
         .iter()
         .fold(paired, |cluster, (side, event)| cluster.after(*side, *event, None).expect("it happens"))
 }
 
-fn describe_steps(cluster: Cluster, hosts: &[Side]) -> (Cluster, String) {
+fn describe_steps(cluster: Cluster, hosts: &[CopySide]) -> (Cluster, String) {
     let mut text = String::new();
     let settled = settle(cluster, hosts, |side, step| {
         let line = match step {
             CopyStep::Commit { first, record, then } => {
                 let [first, then] = [first, then].map(|command| command.map(|it| format!("{it:?}")));
-                let commit = format!("commit {:?}", Side::BOTH.map(|side| record.standing(side)));
+                let commit = format!("commit {:?}", CopySide::BOTH.map(|side| record.standing(side)));
                 Vec::from_iter([first, Some(commit), then].into_iter().flatten()).join(", ")
             }
             CopyStep::Run(command) => format!("{command:?}"),
@@ -105,7 +109,7 @@ fn a_failover_takes_two_commits_and_the_old_primary_catches_up() {
         secondary  commit [Current, Synced]
         primary    commit [Current, Current]
     "#]]
-    .assert_eq(&describe_steps(alone, &Side::BOTH).1);
+    .assert_eq(&describe_steps(alone, &CopySide::BOTH).1);
 }
 
 #[test]
@@ -117,12 +121,12 @@ fn a_planned_switch_keeps_both_copies_current() {
         primary    commit [Current, Current], Promote
         primary    commit [Current, Current], Open { epoch: 2 }
     "#]]
-    .assert_eq(&describe_steps(cluster, &Side::BOTH).1);
+    .assert_eq(&describe_steps(cluster, &CopySide::BOTH).1);
 }
 
 #[test]
 fn a_host_that_returns_alone_from_a_common_power_cut_waits() {
-    let cluster = paired_cluster_after(&Side::BOTH.map(|side| (side, Event::Fault(Fault::PowerCut))));
+    let cluster = paired_cluster_after(&CopySide::BOTH.map(|side| (side, Event::Fault(Fault::PowerCut))));
     let waiting = settle(cluster, &[PRIMARY], |_, _| ()).expect("it settles");
     assert_eq!(decide_step(&waiting.facts(PRIMARY, true)), CopyStep::Wait(CopyWait::PeerToReturn));
     assert!(!serves(&waiting));

@@ -1,18 +1,18 @@
 //! What two devices do when they connect: they refuse each other, or one may overwrite the other.
 
-use super::{CopyFile, DevicePair, Generation};
-use crate::{DiskState, LinkState, Role, Side};
+use super::{CopyFile, DataGeneration, DevicePair};
+use crate::{CopySide, DeviceRole, DiskState, LinkState};
 
-enum Handshake {
+enum HandshakeOutcome {
     /// Both sides stand alone afterwards.
     Refused,
     Equal,
-    ResyncFrom(Side),
+    ResyncFrom(CopySide),
 }
 
 impl DevicePair {
     /// `side` wins where DRBD would draw lots.
-    pub(super) fn shake_hands(&mut self, side: Side) -> Option<()> {
+    pub(super) fn shake_hands(&mut self, side: CopySide) -> Option<()> {
         let own = self.status(side)?;
         let peer = self.status(side.peer())?;
         if peer.link != LinkState::Connecting {
@@ -22,23 +22,23 @@ impl DevicePair {
         for (stalled, status, other) in [(side, own, peer), (side.peer(), peer, own)] {
             let has_rebooted_peer = status.is_suspended && other.disk == DiskState::Consistent;
             if has_rebooted_peer
-                && self.working_file(stalled).is_some_and(|file| file.generation == Generation::Shared)
+                && self.working_file(stalled).is_some_and(|file| file.generation == DataGeneration::Shared)
             {
                 self.file(stalled)?.begin_generation();
                 return self.confirm_pending_write(stalled);
             }
         }
         let outcome = self.compare(side)?;
-        for side in Side::BOTH {
+        for side in CopySide::BOTH {
             let device = self.device(side)?;
             device.discards_changes = false;
             device.status.link = LinkState::StandAlone;
         }
         match outcome {
-            Handshake::Refused => return Some(()),
-            Handshake::Equal => {}
-            Handshake::ResyncFrom(source) => {
-                self.file(source)?.generation = Generation::Own;
+            HandshakeOutcome::Refused => return Some(()),
+            HandshakeOutcome::Equal => {}
+            HandshakeOutcome::ResyncFrom(source) => {
+                self.file(source)?.generation = DataGeneration::Own;
                 self.file(source)?.flush();
                 self.note_overwrite(source.peer());
                 let target = self.file(source.peer())?;
@@ -48,7 +48,7 @@ impl DevicePair {
             }
         }
         self.is_connected = true;
-        for side in Side::BOTH {
+        for side in CopySide::BOTH {
             let status = &mut self.device(side)?.status;
             if status.disk == DiskState::Consistent {
                 status.disk = DiskState::UpToDate;
@@ -56,9 +56,9 @@ impl DevicePair {
             status.is_suspended = false;
             self.tell_peer(side)?;
         }
-        for side in Side::BOTH {
+        for side in CopySide::BOTH {
             let peer_disk = self.status(side.peer())?.disk;
-            let has_primary = [own.role, peer.role].contains(&Role::Primary);
+            let has_primary = [own.role, peer.role].contains(&DeviceRole::Primary);
             if let Some(file) = self.working_file(side) {
                 file.is_peer_outdated = peer_disk == DiskState::Inconsistent;
                 if has_primary && peer_disk == DiskState::Diskless {
@@ -70,41 +70,43 @@ impl DevicePair {
         Some(())
     }
 
-    fn compare(&self, side: Side) -> Option<Handshake> {
+    fn compare(&self, side: CopySide) -> Option<HandshakeOutcome> {
         let devices = [self.devices[side.index()]?, self.devices[side.peer().index()]?];
         let files = [self.files[side.index()]?, self.files[side.peer().index()]?];
         let disks = devices.map(|device| device.status.disk);
-        let is_primary = devices.map(|device| device.status.role == Role::Primary);
+        let is_primary = devices.map(|device| device.status.role == DeviceRole::Primary);
         if is_primary == [true; 2] {
-            return Some(Handshake::Refused);
+            return Some(HandshakeOutcome::Refused);
         }
         if let Some(failed) = disks.iter().position(|disk| *disk == DiskState::Diskless) {
             // A primary without a disk takes only the data that it has shown before.
-            let is_other_data =
-                files[failed].generation != Generation::Shared || disks[1 - failed] != DiskState::UpToDate;
+            let is_other_data = files[failed].generation != DataGeneration::Shared
+                || disks[1 - failed] != DiskState::UpToDate;
             return Some(if is_primary[failed] && is_other_data {
-                Handshake::Refused
+                HandshakeOutcome::Refused
             } else {
-                Handshake::Equal
+                HandshakeOutcome::Equal
             });
         }
         let is_consistent = disks.map(|disk| disk != DiskState::Inconsistent);
         let has_crashed = files.map(|file| file.has_crashed_as_primary);
         let is_newer = match files.map(|file| file.generation) {
             _ if is_consistent != [true; 2] => is_consistent,
-            [Generation::Own, Generation::Own] => match devices.map(|device| !device.discards_changes) {
-                [own, peer] if own == peer => return Some(Handshake::Refused),
-                keeps_changes => keeps_changes,
-            },
+            [DataGeneration::Own, DataGeneration::Own] => {
+                match devices.map(|device| !device.discards_changes) {
+                    [own, peer] if own == peer => return Some(HandshakeOutcome::Refused),
+                    keeps_changes => keeps_changes,
+                }
+            }
             [own, peer] if own != peer => [own > peer, peer > own],
             _ if has_crashed.contains(&true) && is_primary.contains(&true) => is_primary,
             _ => has_crashed,
         };
         Some(match is_newer {
-            [false, false] => Handshake::Equal,
-            [true, _] if !is_primary[1] => Handshake::ResyncFrom(side),
-            [false, true] if !is_primary[0] => Handshake::ResyncFrom(side.peer()),
-            _ => Handshake::Refused,
+            [false, false] => HandshakeOutcome::Equal,
+            [true, _] if !is_primary[1] => HandshakeOutcome::ResyncFrom(side),
+            [false, true] if !is_primary[0] => HandshakeOutcome::ResyncFrom(side.peer()),
+            _ => HandshakeOutcome::Refused,
         })
     }
 }
