@@ -37,9 +37,9 @@ pub(crate) fn a_restore_ends_with_both_copies_wherever_its_agent_is_killed(demo:
     let kept = root.join(".kept");
     // The mark is a file that no backup has. At the kill, the volume's folder has it, lacks it, or is gone.
     for (mark, call, path, expected) in [
-        ("before", "rename", folder.as_path(), Some(true)),
-        ("between", "fsync", &kept, None),
-        ("after", "fsync", root, Some(false)),
+        ("before-the-renames", "rename", folder.as_path(), Some(true)),
+        ("between-the-renames", "fsync", &kept, None),
+        ("after-the-renames", "fsync", root, Some(false)),
     ] {
         run_in(demo, "ledger-0", &format!("echo >/folder/{mark}"));
         let mut strace = kill_at(demo.pid(&node).expect("it runs"), call, path);
