@@ -44,15 +44,14 @@ pub(crate) fn explain_restore(facts: &ClusterFacts, claim: &Object, order: &Rest
     };
     let explanation = Explanation::unhealthy(claim, summary);
     if order.error.is_empty() {
-        return explanation;
+        return explanation.fix("Check again in a moment.");
     }
-    let error = inline_message(&order.error);
-    // No backup has been chosen yet, and the error has its own remedy.
-    if order.phase == RestorePhase::Checking {
-        return explanation.reason(format!("The leader cannot tell yet: {error}."));
-    }
-    let command = facts.command(claim.namespace(), format!("volume restore {} --from BACKUP", claim.name()));
-    explanation
-        .reason(format!("The last attempt has failed: {error}."))
-        .fix(format!("The leader tries again; {command} chooses another backup."))
+    let fix = if order.phase == RestorePhase::Checking {
+        "The leader keeps asking its node.".to_owned()
+    } else {
+        let command =
+            facts.command(claim.namespace(), format!("volume restore {} --from BACKUP", claim.name()));
+        format!("The leader tries again; {command} chooses another backup.")
+    };
+    explanation.reason(format!("The last attempt has failed: {}.", inline_message(&order.error))).fix(fix)
 }

@@ -157,6 +157,11 @@ fn restore_has_failed_or_waits_for_a_node() {
     };
     check(
         RestorePhase::Copying,
+        "",
+        &expect!["PersistentVolumeClaim data is being restored from a backup; check again in a moment."],
+    );
+    check(
+        RestorePhase::Copying,
         "a pack is\ncut off.",
         &expect![
             "PersistentVolumeClaim data is being restored from a backup; the leader tries again; `xctl volume restore data --from BACKUP` chooses another backup. The last attempt has failed: a pack is cut off."
@@ -166,7 +171,7 @@ fn restore_has_failed_or_waits_for_a_node() {
         RestorePhase::Checking,
         "node n2 may still have the data: start it",
         &expect![
-            "PersistentVolumeClaim data may lack its data, because the cluster was restored. The leader cannot tell yet: node n2 may still have the data: start it."
+            "PersistentVolumeClaim data may lack its data, because the cluster was restored; the leader keeps asking its node. The last attempt has failed: node n2 may still have the data: start it."
         ],
     );
 }
