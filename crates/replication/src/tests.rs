@@ -9,7 +9,7 @@ use expect_test::expect;
 use stateright::{Checker as _, HasDiscoveries, Model, Property};
 
 use self::broken_rules::BrokenRule;
-use self::cluster::{AGENT_EVENTS, Cluster, Event, Fault, KERNEL_EVENTS, TIMEOUT};
+use self::cluster::{AGENT_EVENTS, ClusterEvent, InjectedFault, KERNEL_EVENTS, ModelCluster, TIMEOUT};
 use self::recovery::{fails_over, heals};
 use crate::CopySide;
 
@@ -18,7 +18,7 @@ const NO_LOSS: &str = "no confirmed write is lost";
 const MAX_FAULTS_VARIABLE: &str = "XEBEC_MODEL_FAULTS";
 
 struct VolumeModel {
-    faults: &'static [Fault],
+    faults: &'static [InjectedFault],
     /// Timeouts and changes of the primary do not count.
     max_faults: Option<u8>,
     broken: Option<BrokenRule>,
@@ -27,29 +27,29 @@ struct VolumeModel {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ModelState {
-    cluster: Cluster,
+    cluster: ModelCluster,
     faults_left: Option<u8>,
 }
 
 impl Model for VolumeModel {
     type State = ModelState;
-    type Action = (CopySide, Event);
+    type Action = (CopySide, ClusterEvent);
 
     fn init_states(&self) -> Vec<ModelState> {
-        vec![ModelState { cluster: Cluster::new(), faults_left: self.max_faults }]
+        vec![ModelState { cluster: ModelCluster::new(), faults_left: self.max_faults }]
     }
 
-    fn actions(&self, state: &ModelState, actions: &mut Vec<(CopySide, Event)>) {
+    fn actions(&self, state: &ModelState, actions: &mut Vec<(CopySide, ClusterEvent)>) {
         let faults = if state.faults_left == Some(0) { &[] } else { self.faults };
-        let events = AGENT_EVENTS.into_iter().chain([TIMEOUT, Event::HandOver]).chain(KERNEL_EVENTS);
-        for event in events.chain(faults.iter().copied().map(Event::Fault)) {
+        let events = AGENT_EVENTS.into_iter().chain([TIMEOUT, ClusterEvent::HandOver]).chain(KERNEL_EVENTS);
+        for event in events.chain(faults.iter().copied().map(ClusterEvent::Fault)) {
             actions.extend(CopySide::BOTH.map(|side| (side, event)));
         }
     }
 
-    fn next_state(&self, state: &ModelState, (side, event): (CopySide, Event)) -> Option<ModelState> {
+    fn next_state(&self, state: &ModelState, (side, event): (CopySide, ClusterEvent)) -> Option<ModelState> {
         let cluster = state.cluster.after(side, event, self.broken)?;
-        let cost = u8::from(matches!(event, Event::Fault(_)));
+        let cost = u8::from(matches!(event, ClusterEvent::Fault(_)));
         Some(ModelState { cluster, faults_left: state.faults_left.map(|left| left - cost) })
     }
 
@@ -68,13 +68,13 @@ impl Model for VolumeModel {
     }
 }
 
-/// See [`Cluster`] for why that is enough.
+/// See [`ModelCluster`] for why that is enough.
 fn name(side: CopySide) -> &'static str {
     if side == CopySide::First { "primary" } else { "secondary" }
 }
 
 fn check(max_faults: Option<u8>, checks_progress: bool) {
-    let model = VolumeModel { faults: &Fault::ALL, max_faults, broken: None, checks_progress };
+    let model = VolumeModel { faults: &InjectedFault::ALL, max_faults, broken: None, checks_progress };
     let checker = model.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
     if let Some((property, path)) = checker.discoveries().into_iter().next() {
         let last = *path.last_state();
@@ -85,13 +85,13 @@ fn check(max_faults: Option<u8>, checks_progress: bool) {
 }
 
 /// The faults and the changes of the primary on a shortest way to a lost write.
-fn find_loss(broken: BrokenRule, faults: &'static [Fault]) -> String {
+fn find_loss(broken: BrokenRule, faults: &'static [InjectedFault]) -> String {
     let model = VolumeModel { faults, max_faults: None, broken: Some(broken), checks_progress: false };
     let path = model.checker().spawn_bfs().join().discovery(NO_LOSS);
     let path = path.unwrap_or_else(|| panic!("no write is lost without {broken:?}"));
     let story = path.into_actions().into_iter().filter_map(|(side, event)| match event {
-        Event::Fault(fault) => Some(format!("{fault:?} ({})", name(side))),
-        Event::HandOver => Some("HandOver".to_owned()),
+        ClusterEvent::Fault(fault) => Some(format!("{fault:?} ({})", name(side))),
+        ClusterEvent::HandOver => Some("HandOver".to_owned()),
         _ => None,
     });
     format!("{broken:?}: {}\n", Vec::from_iter(story).join(", "))
@@ -116,7 +116,7 @@ fn a_volume_recovers_from_any_two_faults() {
 #[test]
 fn a_write_is_lost_without_any_one_rule() {
     use BrokenRule as Rule;
-    use Fault::{CutLink, FailedDisk, PowerCut, Reinstall, Restore};
+    use InjectedFault::{CutLink, FailedDisk, PowerCut, Reinstall, Restore};
 
     let losses = [
         find_loss(Rule::CommitFirst, &[CutLink]),

@@ -9,7 +9,7 @@ use crate::{CopyCommand, CopyFacts, CopySide, CopyStanding, CopyStep, VolumeReco
 const MAX_EPOCHS: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fault {
+pub(super) enum InjectedFault {
     /// The agent restarts, or gives up on an answer. Its proposal stays on its way.
     LostAnswer,
     /// The agent runs a command that needs no commit, by facts of any age.
@@ -24,7 +24,7 @@ pub(super) enum Fault {
     Restore,
 }
 
-impl Fault {
+impl InjectedFault {
     pub(super) const ALL: [Self; 9] = [
         Self::LostAnswer,
         Self::LateCommand(CopyCommand::Disconnect),
@@ -40,7 +40,7 @@ impl Fault {
 
 /// What happens to one side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Event {
+pub(super) enum ClusterEvent {
     Decide {
         is_peer_overdue: bool,
     },
@@ -49,19 +49,19 @@ pub(super) enum Event {
     /// The leader names this side, for any reason or none.
     HandOver,
     Kernel(KernelEvent),
-    Fault(Fault),
+    Fault(InjectedFault),
 }
 
-pub(super) const AGENT_EVENTS: [Event; 3] =
-    [Event::CommitProposal, Event::RunCommand, Event::Decide { is_peer_overdue: false }];
-pub(super) const KERNEL_EVENTS: [Event; 5] = [
-    Event::Kernel(KernelEvent::NoticeLostLink),
-    Event::Kernel(KernelEvent::Handshake),
-    Event::Kernel(KernelEvent::FinishResync),
-    Event::Kernel(KernelEvent::NoticeFinishedResync),
-    Event::Kernel(KernelEvent::Write),
+pub(super) const AGENT_EVENTS: [ClusterEvent; 3] =
+    [ClusterEvent::CommitProposal, ClusterEvent::RunCommand, ClusterEvent::Decide { is_peer_overdue: false }];
+pub(super) const KERNEL_EVENTS: [ClusterEvent; 5] = [
+    ClusterEvent::Kernel(KernelEvent::NoticeLostLink),
+    ClusterEvent::Kernel(KernelEvent::Handshake),
+    ClusterEvent::Kernel(KernelEvent::FinishResync),
+    ClusterEvent::Kernel(KernelEvent::NoticeFinishedResync),
+    ClusterEvent::Kernel(KernelEvent::Write),
 ];
-pub(super) const TIMEOUT: Event = Event::Decide { is_peer_overdue: true };
+pub(super) const TIMEOUT: ClusterEvent = ClusterEvent::Decide { is_peer_overdue: true };
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct AgentState {
@@ -75,7 +75,7 @@ struct AgentState {
 /// The copies change places when the other one is named, so the record's primary is always the first. That halves the
 /// number of states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Cluster {
+pub(super) struct ModelCluster {
     pub(super) record: VolumeRecord,
     pub(super) pair: DevicePair,
     agents: [AgentState; 2],
@@ -87,7 +87,7 @@ fn paired_record(primary: CopySide) -> VolumeRecord {
     VolumeRecord { primary, copies: [copy; 2] }
 }
 
-impl Cluster {
+impl ModelCluster {
     pub(super) fn new() -> Self {
         Self {
             record: VolumeRecord::new_volume(),
@@ -107,7 +107,12 @@ impl Cluster {
     }
 
     /// `None` if the event cannot happen, or changes nothing.
-    pub(super) fn after(&self, side: CopySide, event: Event, broken: Option<BrokenRule>) -> Option<Self> {
+    pub(super) fn after(
+        &self,
+        side: CopySide,
+        event: ClusterEvent,
+        broken: Option<BrokenRule>,
+    ) -> Option<Self> {
         let mut next = *self;
         next.apply(side, event, broken)?;
         if next == *self {
@@ -125,31 +130,31 @@ impl Cluster {
         agent.licensed_command.is_none() && agent.next_command.is_none()
     }
 
-    fn apply(&mut self, side: CopySide, event: Event, broken: Option<BrokenRule>) -> Option<()> {
+    fn apply(&mut self, side: CopySide, event: ClusterEvent, broken: Option<BrokenRule>) -> Option<()> {
         let is_idle = self.is_idle(side);
         let agent = &mut self.agents[side.index()];
         match event {
-            Event::Decide { is_peer_overdue } if is_idle => {
+            ClusterEvent::Decide { is_peer_overdue } if is_idle => {
                 self.begin(side, decide_without(broken, &self.facts(side, is_peer_overdue)))?;
             }
-            Event::RunCommand => {
+            ClusterEvent::RunCommand => {
                 let command = agent.next_command.take()?;
                 self.try_command(side, command);
             }
-            Event::CommitProposal => {
+            ClusterEvent::CommitProposal => {
                 let record = agent.proposal.take()?;
                 agent.next_command = agent.licensed_command.take();
                 self.commit(record, broken);
             }
-            Event::HandOver if self.record.primary() != side => {
+            ClusterEvent::HandOver if self.record.primary() != side => {
                 let mut record = self.record;
                 if broken == Some(BrokenRule::OnlyCurrentPrimary) {
                     record.copies.iter_mut().for_each(|copy| copy.standing = CopyStanding::Current);
                 }
                 self.commit(record.hand_over(side).ok()?, broken);
             }
-            Event::Kernel(event) => self.pair.happen(side, event)?,
-            Event::Fault(fault) => self.suffer(side, fault, broken)?,
+            ClusterEvent::Kernel(event) => self.pair.happen(side, event)?,
+            ClusterEvent::Fault(fault) => self.suffer(side, fault, broken)?,
             _ => return None,
         }
         Some(())
@@ -186,29 +191,29 @@ impl Cluster {
         }
     }
 
-    fn suffer(&mut self, side: CopySide, fault: Fault, broken: Option<BrokenRule>) -> Option<()> {
+    fn suffer(&mut self, side: CopySide, fault: InjectedFault, broken: Option<BrokenRule>) -> Option<()> {
         if self.find_exceeded_limit(side, fault).is_some_and(|limit| broken != Some(limit)) {
             return None;
         }
         match fault {
-            Fault::LostAnswer => self.restart_agent(side),
-            Fault::LateCommand(command) => {
+            InjectedFault::LostAnswer => self.restart_agent(side),
+            InjectedFault::LateCommand(command) => {
                 // Only the agent itself opens the volume.
                 let is_open = self.pair.status(side)?.is_open;
                 if self.is_idle(side) && !(command == CopyCommand::Demote && is_open) {
                     self.try_command(side, command);
                 }
             }
-            Fault::CutLink => self.pair.cut_link(),
-            Fault::FailedDisk => self.pair.fail_disk(side)?,
-            Fault::PowerCut | Fault::Reinstall => {
+            InjectedFault::CutLink => self.pair.cut_link(),
+            InjectedFault::FailedDisk => self.pair.fail_disk(side)?,
+            InjectedFault::PowerCut | InjectedFault::Reinstall => {
                 self.restart_agent(side);
                 self.pair.cut_power(side);
-                if fault == Fault::Reinstall {
+                if fault == InjectedFault::Reinstall {
                     self.pair.files[side.index()] = None;
                 }
             }
-            Fault::Restore => {
+            InjectedFault::Restore => {
                 let old = paired_record(side);
                 let is_trusted = broken == Some(BrokenRule::DistrustRestore);
                 self.commit(if is_trusted { old } else { old.after_restore() }, broken);
@@ -218,16 +223,18 @@ impl Cluster {
     }
 
     /// See [what is not promised](crate#what-is-not-promised).
-    fn find_exceeded_limit(&self, side: CopySide, fault: Fault) -> Option<BrokenRule> {
+    fn find_exceeded_limit(&self, side: CopySide, fault: InjectedFault) -> Option<BrokenRule> {
         let has_holes = |side: CopySide| self.pair.files[side.index()].is_some_and(|file| file.has_holes);
         match fault {
-            Fault::PowerCut | Fault::FailedDisk if self.pair.has_only_cached_write(side) => {
+            InjectedFault::PowerCut | InjectedFault::FailedDisk if self.pair.has_only_cached_write(side) => {
                 Some(BrokenRule::LastCacheSurvives)
             }
-            Fault::PowerCut if has_holes(side) && !self.record.is_damaged(side) => {
+            InjectedFault::PowerCut if has_holes(side) && !self.record.is_damaged(side) => {
                 Some(BrokenRule::DamageIsRecorded)
             }
-            Fault::Restore if CopySide::BOTH.into_iter().any(has_holes) => Some(BrokenRule::DamageIsRecorded),
+            InjectedFault::Restore if CopySide::BOTH.into_iter().any(has_holes) => {
+                Some(BrokenRule::DamageIsRecorded)
+            }
             _ => None,
         }
     }

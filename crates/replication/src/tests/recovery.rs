@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 
-use super::cluster::{AGENT_EVENTS, Cluster, Event, Fault, KERNEL_EVENTS, TIMEOUT};
+use super::cluster::{AGENT_EVENTS, ClusterEvent, InjectedFault, KERNEL_EVENTS, ModelCluster, TIMEOUT};
 use crate::{CopySide, CopyStanding, CopyStep, CopyWait, DiskState, decide_step};
 
 const PRIMARY: CopySide = CopySide::First;
@@ -12,12 +12,12 @@ const MAX_EVENTS: usize = 200;
 
 /// Lets the hosts work until nothing is left to do, and shows each decision to `observe`. Timeouts come last.
 fn settle(
-    mut cluster: Cluster,
+    mut cluster: ModelCluster,
     hosts: &[CopySide],
     mut observe: impl FnMut(CopySide, CopyStep),
-) -> Option<Cluster> {
+) -> Option<ModelCluster> {
     for _ in 0..MAX_EVENTS {
-        let hand_over = (!cluster.record.is_current(PRIMARY)).then_some(Event::HandOver);
+        let hand_over = (!cluster.record.is_current(PRIMARY)).then_some(ClusterEvent::HandOver);
         let events = KERNEL_EVENTS.into_iter().chain(AGENT_EVENTS).chain(hand_over).chain([TIMEOUT]);
         let mut actions = events.flat_map(|event| hosts.iter().map(move |side| (*side, event)));
         let Some((side, event, next)) =
@@ -25,7 +25,7 @@ fn settle(
         else {
             return Some(cluster);
         };
-        if let Event::Decide { is_peer_overdue } = event {
+        if let ClusterEvent::Decide { is_peer_overdue } = event {
             observe(side, decide_step(&cluster.facts(side, is_peer_overdue)));
         }
         cluster = next;
@@ -33,12 +33,12 @@ fn settle(
     None
 }
 
-fn serves(cluster: &Cluster) -> bool {
+fn serves(cluster: &ModelCluster) -> bool {
     cluster.pair.status(PRIMARY).is_some_and(|device| device.is_open && !device.is_suspended)
 }
 
 /// Whether both copies become current. If one is lost while the other is not current, or both are damaged, a person must decide.
-pub(super) fn heals(cluster: &Cluster) -> bool {
+pub(super) fn heals(cluster: &ModelCluster) -> bool {
     settle(*cluster, &CopySide::BOTH, |_, _| ()).is_some_and(|settled| {
         let [first, second] = CopySide::BOTH.map(|side| settled.record.standing(side));
         let is_paired = first == CopyStanding::Current && second == CopyStanding::Current;
@@ -50,8 +50,8 @@ pub(super) fn heals(cluster: &Cluster) -> bool {
 }
 
 /// Any current copy can be named. So it is enough that the named one gets along without its peer.
-pub(super) fn fails_over(cluster: &Cluster) -> bool {
-    let committed = cluster.after(PRIMARY, Event::CommitProposal, None).unwrap_or(*cluster);
+pub(super) fn fails_over(cluster: &ModelCluster) -> bool {
+    let committed = cluster.after(PRIMARY, ClusterEvent::CommitProposal, None).unwrap_or(*cluster);
     if !committed.is_sure_of(PRIMARY) {
         return true;
     }
@@ -60,21 +60,21 @@ pub(super) fn fails_over(cluster: &Cluster) -> bool {
     settle(cut_off, &[PRIMARY], |_, _| ()).is_some_and(|settled| serves(&settled))
 }
 
-impl Cluster {
+impl ModelCluster {
     fn is_sure_of(&self, side: CopySide) -> bool {
         let is_up_to_date = self.pair.status(side).is_some_and(|device| device.disk == DiskState::UpToDate);
         self.record.is_current(side) && is_up_to_date
     }
 }
 
-fn paired_cluster_after(events: &[(CopySide, Event)]) -> Cluster {
-    let paired = settle(Cluster::new(), &CopySide::BOTH, |_, _| ()).expect("it settles");
+fn paired_cluster_after(events: &[(CopySide, ClusterEvent)]) -> ModelCluster {
+    let paired = settle(ModelCluster::new(), &CopySide::BOTH, |_, _| ()).expect("it settles");
     events
         .iter()
         .fold(paired, |cluster, (side, event)| cluster.after(*side, *event, None).expect("it happens"))
 }
 
-fn describe_steps(cluster: Cluster, hosts: &[CopySide]) -> (Cluster, String) {
+fn describe_steps(cluster: ModelCluster, hosts: &[CopySide]) -> (ModelCluster, String) {
     let mut text = String::new();
     let settled = settle(cluster, hosts, |side, step| {
         let line = match step {
@@ -93,8 +93,10 @@ fn describe_steps(cluster: Cluster, hosts: &[CopySide]) -> (Cluster, String) {
 
 #[test]
 fn a_failover_takes_two_commits_and_the_old_primary_catches_up() {
-    let cluster =
-        paired_cluster_after(&[(PRIMARY, Event::Fault(Fault::PowerCut)), (SECONDARY, Event::HandOver)]);
+    let cluster = paired_cluster_after(&[
+        (PRIMARY, ClusterEvent::Fault(InjectedFault::PowerCut)),
+        (SECONDARY, ClusterEvent::HandOver),
+    ]);
     let (alone, steps) = describe_steps(cluster, &[PRIMARY]);
     expect![[r#"
         primary    Disconnect
@@ -114,7 +116,7 @@ fn a_failover_takes_two_commits_and_the_old_primary_catches_up() {
 
 #[test]
 fn a_planned_switch_keeps_both_copies_current() {
-    let cluster = paired_cluster_after(&[(SECONDARY, Event::HandOver)]);
+    let cluster = paired_cluster_after(&[(SECONDARY, ClusterEvent::HandOver)]);
     expect![[r#"
         secondary  Close
         secondary  Demote
@@ -126,7 +128,9 @@ fn a_planned_switch_keeps_both_copies_current() {
 
 #[test]
 fn a_host_that_returns_alone_from_a_common_power_cut_waits() {
-    let cluster = paired_cluster_after(&CopySide::BOTH.map(|side| (side, Event::Fault(Fault::PowerCut))));
+    let cluster = paired_cluster_after(
+        &CopySide::BOTH.map(|side| (side, ClusterEvent::Fault(InjectedFault::PowerCut))),
+    );
     let waiting = settle(cluster, &[PRIMARY], |_, _| ()).expect("it settles");
     assert_eq!(decide_step(&waiting.facts(PRIMARY, true)), CopyStep::Wait(CopyWait::PeerToReturn));
     assert!(!serves(&waiting));
