@@ -352,6 +352,18 @@ impl Demo {
         self.xctl(&["apply", "-f", &path.display().to_string()])
     }
 
+    /// Turns backups into a folder on. Their passphrase is in the file `passphrase` of [`Self::dir`].
+    ///
+    /// # Panics
+    /// If that fails.
+    pub fn enable_backups(&self, target: &Path) {
+        let passphrase = self.dir().join("passphrase");
+        fs::write(&passphrase, "three masts\n").expect("the file is written");
+        let [target, passphrase] = [target, &passphrase].map(Path::to_string_lossy);
+        self.xctl(&["backups", "enable", &target, "--passphrase-file", &passphrase])
+            .expect("backups are enabled");
+    }
+
     /// Starts `xctl … -w` in the background.
     #[must_use]
     pub fn watch(&self, args: &[&str]) -> XctlWatch {

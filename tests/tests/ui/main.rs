@@ -189,16 +189,14 @@ fn the_map_has_routes_and_the_claims_of_a_stateful_set(demo: &mut Demo) {
 }
 
 fn a_failed_backup_is_among_the_problems(demo: &mut Demo) {
-    let passphrase = demo.dir().join("passphrase");
     let target = demo.dir().join("target");
-    fs::write(&passphrase, "three masts").expect("written");
     demo.apply(
         "{apiVersion: v1, kind: PersistentVolumeClaim,
         metadata: {name: cargo, annotations: {volume.kubernetes.io/selected-node: n1}},
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}",
     );
     xctl(demo, "wait pvc/cargo --for jsonpath={.status.phase}=Bound");
-    xctl(demo, &format!("backups enable {} --passphrase-file {}", target.display(), passphrase.display()));
+    demo.enable_backups(&target);
     fs::rename(&target, target.with_extension("away")).expect("renamed");
     demo.xctl(&["volume", "backup", "cargo"]).expect_err("the target is gone");
     let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());

@@ -1,7 +1,7 @@
 //! Backups to a folder, of a pod that never stops writing to two claims.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
 
@@ -47,19 +47,13 @@ const READER: &str =
     containers: [{name: main, image: 'xebec.local/busybox:1', command: [/bin/busybox, sleep, '1000'],
       volumeMounts: [{name: folder, mountPath: /folder}, {name: disk, mountPath: /disk}]}]}}";
 
-pub(crate) fn enable_backups(demo: &Demo, target: &Path) {
-    let passphrase = demo.dir().join("passphrase");
-    fs::write(&passphrase, "three masts\n").expect("written");
-    xctl(demo, &format!("backups enable {} --passphrase-file {}", target.display(), passphrase.display()));
-}
-
 /// Returns the target.
 pub(crate) fn back_up_ledger(demo: &Demo) -> PathBuf {
     demo.apply(LEDGER);
     run_in(demo, "ledger-0", "busybox test -s /disk/lines");
     let target = demo.dir().join("target");
     if !target.exists() {
-        enable_backups(demo, &target);
+        demo.enable_backups(&target);
     }
     xctl(demo, "volume backup folder-ledger-0");
     target

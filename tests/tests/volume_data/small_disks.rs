@@ -9,7 +9,6 @@ use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
 use crate::archives::claim;
-use crate::backups::enable_backups;
 use crate::{TIMEOUT, try_xctl, xctl};
 
 /// Runs a command among the mounts of n2, with the folder of its volumes as `$0`.
@@ -52,7 +51,7 @@ pub(crate) fn kept_folders_make_way_for_an_import_a_move_and_a_restore(demo: &De
     xctl(demo, "volume move third n2");
     wait_for_folders_of_n2(demo, &["third Bound"]);
 
-    enable_backups(demo, &demo.dir().join("small-target"));
+    demo.enable_backups(&demo.dir().join("small-target"));
     xctl(demo, "volume backup third");
     for _ in 0..2 {
         xctl(demo, "volume restore third");
