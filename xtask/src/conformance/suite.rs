@@ -107,7 +107,9 @@ impl ConformanceSuite {
     fn all_names(&self) -> Result<Vec<String>> {
         let mut command = Command::new(self.programs.join("e2e.test"));
         let list = read_output(command.arg("--list-tests").args(storage_classes::flags()))?;
-        Ok(list.lines().filter_map(|line| Some(line.split_once(": ")?.1.to_owned())).collect())
+        // The lines that it logs for each storage class are indented less.
+        let tests = list.lines().filter_map(|line| line.strip_prefix("    ")?.split_once(": "));
+        Ok(tests.map(|(_, name)| name.to_owned()).collect())
     }
 
     /// Runs tests and writes `output` with the extensions `log` and `json`.
