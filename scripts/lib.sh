@@ -27,6 +27,7 @@ TEST_PACKAGES=(
     nghttp2-client:h2load dnsperf:dnsperf docker-registry:docker-registry skopeo:skopeo dbus-daemon:dbus-daemon
     containerd:ctr python3-pip:pip3 postgresql:/usr/lib/postgresql/15/bin/initdb prometheus:promtool
     chromium-driver:chromedriver knot:knotd rsync:rsync e2fsprogs:mkfs.ext4 restic:restic sqlite3:sqlite3
+    kmod:kmod qemu-system-x86:qemu-system-x86_64
 )
 
 die() {

@@ -66,6 +66,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A scheduled backup has failed or is overdue. `xctl backups status` says which, and why."
+      - alert: XebecVolumeCopyStale
+        expr: min by (job, namespace, persistentvolumeclaim) (xebec_volume_copy_synced_ratio) < 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replicated claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} lacks a current copy. `xctl why` says why."
       - alert: XebecCAExpires
         expr: min by (job) (xebec_certificate_expiration_timestamp_seconds{certificate=~"ca|server-ca"}) - time() < 90 * 86400
         labels: {severity: warning}

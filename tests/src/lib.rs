@@ -2,6 +2,7 @@
 //! that they leave nothing behind.
 //!
 //! [`demo`] is the full cluster that `scripts/up.sh` boots. [`masters`] is a control plane without nodes.
+//! [`guest_cluster`] has nodes in emulated hosts, for what needs a kernel of its own.
 //! [`suite`] runs several tests on one cluster, in a [`sandbox`] of its own.
 
 pub mod allocations;
@@ -16,10 +17,12 @@ pub mod demo_hosts;
 pub mod folder_content;
 pub mod go;
 pub mod grpcurl;
+pub mod guest_cluster;
 pub mod host_network;
 pub mod kubectl;
 pub mod leaks;
 pub mod masters;
+pub mod minimal_guest;
 pub mod objects;
 pub mod orphans;
 pub mod pebble;
@@ -40,6 +43,7 @@ pub mod standalone_master;
 pub mod starvation;
 pub mod stop_flag;
 pub mod suite;
+pub mod sync_ledger;
 pub mod terminal;
 pub mod waiting;
 pub mod xctl;

@@ -149,7 +149,9 @@ fn quota_refuses_growth_until_objects_are_deleted() {
         .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
         .filter(|word| word.starts_with("xebec_"))
     {
-        let is_served = [' ', '{'].iter().any(|end| metrics.contains(&format!("\n{name}{end}")));
+        // A family may have no member.
+        let is_served =
+            [format!("\n{name} "), format!("\n# TYPE {name} ")].iter().any(|line| metrics.contains(line));
         assert!(is_served, "an alert uses {name}, which no master serves");
     }
 }

@@ -63,7 +63,7 @@ fn switch_a_part_off_and_on_at_a_follower(masters: &mut Masters) -> bool {
     let follower = if leader == "m2" { "m3" } else { "m2" };
     let config = masters.read_config(follower);
     let mut has_stayed_a_follower = true;
-    for (list, expected) in [("['local-path']", ""), ("[]", "local-disk local-path")] {
+    for (list, expected) in [("['local-path']", ""), ("[]", "local-disk local-path replicated")] {
         masters.restart_with(follower, &format!("{config}[cluster]\ndisable = {list}\n"));
         masters.eventually("the storage classes", || {
             let classes =

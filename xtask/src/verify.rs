@@ -33,9 +33,10 @@ const CHECKS: &[(&str, Check)] = &[
     ("licenses", licenses::check),
     ("links", links::check),
     ("clippy", |_| {
-        let check =
-            ["check", "--workspace", "--all-targets", "--test=compatibility", "--test=user_data", "--locked"];
-        cargo(&check, LINT_VARIABLES)
+        cargo(&["check", "--workspace", "--all-targets", "--locked"], LINT_VARIABLES)?;
+        // Those have `test = false`, and cargo ignores their names beside `--all-targets`.
+        let of_release_check = ["--test=compatibility", "--test=replicated_faults", "--test=user_data"];
+        cargo(&[&["check", "--workspace", "--locked"], &of_release_check[..]].concat(), LINT_VARIABLES)
     }),
 ];
 

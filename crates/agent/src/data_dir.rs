@@ -11,6 +11,7 @@
 //!   kubelet/                                     the sockets and mounts of plugins, and mounted shares
 //!   local-path/VOLUME                            the data of a claim; only its reclaim policy removes it
 //!   local-path/VOLUME/disk.img                   the image of a local disk
+//!   local-path/VOLUME/copy.json                  beside the image, if that is a copy of a replicated volume
 //!   local-path/.owners/, local-path/.kept/       whose each folder is, and the folders of deleted claims
 //!   local-path-created/VOLUME                    the mark that this folder has existed
 //!   device-claims/CLAIM_UID.json                 a ResourceClaim that a driver may have prepared

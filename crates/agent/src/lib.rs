@@ -7,8 +7,8 @@
 //! ```
 //!
 //! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
-//! point one way: `session`, `drain`, `eviction`, `fencing` and `volume_folders` use `pod`, and `pod` uses `node`,
-//! `plugins` and `events`.
+//! point one way: `session`, `drain`, `eviction`, `fencing`, `replication` and `volume_folders` use `pod`, and `pod` uses
+//! `node`, `plugins`, `replicated_devices` and `events`.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
@@ -35,6 +35,8 @@ mod plugins;
 mod pod;
 mod pod_removal;
 mod registries;
+mod replicated_devices;
+mod replication;
 mod run;
 mod runtime;
 mod session;
@@ -62,3 +64,4 @@ pub use run::run;
 
 #[cfg(test)]
 mod tests;
+pub use replication::host_support::find as find_replication_support;

@@ -10,10 +10,10 @@ use crate::data_dir::lock::DataDirLock;
 use crate::data_dir::{DataDir, KUBELET_DIR};
 use crate::error::AgentError;
 use crate::fencing::disarm_recorded_watchdog;
-use crate::host_mounts;
 use crate::logs::kubelet_layout::{HOST_LOGS, KubeletLogLayout};
 use crate::pod::volumes::local_disk;
 use crate::runtime::{CGROUP_PARENT, RUN_DIR};
+use crate::{host_mounts, replication};
 
 /// The folders that have an entry for each pod. Other mounts, such as a disk for images, are the
 /// administrator's.
@@ -41,6 +41,7 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
         .map_err(AgentError::at(&data_dir))?;
     xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
     local_disk::detach_raw_devices(&DataDir::new(&data_dir)).await.map_err(AgentError::at(&data_dir))?;
+    replication::remove_devices(&DataDir::new(&data_dir)).await.map_err(AgentError::at(&data_dir))?;
     disarm_recorded_watchdog(&DataDir::new(&data_dir).lease_record());
     let host_logs = Path::new(HOST_LOGS);
     KubeletLogLayout::new(&DataDir::new(&data_dir)).unmount(host_logs).map_err(AgentError::at(host_logs))?;

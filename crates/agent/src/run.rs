@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
@@ -63,6 +63,7 @@ use crate::pod::static_pods::runner::StaticPodRunner;
 use crate::pod::supervisor::PodSupervisor;
 use crate::pod::volumes::ExternalVolumes;
 use crate::pod::worker::factory::WorkerFactory;
+use crate::replication::ReplicationContext;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
@@ -125,7 +126,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         images: ImageService::new(&config),
         folders: Some(FolderService {
             backups: BackupJobs { folders: folders.clone(), runtime: runtime.clone(), pods: pods.clone() },
-            folders,
+            folders: folders.clone(),
         }),
         csi: CsiRelayService(volumes.csi_drivers()),
         packages: PackageInstaller { is_allowed: config.allow_upgrades },
@@ -176,7 +177,21 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         finding: health.network.clone(),
     };
     tasks.spawn(until_stopped(&stop, network_test.run()));
+    let (current_network, network) = watch::channel(None);
+    let replication = ReplicationContext {
+        node_name: config.name.clone(),
+        client: client.clone(),
+        runtime: runtime.clone(),
+        folders,
+        devices: volumes.replicated_devices().clone(),
+        nodes: nodes.clone(),
+        network,
+        numbering: Mutex::default(),
+    };
+    tasks.spawn(until_stopped(&stop, replication.run()));
     let network = NetworkSync {
+        replicated_devices: volumes.replicated_devices().subscribe(),
+        current: current_network,
         wireguard_key,
         encrypts_all: session.encrypts_all.subscribe(),
         node_name: config.name.clone(),

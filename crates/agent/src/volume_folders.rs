@@ -13,6 +13,8 @@ mod restores;
 mod sizes;
 pub(crate) mod store;
 
+use std::borrow::Borrow;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,7 +32,9 @@ use xebec_files::create_folder;
 use xebec_model::local_disk::FolderContent;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::replicated::copy_selector;
 use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
+use xebec_replication::ReplicatedVolume;
 
 use self::disk_room::DiskRoom;
 use self::moves::NewestArrivals;
@@ -68,6 +72,8 @@ pub(crate) struct VolumeFolders {
     pub(crate) pod_volumes: Arc<ExternalVolumes>,
     /// The built-in volumes of this node.
     pub(crate) volumes: Arc<Cache>,
+    /// The replicated volumes with a copy on this node, as [`crate::replication`] sees them.
+    pub(crate) replicated_volumes: watch::Sender<Vec<Arc<Object>>>,
     /// Held from a look at the folders to the last change that follows from it.
     turn: Mutex<()>,
     /// Set once the unfinished copies of an earlier agent are gone.
@@ -102,6 +108,7 @@ impl VolumeFolders {
             own_node,
             pod_volumes,
             volumes,
+            replicated_volumes: watch::Sender::default(),
             turn: Mutex::default(),
             is_swept: OnceCell::new(),
             arrivals: NewestArrivals::default(),
@@ -119,6 +126,8 @@ impl VolumeFolders {
         }
         self.sweep_once().await;
         let mut mounts = self.pod_volumes.records.subscribe();
+        let mut copies = self.replicated_volumes.subscribe();
+        let mut devices = self.pod_volumes.replicated_devices().subscribe();
         while self.volumes.synced().await {
             let mut changes = self.volumes.changes();
             mounts.mark_unchanged();
@@ -133,6 +142,8 @@ impl VolumeFolders {
             tokio::select! {
                 _ = changes.recv() => {}
                 _ = mounts.changed() => {}
+                _ = copies.changed() => {}
+                _ = devices.changed() => {}
                 () = sleep(wait) => {}
             }
             sleep(PAUSE).await;
@@ -251,23 +262,42 @@ impl VolumeFolders {
 
     /// `None` for a volume that has this node's label, but a path elsewhere.
     fn read_volume(&self, volume: &Object) -> Option<LocalVolume> {
-        let is_own = is_volume_name(volume.name()) && self.pod_volumes.local_path.folder(volume).is_some();
-        is_own.then(|| LocalVolume::new(volume))
+        if !is_volume_name(volume.name()) || self.pod_volumes.local_path.folder(volume).is_none() {
+            return None;
+        }
+        Some(match ReplicatedVolume::from_volume(volume) {
+            Some(stored) => LocalVolume::from_copy(volume, &stored, &self.node_name),
+            None => LocalVolume::new(volume),
+        })
+    }
+
+    /// The volume of a primary copy is in both lists.
+    fn read_volumes<V: Borrow<Object>>(&self, labeled: &[V], copies: &[V]) -> Vec<LocalVolume> {
+        let by_name = labeled.iter().chain(copies).map(V::borrow).map(|volume| (volume.name(), volume));
+        BTreeMap::from_iter(by_name).into_values().filter_map(|volume| self.read_volume(volume)).collect()
     }
 
     fn cached_volumes(&self) -> Vec<LocalVolume> {
-        self.volumes.list().iter().filter_map(|volume| self.read_volume(volume)).collect()
+        self.read_volumes(&self.volumes.list(), &self.replicated_volumes.borrow())
     }
 
     /// The cache may have missed an undo, or that a user has changed a policy to `Retain`.
     async fn fetch_volumes(&self) -> Result<Vec<LocalVolume>, VolumeError> {
-        let params = ListParams { label_selector: self.label_selector.clone(), ..ListParams::default() };
-        let volumes = self.client.list(VOLUMES, "", &params).await?.items;
-        Ok(volumes.iter().filter_map(|volume| self.read_volume(volume)).collect())
+        let list = |label_selector| async move {
+            self.client.list(VOLUMES, "", &ListParams { label_selector, ..ListParams::default() }).await
+        };
+        let labeled = list(self.label_selector.clone()).await?.items;
+        let copies = match list(copy_selector(&self.node_name)).await {
+            // A master of an earlier release, so the cluster has no replicated volume.
+            Err(error) if error.reason == Reason::Forbidden => Vec::new(),
+            listed => listed?.items,
+        };
+        Ok(self.read_volumes(&labeled, &copies))
     }
 
     async fn take_inventory(&self, volumes: Vec<LocalVolume>) -> Result<FolderInventory, VolumeError> {
         let records = self.pod_volumes.records.clone();
+        let devices = self.pod_volumes.replicated_devices().list();
         self.on_disk(move |store| {
             let folders = store.list()?;
             let mounts =
@@ -275,6 +305,7 @@ impl VolumeFolders {
             let is_mounted = |folder: &&VolumeFolder| {
                 let path = store.path(folder);
                 mounts.iter().any(|mount| mount.uses_folder(&path))
+                    || devices.iter().any(|it| it.folder == path)
             };
             let in_use = folders.iter().filter(is_mounted).cloned().collect();
             Ok(FolderInventory::new(volumes, folders, in_use))

@@ -15,10 +15,11 @@ use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
 use xebec_model::storage::{capacity_bytes, local_path_node_label, node_label};
 use xebec_model::volume_backup::BackupStatus;
 use xebec_model::{VolumePhase, node, persistent_volume_claim};
+use xebec_replication::{CopyState, ReplicatedVolume};
 use xebec_rpc::node::v1::ListFoldersRequest;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::v1::volume_folder::State as FolderState;
-use xebec_rpc::v1::{ListVolumesResponse, PurgeVolumeRequest, VolumeFolder};
+use xebec_rpc::v1::{ListVolumesResponse, PurgeVolumeRequest, VolumeCopy, VolumeFolder};
 use xebec_state::State;
 
 use crate::pipeline::refused;
@@ -73,9 +74,12 @@ impl HostVolumes {
                     .unwrap_or_default(),
                 ..VolumeFolder::default()
             };
-            Some(HostVolume { row, path: path.into() })
+            Some(match ReplicatedVolume::from_volume(&volume) {
+                Some(stored) => describe_copies(&stored, &row),
+                None => vec![HostVolume { row, path: path.into() }],
+            })
         };
-        let mut volumes = Vec::from_iter(volumes.filter_map(read));
+        let mut volumes = Vec::from_iter(volumes.filter_map(read).flatten());
         volumes.sort_by(|one, other| one.path.cmp(&other.path));
         Self(volumes)
     }
@@ -92,9 +96,10 @@ impl HostVolumes {
         below.map(|volume| &volume.row).filter(move |row| row.node.is_empty() || row.node == label)
     }
 
-    /// The label of a volume's node.
+    /// The label of a volume's node, or of that of its primary.
     pub(crate) fn node_label(&self, volume: &str) -> Option<&str> {
-        self.provisioned().find(|row| row.volume == volume).map(|row| row.node.as_str())
+        let is_own = |row: &&VolumeFolder| row.volume == volume && row.copy.is_none_or(|it| it.is_primary);
+        self.provisioned().find(is_own).map(|row| row.node.as_str())
     }
 
     fn provisioned(&self) -> impl Iterator<Item = &VolumeFolder> {
@@ -117,7 +122,9 @@ impl HostVolumes {
             answered.insert(local_path_node_label(&node));
             for folder in folders {
                 let volume = self.within(&node, &folder.path).next();
-                found.extend(self.within(&node, &folder.path).map(|row| row.volume.clone()));
+                found.extend(
+                    self.within(&node, &folder.path).map(|row| (row.volume.clone(), row.node.clone())),
+                );
                 let row = volume.unwrap_or(&folder).clone();
                 answer.folders.push(VolumeFolder {
                     node: node.clone(),
@@ -126,7 +133,7 @@ impl HostVolumes {
                 });
             }
         }
-        for row in self.provisioned().filter(|row| !found.contains(&row.volume)) {
+        for row in self.provisioned().filter(|row| !found.contains(&(row.volume.clone(), row.node.clone()))) {
             let state =
                 if answered.contains(&row.node) { FolderState::Missing } else { FolderState::Unknown };
             answer.folders.push(VolumeFolder { state: state.into(), ..row.clone() });
@@ -136,6 +143,28 @@ impl HostVolumes {
             .sort_by_cached_key(|it| (it.namespace.clone(), it.claim.clone(), it.kept_until.clone()));
         answer
     }
+}
+
+fn describe_copies(stored: &ReplicatedVolume, volume: &VolumeFolder) -> Vec<HostVolume> {
+    let primary = stored.record.primary();
+    let describe = |side| {
+        let member = stored.member(side);
+        let path = Path::new(&member.root).join(&volume.volume);
+        let state = stored.state(side);
+        let copy = VolumeCopy {
+            is_primary: side == primary,
+            is_current: state == CopyState::Current,
+            resync_percent: if let CopyState::Resyncing(percent) = state {
+                Some(percent.into())
+            } else {
+                None
+            },
+        };
+        let node = local_path_node_label(&member.node);
+        let row = VolumeFolder { node, path: path.display().to_string(), copy: Some(copy), ..volume.clone() };
+        HostVolume { row, path }
+    };
+    [primary, primary.peer()].map(describe).into()
 }
 
 pub(crate) fn node_names(state: &State) -> impl Iterator<Item = String> {

@@ -93,6 +93,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(storage::LocalPathClass),
         Box::new(storage::ClaimBinder),
         Box::new(storage::VolumePhases),
+        Box::new(storage::ReplicatedVolumes),
         Box::new(storage::StorageProtection),
         Box::new(storage::EphemeralClaims),
         Box::new(storage::AttachDetach),

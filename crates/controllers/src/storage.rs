@@ -17,6 +17,7 @@ mod local_disk;
 mod local_path;
 mod protection;
 mod provisioning;
+mod replicated;
 pub(crate) mod storage_link;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,7 @@ pub(crate) use claim_binder::ClaimBinder;
 pub(crate) use ephemeral_claims::{EphemeralClaims, has_claim_templates};
 pub(crate) use local_path::LocalPathClass;
 pub(crate) use protection::StorageProtection;
+pub(crate) use replicated::ReplicatedVolumes;
 pub(crate) use volume_phase::VolumePhases;
 
 use crate::controller::ObjectKey;

@@ -12,7 +12,7 @@ pub enum BuiltInPart {
     /// Addresses for Services of type LoadBalancer.
     #[serde(alias = "servicelb")]
     LoadBalancer,
-    /// The StorageClasses `local-path` and `local-disk`.
+    /// The StorageClasses `local-path`, `local-disk` and `replicated`.
     #[serde(alias = "local-storage")]
     LocalPath,
     /// The DNS servers.

@@ -41,6 +41,7 @@ pub mod node_labels;
 pub mod ordinals;
 pub mod pod;
 pub mod proxy_pod;
+pub mod replicated;
 mod resource_name;
 pub mod resources;
 mod selector;

@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 
-use crate::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes};
+use crate::replicated::{COPY_LABEL_PREFIX, REPLICATED_PROVISIONER, is_replicated};
+use crate::storage::{
+    LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, local_path_node_label, node_label,
+};
 use crate::{VolumeMode, persistent_volume};
 
 /// The name of the StorageClass.
@@ -38,6 +41,8 @@ pub enum FolderContent {
     Ext4Image,
     /// An image that pods get as a block device.
     RawImage,
+    /// One of two copies of an image with ext4, which DRBD's metadata follows.
+    ReplicatedImage,
 }
 
 impl FolderContent {
@@ -49,15 +54,38 @@ impl FolderContent {
             LOCAL_PATH_PROVISIONER => Some(Self::Files),
             LOCAL_DISK_PROVISIONER if is_block => Some(Self::RawImage),
             LOCAL_DISK_PROVISIONER => Some(Self::Ext4Image),
+            REPLICATED_PROVISIONER => Some(Self::ReplicatedImage),
             _ => None,
         }
     }
 }
 
-/// Whether the provisioner `local-disk` has made a volume.
+/// Whether the volumes of a provisioner are images.
+#[must_use]
+pub fn makes_local_disks(provisioner: &str) -> bool {
+    matches!(provisioner, LOCAL_DISK_PROVISIONER | REPLICATED_PROVISIONER)
+}
+
+/// Whether a volume is an image, with or without a second copy.
 #[must_use]
 pub fn is_local_disk(volume: &Object) -> bool {
-    volume.annotation(PROVISIONED_BY) == Some(LOCAL_DISK_PROVISIONER)
+    volume.annotation(PROVISIONED_BY).is_some_and(makes_local_disks)
+}
+
+/// The labels of the nodes that have an image of a volume.
+#[must_use]
+pub fn disk_node_labels(volume: &Object) -> Vec<&str> {
+    if is_replicated(volume) {
+        volume.labels().filter_map(|(key, _)| key.strip_prefix(COPY_LABEL_PREFIX)).collect()
+    } else {
+        Vec::from_iter(is_local_disk(volume).then(|| node_label(volume)))
+    }
+}
+
+/// Whether a node has an image of a volume.
+#[must_use]
+pub fn has_disk_on(volume: &Object, node: &str) -> bool {
+    disk_node_labels(volume).contains(&local_path_node_label(node).as_str())
 }
 
 /// Whether the node of a volume may create an empty image for it.

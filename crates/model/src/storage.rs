@@ -8,8 +8,8 @@ use xebec_api::quantity::Quantity;
 
 use crate::field::Entries;
 use crate::{
-    Volume, node_selector, node_selector_requirement, node_selector_term, object, owner_reference,
-    persistent_volume, persistent_volume_claim, pod, volume,
+    ReclaimPolicy, Volume, VolumePhase, node_selector, node_selector_requirement, node_selector_term, object,
+    owner_reference, persistent_volume, persistent_volume_claim, pod, volume,
 };
 
 /// The name of the built-in StorageClass.
@@ -80,6 +80,16 @@ pub fn folder_node(volume: &Object) -> Option<&str> {
     let requirement = node_selector_term::MATCH_FIELDS.get(term).next()?;
     let node = node_selector_requirement::VALUES.get(requirement).next()?;
     (local_path_node_label(node) == node_label(volume)).then_some(node)
+}
+
+/// Whether the provisioner of a volume is to delete its data.
+#[must_use]
+pub fn awaits_deletion(volume: &Object) -> bool {
+    use persistent_volume::{spec, status};
+    status::PHASE.is(volume, VolumePhase::Released)
+        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
+        // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
+        && !spec::claim_ref::UID.get(volume).is_empty()
 }
 
 /// The name of a CSI volume in a Node's `volumesInUse` and `volumesAttached`.

@@ -2,10 +2,11 @@
 
 use xebec_api::object::Object;
 
-use crate::local_disk::{disk_bytes, room_bytes};
+use crate::local_disk::{disk_bytes, has_disk_on, room_bytes};
 use crate::node_affinity::NodeAffinity;
 use crate::persistent_volume::spec::claim_ref;
 use crate::persistent_volume::status;
+use crate::replicated::is_replicated;
 use crate::storage::{KEEP_AFTER_DELETION, folder_node, uses_volume};
 use crate::taint::{placement_tolerations, taints};
 use crate::{TaintEffect, VolumePhase, condition, node};
@@ -19,11 +20,13 @@ pub struct VolumeGroup<'a> {
 }
 
 impl<'a> VolumeGroup<'a> {
-    /// Divides the volumes that can leave a node into groups. That of an ephemeral volume ends with its pod instead.
+    /// Divides the volumes that can leave a node into groups. That of an ephemeral volume ends with its pod instead,
+    /// and a replicated one leaves by itself.
     #[must_use]
     pub fn divide(node: &str, volumes: &'a [Object], pods: &'a [Object]) -> Vec<Self> {
         let can_move = |volume: &&Object| {
             folder_node(volume) == Some(node)
+                && !is_replicated(volume)
                 && status::PHASE.is(volume, VolumePhase::Bound)
                 && !pods.iter().any(|pod| uses_volume(pod, volume) && is_scratch_of(pod, volume))
         };
@@ -54,7 +57,7 @@ impl<'a> VolumeGroup<'a> {
             return Some("it is cordoned".to_owned());
         }
         let needed_bytes = disk_bytes(self.volumes.iter().copied());
-        let promised_bytes = disk_bytes(all_volumes.iter().filter(|it| folder_node(it) == Some(node.name())));
+        let promised_bytes = disk_bytes(all_volumes.iter().filter(|it| has_disk_on(it, node.name())));
         if needed_bytes > 0 && promised_bytes + needed_bytes > room_bytes(node).unwrap_or_default() {
             return Some("it has no room for the local disk".to_owned());
         }
@@ -62,7 +65,9 @@ impl<'a> VolumeGroup<'a> {
     }
 }
 
-fn find_pod_obstacle(pod: &Object, node: &Object) -> Option<String> {
+/// Why a pod cannot run on a node, by its affinity and its tolerations.
+#[must_use]
+pub fn find_pod_obstacle(pod: &Object, node: &Object) -> Option<String> {
     if !NodeAffinity::from_pod(pod).matches_node(node) {
         return Some(format!("the node selector or affinity of pod {} excludes it", pod.name()));
     }

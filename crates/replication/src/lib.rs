@@ -6,7 +6,8 @@
 //!   the copy's own epoch ───────┘                    └─► Wait, and say for what
 //! ```
 //!
-//! The agent of each copy asks again after each step, and remembers nothing. The leader only names the primary.
+//! The agent of each copy asks again after each step, and remembers nothing. The leader only names the primary,
+//! and the node of the other copy. A [`ReplicatedVolume`] is the record as a PersistentVolume stores it.
 //!
 //! # Rules
 //! The model checker in `tests` finds a lost write without any one of them.
@@ -44,9 +45,11 @@
 mod device;
 mod record;
 mod step;
+mod stored_volume;
 #[cfg(test)]
 mod tests;
 
 pub use device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
 pub use record::{CopySide, CopyStanding, NotCurrent, VolumeRecord};
 pub use step::{CopyCommand, CopyFacts, CopyStep, CopyWait, decide_step};
+pub use stored_volume::{CopyMember, CopyReport, CopyState, LossRefusal, REPLICATION, ReplicatedVolume};

@@ -6,8 +6,10 @@
 //!    ╰──────────── its disk fails, it is attached anew, or its peer goes on alone ────╯
 //! ```
 
+use serde::{Deserialize, Serialize};
+
 /// One of a volume's two copies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum CopySide {
     /// The primary of a new volume.
     First,
@@ -34,7 +36,7 @@ impl CopySide {
 }
 
 /// How far a copy is trusted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum CopyStanding {
     /// It may lack writes, and has not asked for them.
     Out,
@@ -48,17 +50,18 @@ pub enum CopyStanding {
     Alone,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct CopyRecord {
     pub(crate) standing: CopyStanding,
     /// The copy that was opened last has the higher one. Each copy also keeps its own, which outlasts a restore.
     pub(crate) epoch: u64,
-    /// Its disk has failed. It can still show which copy is newer, but never becomes current.
+    /// Its disk has failed, or its data is given up. It can still show which copy is newer, but never becomes current.
     pub(crate) is_damaged: bool,
 }
 
 /// The one record of a replicated volume.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct VolumeRecord {
     pub(crate) primary: CopySide,
     pub(crate) copies: [CopyRecord; 2],
@@ -70,15 +73,20 @@ pub struct VolumeRecord {
 pub struct NotCurrent;
 
 impl VolumeRecord {
-    /// For a volume whose first copy exists, and is consistent for DRBD.
+    /// For a volume that has no copy yet.
+    pub(crate) fn new_volume() -> Self {
+        let copy = CopyRecord { standing: CopyStanding::Out, epoch: 0, is_damaged: false };
+        Self { primary: CopySide::First, copies: [copy; 2] }
+    }
+
+    /// Declares the data of one copy to be that of the volume. The other one is created anew, whatever it has.
     #[must_use]
-    pub fn new_volume() -> Self {
-        let copies = [CopyStanding::Alone, CopyStanding::Out].map(|standing| CopyRecord {
-            standing,
-            epoch: 0,
-            is_damaged: false,
-        });
-        Self { primary: CopySide::First, copies }
+    pub fn with_only_copy(self, primary: CopySide) -> Self {
+        Self { primary, ..self }
+            .with_standing(primary, CopyStanding::Alone)
+            .with_damage(primary, false)
+            .with_standing(primary.peer(), CopyStanding::Out)
+            .with_damage(primary.peer(), true)
     }
 
     /// The copy that pods use, or are to use.
@@ -97,6 +105,18 @@ impl VolumeRecord {
     #[must_use]
     pub fn is_current(&self, side: CopySide) -> bool {
         matches!(self.standing(side), CopyStanding::Current | CopyStanding::Alone)
+    }
+
+    /// Whether the primary has all data by itself, and is disconnected.
+    #[must_use]
+    pub fn is_primary_alone(&self) -> bool {
+        self.standing(self.primary) == CopyStanding::Alone
+    }
+
+    /// Whether the volume survives the loss of either copy.
+    #[must_use]
+    pub fn is_redundant(&self) -> bool {
+        CopySide::BOTH.into_iter().all(|side| self.is_current(side))
     }
 
     /// Names the primary. That is safe at any time, whatever the old one is doing.
@@ -123,6 +143,12 @@ impl VolumeRecord {
 
     pub(crate) fn with_damage(mut self, side: CopySide, is_damaged: bool) -> Self {
         self.copies[side.index()].is_damaged = is_damaged;
+        self
+    }
+
+    /// A copy whose data was given up may have had the higher epoch.
+    pub(crate) fn with_blank_copy(mut self, side: CopySide) -> Self {
+        self.copies[side.index()] = CopyRecord { standing: CopyStanding::Out, epoch: 0, is_damaged: false };
         self
     }
 

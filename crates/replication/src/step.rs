@@ -1,5 +1,7 @@
 //! The next step for one copy. The numbers in the comments are those of [the rules](crate#rules).
 
+use serde::{Deserialize, Serialize};
+
 use crate::device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
 use crate::record::{CopySide, CopyStanding, VolumeRecord};
 
@@ -16,6 +18,8 @@ pub struct CopyFacts {
     pub saved_epoch: u64,
     /// The step [`CopyWait::PeerToFollow`] has lasted long enough. The data is safe whenever this is set.
     pub is_peer_overdue: bool,
+    /// The primary is to become the only current copy, and stay so. The data is safe whenever this is set.
+    pub is_parting: bool,
 }
 
 /// What the agent of a copy does next.
@@ -77,7 +81,7 @@ pub enum CopyCommand {
 }
 
 /// Why a copy has nothing to do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CopyWait {
     /// It is current, and has the role that it should have.
     Nothing,
@@ -117,15 +121,16 @@ pub fn decide_step(facts: &CopyFacts) -> CopyStep {
     if is_primary && !may_serve {
         return step_down(side, record, device);
     }
-    // If this disk failed too, DRBD would read from the damaged one.
-    if may_serve && record.is_damaged(side.peer()) && device.link != LinkState::StandAlone {
+    // If this disk failed too, DRBD would read from a damaged peer.
+    let must_part = record.is_damaged(side.peer()) || facts.is_parting && device.disk == DiskState::UpToDate;
+    if may_serve && must_part && device.link != LinkState::StandAlone {
         return CopyStep::Run(CopyCommand::Disconnect);
     }
     if is_primary && !device.is_open && !device.is_suspended {
         return open(side, record);
     }
     match record.standing(side) {
-        CopyStanding::Alone => serve_alone(side, record, device),
+        CopyStanding::Alone => serve_alone(facts, record, device),
         _ if record.is_damaged(side) && record.is_current(side.peer()) => {
             replace_damaged(side, record, device)
         }
@@ -157,9 +162,7 @@ fn replace_missing(side: CopySide, record: VolumeRecord) -> CopyStep {
     match (record.standing(side), record.standing(side.peer())) {
         (CopyStanding::Alone, _) => CopyStep::Wait(CopyWait::LostData),
         // Rule 10.
-        (_, CopyStanding::Alone) => {
-            commit_then(leave(side, record).with_damage(side, false), CopyCommand::Create)
-        }
+        (_, CopyStanding::Alone) => commit_then(record.with_blank_copy(side), CopyCommand::Create),
         (CopyStanding::Out, _) => CopyStep::Wait(CopyWait::PeerToGoOnAlone),
         _ => commit(leave(side, record)),
     }
@@ -210,12 +213,13 @@ fn step_down(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> Copy
     }
 }
 
-fn serve_alone(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+fn serve_alone(facts: &CopyFacts, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+    let side = facts.side;
     if device.disk == DiskState::Inconsistent {
         CopyStep::Wait(CopyWait::LostData)
     } else if device.role == DeviceRole::Secondary || device.is_suspended {
         go_on_alone(side, record)
-    } else if record.standing(side.peer()) == CopyStanding::Joined {
+    } else if record.standing(side.peer()) == CopyStanding::Joined && !facts.is_parting {
         // Rule 8.
         connect(side, record.with_standing(side, CopyStanding::Current))
     } else {

@@ -180,6 +180,12 @@ impl PodNetwork {
                 has_direct_routes: plan.direct.iter().any(|(range, _)| family.has(range.addr())),
                 manage_firewall: network.manage_firewall,
                 metrics_ports: network.metrics_ports.clone(),
+                volume_links: network
+                    .volume_links
+                    .iter()
+                    .copied()
+                    .filter(|it| family.has(it.own.ip()))
+                    .collect(),
             }
         });
         outcome.and(firewall.sync(settings, warnings).await)

@@ -220,6 +220,11 @@ impl Runtime for NodeRuntime {
         }
     }
 
+    async fn kill_sandbox(&self, pod_uid: &str) -> Result<(), RuntimeError> {
+        check_file_name("pod uid", pod_uid)?;
+        self.kill_processes(pod_uid).await
+    }
+
     async fn remove_sandbox(&self, pod_uid: &str) -> Result<(), RuntimeError> {
         check_file_name("pod uid", pod_uid)?;
         let _lock = self.lock(pod_uid).await;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -29,6 +29,12 @@ pub trait Runtime: Send + Sync + 'static {
     /// its address, writable layers. The state of its containers and their logs are kept.
     /// Idempotent.
     async fn stop_sandbox(&self, pod_uid: &str) -> Result<(), RuntimeError>;
+
+    /// Kills all processes of a sandbox, so that none runs another instruction and no container starts. Unlike
+    /// [`Runtime::stop_sandbox`], it waits neither for other calls nor for a process that hangs on a disk.
+    async fn kill_sandbox(&self, pod_uid: &str) -> Result<(), RuntimeError> {
+        self.stop_sandbox(pod_uid).await
+    }
 
     /// Like [`Runtime::stop_sandbox`], and removes the record. Only the logs are kept. Idempotent.
     async fn remove_sandbox(&self, pod_uid: &str) -> Result<(), RuntimeError>;
@@ -212,6 +218,17 @@ pub struct NodeNetwork {
     pub metrics_ports: Vec<u16>,
     /// Set if WireGuard carries some of the CIDRs in `peers`.
     pub wireguard: Option<crate::WireGuardNetwork>,
+    /// The connections of this node's copies of replicated volumes.
+    pub volume_links: Vec<VolumeLink>,
+}
+
+/// The two ends of a replicated volume's TCP connection. Each listens, and calls the other. Only `peer` reaches `own`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VolumeLink {
+    /// On this node.
+    pub own: SocketAddr,
+    /// On the node of the other copy, in the same IP family.
+    pub peer: SocketAddr,
 }
 
 /// A notification that a sandbox changed.

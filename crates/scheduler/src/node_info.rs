@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use xebec_api::object::Object;
 use xebec_model::host_port::HostPort;
+use xebec_model::replicated::ReplicationSupport;
 use xebec_model::resources::Resources;
 use xebec_model::taint::{Taint, taints};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
@@ -23,6 +24,7 @@ pub(crate) struct NodeInfo {
     pub(crate) has_local_path: bool,
     /// The size that its local-disk volumes may have together. `None` if it can have none.
     pub(crate) disk_room_bytes: Option<i128>,
+    pub(crate) replication: ReplicationSupport,
     pub(crate) taints: Vec<Taint>,
     pub(crate) unschedulable: bool,
     pub(crate) allocatable: Resources,
@@ -52,6 +54,7 @@ impl NodeInfo {
             zone: object::metadata::LABELS.get(node).text("topology.kubernetes.io/zone").to_owned(),
             has_local_path: node.annotation(LOCAL_PATH_ROOT).is_some(),
             disk_room_bytes: local_disk::room_bytes(node),
+            replication: ReplicationSupport::from_node(node),
             taints: taints(node),
             unschedulable: node::spec::UNSCHEDULABLE.get(node),
             allocatable: Resources::from_quantities(node::status::ALLOCATABLE.get(node)),
@@ -64,6 +67,7 @@ impl NodeInfo {
         (&self.labels, &self.taints, &self.allocatable) == (&other.labels, &other.taints, &other.allocatable)
             && (self.unschedulable, self.has_local_path) == (other.unschedulable, other.has_local_path)
             && self.disk_room_bytes == other.disk_room_bytes
+            && self.replication == other.replication
     }
 
     pub(crate) fn pod_count(&self) -> i128 {
@@ -113,6 +117,7 @@ impl NodeInfo {
             zone: self.zone.clone(),
             has_local_path: self.has_local_path,
             disk_room_bytes: self.disk_room_bytes,
+            replication: self.replication,
             taints: self.taints.clone(),
             unschedulable: self.unschedulable,
             allocatable: self.allocatable.clone(),

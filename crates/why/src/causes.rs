@@ -13,6 +13,7 @@ pub(crate) mod probe;
 pub(crate) mod probe_kill;
 pub(crate) mod quantity_mistake;
 pub(crate) mod recent_change;
+pub(crate) mod replicated_volume;
 pub(crate) mod restart;
 pub(crate) mod service_dependency;
 pub(crate) mod terminating;

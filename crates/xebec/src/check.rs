@@ -32,6 +32,11 @@ pub(crate) async fn run(node: NodeArgs) -> Result<()> {
             Some(problem) => println!("FAILED  {subject}: {problem}"),
         }
     }
+    // Most clusters never use the class, so this is no failure.
+    match xebec_agent::find_replication_support().cure() {
+        None => println!("ok      the class replicated"),
+        Some(cure) => println!("note    the class replicated: to use it, {cure}"),
+    }
     let failed = findings.iter().filter(|finding| finding.problem.is_some()).count();
     ensure!(failed == 0, "{failed} of {} checks have failed", findings.len());
     Ok(())

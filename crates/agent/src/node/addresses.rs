@@ -30,7 +30,7 @@ impl NodeAddresses {
     }
 }
 
-pub(super) fn internal_ips(node: &Object) -> impl Iterator<Item = IpAddr> {
+pub(crate) fn internal_ips(node: &Object) -> impl Iterator<Item = IpAddr> {
     let entries =
         node::status::ADDRESSES.get(node).filter(|entry| node_address::TYPE.get(entry) == "InternalIP");
     entries.filter_map(|entry| node_address::ADDRESS.get(entry).parse().ok())

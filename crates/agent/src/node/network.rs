@@ -18,6 +18,7 @@ use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 use super::addresses::internal_ips;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::wireguard_plan::plan_wireguard;
+use crate::replicated_devices::DeviceTable;
 
 /// The pause after a failure, which doubles up to the maximum.
 const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -35,6 +36,9 @@ pub(crate) struct NetworkSync {
     pub(crate) encrypts_all: watch::Receiver<Option<bool>>,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
+    pub(crate) replicated_devices: watch::Receiver<DeviceTable>,
+    /// The network that was set last, also if a part of it has failed.
+    pub(crate) current: watch::Sender<Option<NodeNetwork>>,
 }
 
 impl NetworkSync {
@@ -59,6 +63,12 @@ impl NetworkSync {
             let desired = NodeNetwork {
                 manage_firewall: self.manage_firewall,
                 metrics_ports: self.metrics_ports.clone(),
+                volume_links: self
+                    .replicated_devices
+                    .borrow_and_update()
+                    .values()
+                    .filter_map(|it| it.link)
+                    .collect(),
                 ..pod_network(&self.node_name, &range, &key, must_encrypt, &cache.list())
             };
             if attempted.as_ref() != Some(&desired) {
@@ -70,6 +80,7 @@ impl NetworkSync {
                         retry_at = Some(Instant::now() + backoff.next_wait());
                     }
                 }
+                self.current.send_replace(Some(desired.clone()));
                 attempted = Some(desired);
             }
             tokio::select! {
@@ -78,6 +89,7 @@ impl NetworkSync {
                 Ok(()) = self.cluster_cidr.changed() => {}
                 Ok(()) = self.wireguard_key.changed() => {}
                 Ok(()) = self.encrypts_all.changed() => {}
+                Ok(()) = self.replicated_devices.changed() => {}
                 () = host.check_due() => attempted = None,
                 Some(()) = OptionFuture::from(retry_at.map(sleep_until)) => attempted = None,
                 () = stop.cancelled() => return,
@@ -141,6 +153,8 @@ mod tests {
             encrypts_all: watch::channel(None).1,
             manage_firewall: true,
             metrics_ports: Vec::new(),
+            replicated_devices: watch::channel(DeviceTable::new()).1,
+            current: watch::Sender::default(),
         };
         let mut running = Box::pin(sync.run(CancellationToken::new()));
         // Earlier than the periodic check.

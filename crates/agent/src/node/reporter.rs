@@ -17,6 +17,7 @@ use xebec_model::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
 use xebec_model::local_disk::LOCAL_DISK_ROOM;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::node_labels::is_set_by_agents;
+use xebec_model::replicated::REPLICATION_SUPPORT;
 use xebec_model::taint::taints;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, TaintSpec, condition, node, object};
@@ -35,6 +36,7 @@ use super::required_lists::RequiredLists;
 use crate::clock::Clock;
 use crate::device_plugins::inventory::DeviceInventory;
 use crate::pod::runtime_spec::dns;
+use crate::replication::host_support;
 use crate::volume_folders::disk_room::DiskRoom;
 
 /// How often the status is checked without a change.
@@ -225,6 +227,7 @@ impl NodeReporter {
             ROUTING_ANNOTATION: self.network.routing.as_str(),
             PUBLISHES_IPV6: self.network.publish_ipv6.then_some("true"),
             LOCAL_PATH_ROOT: self.local_path_root.to_string_lossy(),
+            REPLICATION_SUPPORT: host_support::find().annotation(),
             LINK_NETWORKS: describe_link_networks(),
             HOST_RESOLVER: dns::parse(&xebec_runtime::host_resolv_conf()).loopback_resolver(),
         });

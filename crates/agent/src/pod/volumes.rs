@@ -41,7 +41,7 @@ use xebec_runtime::{BlockDevice, Mount, Runtime};
 use self::api_contents::ApiContents;
 use self::bounded_files::ContentsError;
 pub(crate) use self::error::VolumeError;
-pub(crate) use self::external::{CsiDrivers, ExternalVolumes, holds, local_disk};
+pub(crate) use self::external::{CsiDrivers, ExternalVolumes, holds, host_program, local_disk};
 use self::mounts::ContainerVolumes;
 pub(crate) use self::mounts::is_recursively_read_only;
 pub(crate) use self::restart_records::RestartRecords;

@@ -61,7 +61,8 @@ impl VolumeFolders {
             let check_room = || if is_disk { Ok(()) } else { self.provide_room_blocking() };
             unpack_volume(archive, &files, claim_ref::NAMESPACE.get(&hold.volume), &cancel, &check_room)?;
             // It replaces only an empty folder.
-            rename_durably(&files, &hold.files)
+            rename_durably(&files, &hold.files)?;
+            hold.check_still_here().map_err(io::Error::other)
         };
         Ok(blocking(unpack).await?)
     }

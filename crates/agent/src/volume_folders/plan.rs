@@ -15,10 +15,10 @@ use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
-use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, capacity_bytes};
+use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, awaits_deletion, capacity_bytes};
 use xebec_model::volume_move::{closed_for, count_moves};
 use xebec_model::volume_restore::RestoreOrder;
-use xebec_model::{ReclaimPolicy, VolumePhase};
+use xebec_replication::ReplicatedVolume;
 
 use super::store::{FolderOwner, VolumeFolder};
 
@@ -37,6 +37,8 @@ pub(super) struct LocalVolume {
     phase_since: Timestamp,
     is_terminating: bool,
     is_never_kept: bool,
+    /// It is replicated, and another node has its primary copy.
+    is_secondary: bool,
     /// The name of the folder that a restore sets aside. Until the restore has ended, that shows how far it has got.
     pub(super) replaced_name: Option<String>,
 }
@@ -61,16 +63,30 @@ impl LocalVolume {
             capacity_bytes: capacity_bytes(volume),
             awaits_format: awaits_format(volume),
             earlier_claim: volume.annotation(EARLIER_CLAIM).map(str::to_owned),
-            is_to_be_deleted: status::PHASE.is(volume, VolumePhase::Released)
-                && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
-                // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
-                && !claim_uid.is_empty(),
+            is_to_be_deleted: awaits_deletion(volume),
             phase_since: status::LAST_PHASE_TRANSITION_TIME.find(volume).unwrap_or_default(),
             is_terminating: volume.is_terminating(),
             is_never_kept: volume.annotation(KEEP_AFTER_DELETION) == Some("false"),
+            is_secondary: false,
             replaced_name: RestoreOrder::find_active(volume)
                 .map(|order| format!("{}.replaced-{}", volume.name(), order.id)),
         }
+    }
+
+    /// For a node with a copy of a replicated volume. While the primary is alone, the other folder counts as one that a
+    /// move has left: it is set aside once the node loses the volume, and no undo takes it.
+    pub(super) fn from_copy(volume: &Object, stored: &ReplicatedVolume, node: &str) -> Self {
+        let mut local = Self::new(volume);
+        let is_primary_alone = stored.record.is_primary_alone();
+        // Until then, the primary may still need its peer.
+        local.is_to_be_deleted &= is_primary_alone;
+        if stored.primary().node != node {
+            local.is_secondary = true;
+            local.owner.moved_to = is_primary_alone.then(|| stored.primary().node.clone());
+            local.awaits_format = true;
+            local.earlier_claim = None;
+        }
+        local
     }
 
     /// Its folder as it should be.
@@ -196,7 +212,8 @@ impl FolderInventory {
         // A host without a battery boots in the past, and its clock jumps later.
         let deleted_at = Some(now.max(volume.phase_since));
         // A move that has not ended by now never does.
-        let owner = FolderOwner { deleted_at, moved_to: None, ..volume.owner.clone() };
+        let moved_to = if volume.is_secondary { volume.owner.moved_to.clone() } else { None };
+        let owner = FolderOwner { deleted_at, moved_to, ..volume.owner.clone() };
         let to = VolumeFolder { volume: volume.name.clone(), is_kept: true, owner: Some(owner) };
         Some(FolderStep::Keep { from: folder.clone(), to })
     }
@@ -210,7 +227,8 @@ impl FolderInventory {
         let awaits_earlier =
             || self.volumes.iter().any(|it| it.is_to_be_deleted && volume.succeeds(&it.owner));
         // A terminating volume only waits for its finalizer, and a node may not delete a volume that is gone.
-        let is_done = volume.is_to_be_deleted && !volume.is_terminating && !awaits_earlier();
+        let is_done =
+            volume.is_to_be_deleted && !volume.is_secondary && !volume.is_terminating && !awaits_earlier();
         is_done.then(|| FolderStep::DeleteVolume { name: volume.name.clone(), uid: volume.uid.clone() })
     }
 
@@ -246,7 +264,9 @@ impl FolderInventory {
                     // One that is still in place is newer.
                     self.find_in_place(&folder.volume).is_none()
                 } else {
-                    self.volumes.iter().all(|it| it.name != folder.volume)
+                    // A primary that has lost its volume while its node was away may have been deposed.
+                    owner.content != FolderContent::ReplicatedImage
+                        && self.volumes.iter().all(|it| it.name != folder.volume)
                 }
             };
             let is_outdated = owner.moved_to.is_some() || owner.is_arriving || owner.is_replaced;

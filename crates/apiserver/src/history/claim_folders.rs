@@ -10,6 +10,7 @@ use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::storage::{EARLIER_CLAIM, EXTERNAL_PROVISIONER, SELECTED_NODE, local_path_node_label};
 use xebec_rpc::node::v1::ListFoldersRequest;
 use xebec_rpc::v1::VolumeFolder;
+use xebec_rpc::v1::volume_folder::State as FolderState;
 use xebec_state::{Key, State};
 
 use super::reader::{HistoryReader, RewoundObjects};
@@ -71,6 +72,7 @@ impl DeletedClaim {
     }
 
     fn locate(&self, listings: &FolderListings, volumes: &HostVolumes) -> Option<ClaimFolder> {
+        let mut found = None;
         let mut unconfirmed = None;
         for (node, listing) in
             listings.iter().filter(|(node, _)| self.node.as_ref().is_none_or(|own| own == *node))
@@ -85,8 +87,12 @@ impl DeletedClaim {
                     && users.all(|volume| volume.claim_uid == self.data_owner && !volume.node.is_empty())
             };
             match listing {
-                Ok(folders) if folders.iter().any(is_own) => {
+                // The former primary of a replicated volume may still have a stale folder in place.
+                Ok(folders) if folders.iter().any(|it| is_own(it) && it.state() == FolderState::Kept) => {
                     return Some(ClaimFolder { node: node.clone(), is_confirmed: true });
+                }
+                Ok(folders) if folders.iter().any(is_own) => {
+                    found.get_or_insert_with(|| ClaimFolder { node: node.clone(), is_confirmed: true });
                 }
                 Err(ListingError::NoAnswer(_)) if self.is_local => {
                     unconfirmed = Some(ClaimFolder { node: node.clone(), is_confirmed: false });
@@ -94,6 +100,6 @@ impl DeletedClaim {
                 _ => {}
             }
         }
-        unconfirmed
+        found.or(unconfirmed)
     }
 }

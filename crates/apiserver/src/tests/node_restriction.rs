@@ -1,6 +1,7 @@
 //! What a node agent may write to its own Node and Lease, and the binding to its key.
 
 mod related_objects;
+mod replicated_volumes;
 
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};

@@ -9,6 +9,7 @@ use xebec_api::object::Object;
 use xebec_model::local_disk::is_local_disk;
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{
     BIND_COMPLETED, BOUND_BY_CONTROLLER, EARLIER_CLAIM, SELECTED_NODE, capacity_bytes, class_name,
     find_mismatch, folder_node,
@@ -216,7 +217,12 @@ fn follow_volume(
         return report_lost(claim, "ClaimMisbound", message, plan);
     }
     reserve(&volume, claim, plan);
-    if count_moves(&volume) > 0
+    if is_replicated(&volume) && claim.annotation(SELECTED_NODE).is_some() {
+        // An undo then asks all nodes. The volume can still change sides after the claim is gone.
+        let mut unpinned = claim.clone();
+        metadata::ANNOTATIONS.remove_key(&mut unpinned, SELECTED_NODE);
+        plan.update(claim, unpinned);
+    } else if count_moves(&volume) > 0
         && let Some(node) = folder_node(&volume)
         && claim.annotation(SELECTED_NODE) != Some(node)
     {

@@ -10,6 +10,7 @@ use xebec_model::storage::{
     EARLIER_CLAIM, capacity_bytes, folder_node, local_path_node_label, requested_bytes,
 };
 use xebec_model::{VolumeMode, persistent_volume as pv, persistent_volume_claim as pvc, storage_class};
+use xebec_replication::ReplicatedVolume;
 
 use super::claim_events::{COMPONENT, warn};
 use super::expansion::{self, STORAGE};
@@ -77,8 +78,10 @@ pub(super) fn expand(
 ) {
     let needed_bytes = image_bytes(requested_bytes(claim)) - capacity_bytes(volume);
     let mut changed = claim.clone();
+    let peer = ReplicatedVolume::from_volume(volume).map(|stored| stored.peer().node.clone());
+    let mut nodes = [folder_node(volume).unwrap_or_default()].into_iter().chain(peer.as_deref());
     if needed_bytes > 0
-        && let Err(lack) = check_room(view, folder_node(volume).unwrap_or_default(), needed_bytes)
+        && let Err(lack) = nodes.try_for_each(|node| check_room(view, node, needed_bytes))
     {
         expansion::set_condition(&mut changed, expansion::FAILED, lack.to_string(), now);
         plan.update_status(claim, changed);

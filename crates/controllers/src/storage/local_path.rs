@@ -1,5 +1,5 @@
-//! The leader's half of the built-in provisioners: the classes `local-path` and `local-disk`, and a volume for each
-//! of their claims.
+//! The leader's half of the built-in provisioners: the classes `local-path`, `local-disk` and `replicated`, and a
+//! volume for each of their claims.
 //!
 //! Such a volume is a folder on one node. The node's agent creates it at the first mount. When the volume is
 //! released, the agent sets the folder aside and deletes the volume.
@@ -10,9 +10,12 @@ use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::abilities::{VOLUME_RESTORE, agent_lacks};
 use xebec_model::built_in_part::BuiltInPart;
-use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes, is_local_disk};
+use xebec_model::local_disk::{
+    LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes, is_local_disk, makes_local_disks,
+};
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_active, node_name};
+use xebec_model::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER, is_replicated};
 use xebec_model::storage::{
     EARLIER_CLAIM, IS_DEFAULT_CLASS, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER,
     PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim, requested_bytes,
@@ -27,15 +30,18 @@ use xebec_model::{
 use super::claim_binder::claim_reference;
 use super::claim_events::{COMPONENT, warn};
 use super::provisioning::wait_for_consumer;
-use super::{local_disk, pods_of_claim, requested_size};
+use super::{local_disk, pods_of_claim, replicated, requested_size};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{DEPLOYMENTS, NODES, STORAGE_CLASSES, VOLUMES};
 use crate::view::ClusterView;
 
 /// The name and the provisioner of each built-in class.
-const CLASSES: [(&str, &str); 2] =
-    [(LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER), (LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER)];
+const CLASSES: [(&str, &str); 3] = [
+    (LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER),
+    (LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER),
+    (REPLICATED_CLASS, REPLICATED_PROVISIONER),
+];
 
 /// The controller that creates the classes. It never changes them, so users may.
 pub(crate) struct LocalPathClass;
@@ -129,6 +135,14 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         }
         local_disk::give_image(&mut volume, claim, class);
     }
+    if is_replicated(&volume)
+        && let Some(primary) = &stored
+        && let Err(lack) = replicated::give_copies(view, &mut volume, primary, class, plan)
+    {
+        // Only a change of the claim's own node brings a new plan.
+        plan.requeue(replicated::RETRY_INTERVAL);
+        return warn(view, claim, "ProvisioningFailed", lack.to_string(), plan);
+    }
     let message = format!("Successfully provisioned volume {} on node {node}", volume.name());
     plan.create(volume);
     plan.record(COMPONENT, claim, "ProvisioningSucceeded", message);
@@ -152,8 +166,8 @@ fn choose_node(view: &dyn ClusterView, claim: &Object) -> Option<String> {
 /// The name follows from the claim's uid, so no claim gets two volumes, and no folder is used twice.
 fn new_volume(claim: &Object, class: &Object, node: &str, root: &str) -> Object {
     let name = format!("pvc-{}", claim.uid());
-    let is_disk = storage_class::PROVISIONER.get(class) == LOCAL_DISK_PROVISIONER;
-    let provisioner = if is_disk { LOCAL_DISK_PROVISIONER } else { LOCAL_PATH_PROVISIONER };
+    let of_class = storage_class::PROVISIONER.get(class);
+    let provisioner = if makes_local_disks(of_class) { of_class } else { LOCAL_PATH_PROVISIONER };
     let mut volume = crate::ensure::object(json!({
         "apiVersion": "v1", "kind": "PersistentVolume",
         "metadata": {"name": name, "annotations": {PROVISIONED_BY: provisioner}},

@@ -4,6 +4,7 @@
 use xebec_api::object::Object;
 use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
 use xebec_model::object::metadata;
+use xebec_model::replicated::REPLICATED_PROVISIONER;
 use xebec_model::storage::{
     EXTERNAL_PROVISIONER, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
     class_name, default_class,
@@ -30,7 +31,9 @@ pub(super) fn request_volume(
 ) {
     let Some(class) = class else { return wait_for_class(view, claim, plan) };
     match storage_class::PROVISIONER.get(class) {
-        LOCAL_PATH_PROVISIONER | LOCAL_DISK_PROVISIONER => local_path::provision(view, claim, class, plan),
+        LOCAL_PATH_PROVISIONER | LOCAL_DISK_PROVISIONER | REPLICATED_PROVISIONER => {
+            local_path::provision(view, claim, class, plan)
+        }
         RANCHER_PROVISIONER if local_path::stands_in_for_rancher(view) => {
             local_path::provision(view, claim, class, plan)
         }

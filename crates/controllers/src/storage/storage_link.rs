@@ -1,8 +1,8 @@
 //! The relations by which the storage controllers find objects without a scan. The driver indexes them.
 
 use xebec_api::object::Object;
-use xebec_model::local_disk::is_local_disk;
-use xebec_model::storage::{SELECTED_NODE, claim_names, class_name, node_label};
+use xebec_model::local_disk::disk_node_labels;
+use xebec_model::storage::{SELECTED_NODE, claim_names, class_name};
 use xebec_model::{
     event, persistent_volume as pv, persistent_volume_claim as pvc, volume_attachment as attachment,
 };
@@ -20,7 +20,7 @@ pub enum StorageLink {
     VolumesOfClaim(String, String),
     /// The volumes of this class without a `claimRef`.
     FreeVolumes(String),
-    /// The local-disk volumes of the node with this label.
+    /// The volumes that have an image on the node with this label.
     DisksOnNode(String),
     /// The claims that name this volume.
     ClaimsOfVolume(String),
@@ -86,9 +86,7 @@ fn volume_links(volume: &Object) -> Vec<StorageLink> {
     };
     let mut links = vec![binding];
     links.extend(attributes_link(pv::spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(volume)));
-    if is_local_disk(volume) {
-        links.push(StorageLink::DisksOnNode(node_label(volume).into()));
-    }
+    links.extend(disk_node_labels(volume).into_iter().map(|label| StorageLink::DisksOnNode(label.into())));
     links
 }
 

@@ -4,6 +4,7 @@ mod attachments;
 mod binding;
 mod csi_calls;
 mod provisioners;
+mod replicated;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;

@@ -1,5 +1,6 @@
 //! `drain`: cordons nodes and evicts their pods. The eviction API enforces PodDisruptionBudgets.
 
+mod last_copies;
 mod plan;
 mod volume_moves;
 
@@ -37,7 +38,7 @@ pub(crate) struct DrainArgs {
     /// Also evict pods with emptyDir volumes; their data is lost
     #[arg(long, visible_alias = "delete-local-data")]
     pub(crate) delete_emptydir_data: bool,
-    /// Also evict pods without a controller; they are not recreated
+    /// Also evict pods without a controller; they are not recreated. Do not wait for the second copy of a replicated claim
     #[arg(long)]
     pub(crate) force: bool,
     /// Seconds for each pod to terminate gracefully; -1 uses the pod's own grace period
@@ -83,6 +84,9 @@ async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut O
     }
     for warning in plan.warnings {
         out.note(format!("Warning: {warning}"))?;
+    }
+    if !args.force {
+        Box::pin(last_copies::wait_for_peers(session, name, args.dry_run.is_enabled(), out)).await?;
     }
     if args.move_volumes {
         Box::pin(volume_moves::run(session, args, name, &plan.evicted, out)).await?;

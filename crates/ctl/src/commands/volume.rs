@@ -1,6 +1,7 @@
 //! `volume`: lists the folders of built-in volumes, and purges those without a volume. Its children move and back up
 //! their data.
 
+mod accept_loss;
 mod archive;
 mod backup;
 pub(crate) mod move_to_node;
@@ -11,9 +12,10 @@ use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
 use xebec_client::call_error;
+use xebec_replication::CopyState;
 use xebec_rpc::v1::volume_folder::State;
 use xebec_rpc::v1::volumes_client::VolumesClient;
-use xebec_rpc::v1::{ListVolumesRequest, PurgeVolumeRequest, VolumeFolder};
+use xebec_rpc::v1::{ListVolumesRequest, PurgeVolumeRequest, VolumeCopy, VolumeFolder};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
@@ -38,6 +40,8 @@ pub(crate) enum VolumeCommand {
     Backups(backup::ListBackupsArgs),
     /// Give a claim the data of a backup; a claim that does not exist is created
     Restore(restore::RestoreVolumeArgs),
+    /// Go on with a stale copy of a replicated claim, and give up the writes that only the other one has
+    AcceptLoss(accept_loss::AcceptLossArgs),
 }
 
 #[derive(Args)]
@@ -67,6 +71,7 @@ pub(crate) async fn run(session: &Session, command: &VolumeCommand, out: &mut Ou
         VolumeCommand::Backup(args) => Box::pin(backup::back_up(session, args, out)).await,
         VolumeCommand::Backups(args) => Box::pin(backup::list(session, args, out)).await,
         VolumeCommand::Restore(args) => Box::pin(restore::run(session, args, out)).await,
+        VolumeCommand::AcceptLoss(args) => Box::pin(accept_loss::run(session, args, out)).await,
         VolumeCommand::Import(args) => Box::pin(archive::import(session, args, out)).await,
     }
 }
@@ -152,7 +157,10 @@ fn table_row(folder: &VolumeFolder) -> [String; 9] {
         }
         State::Kept if folder.is_replaced => format!("Replaced, kept until {}", folder.kept_until),
         State::Kept => format!("Kept until {}", folder.kept_until),
-        state => format!("{state:?}"),
+        state => match folder.copy {
+            Some(copy) => format!("{state:?}, {}", describe_copy(copy)),
+            None => format!("{state:?}"),
+        },
     };
     let cells = [
         folder.namespace.clone(),
@@ -168,6 +176,15 @@ fn table_row(folder: &VolumeFolder) -> [String; 9] {
     cells.map(|cell| if cell.is_empty() { "-".to_owned() } else { cell })
 }
 
+fn describe_copy(copy: VolumeCopy) -> String {
+    let state = match copy.resync_percent.and_then(|percent| percent.try_into().ok()) {
+        _ if copy.is_current => CopyState::Current,
+        Some(percent) => CopyState::Resyncing(percent),
+        None => CopyState::Stale,
+    };
+    format!("{}, {state}", if copy.is_primary { "primary" } else { "secondary" })
+}
+
 fn capacity_bytes(folder: &VolumeFolder) -> Option<u64> {
     (folder.capacity_bytes > 0).then_some(folder.capacity_bytes)
 }
@@ -179,6 +196,7 @@ fn to_json(folder: &VolumeFolder) -> Value {
         "state": format!("{:?}", folder.state()), "keptUntil": folder.kept_until, "movedTo": folder.moved_to,
         "usedBytes": folder.used_bytes, "capacityBytes": capacity_bytes(folder),
         "lastBackup": folder.last_backup, "replaced": folder.is_replaced,
+        "copy": folder.copy.map(|it| json!({"primary": it.is_primary, "current": it.is_current, "resyncPercent": it.resync_percent})),
         "node": folder.node, "volume": folder.volume, "path": folder.path,
     })
 }

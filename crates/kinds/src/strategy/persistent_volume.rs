@@ -8,14 +8,15 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Field, Map, Parent};
 use xebec_model::persistent_volume::{self, spec, status};
-use xebec_model::storage::folder_node;
-use xebec_model::storage::{VOLUME_PROTECTION, class_name};
+use xebec_model::replicated::is_replicated;
+use xebec_model::storage::{VOLUME_PROTECTION, class_name, folder_node};
 use xebec_model::volume_move::closed_for;
 use xebec_model::volume_restore::RestoreOrder;
 use xebec_model::{
     PersistentVolumeSpec, ReclaimPolicy, SecretReference, VolumeMode, VolumePhase, node_selector_term,
     object, persistent_volume_spec, secret_reference, volume_node_affinity,
 };
+use xebec_replication::{REPLICATION, ReplicatedVolume};
 
 use super::cell_format::or_none;
 use super::csi::driver_name;
@@ -46,9 +47,16 @@ impl Strategy for PersistentVolume {
             status::LAST_PHASE_TRANSITION_TIME.set(object, created);
         }
         add_finalizer(object, VOLUME_PROTECTION);
+        ReplicatedVolume::distrust(object);
+    }
+
+    fn prepare_update(&self, new: &mut Object, old: &Object) {
+        ReplicatedVolume::prepare_update(new, old);
     }
 
     fn prepare_status(&self, new: &mut Object, old: &Object, now: Timestamp) {
+        // Such a write may change annotations and labels too.
+        ReplicatedVolume::prepare_update(new, old);
         let time = status::LAST_PHASE_TRANSITION_TIME;
         keep_if_omitted(new, old, time);
         if status::PHASE.json(new) != status::PHASE.json(old) && time.json(new) == time.json(old) {
@@ -74,10 +82,21 @@ impl Strategy for PersistentVolume {
             .validate_unless_empty(name::dns_subdomain, &mut errors);
         validate_node_affinity(&spec, &mut errors);
         validate_source(&spec, &mut errors);
+        if is_replicated(object) && ReplicatedVolume::from_volume(object).is_none() {
+            let why = "Forbidden: a replicated volume needs the record that its provisioner has written";
+            errors.push(FieldError::forbidden(format!("metadata.annotations[{REPLICATION}]"), why));
+        }
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        if is_replicated(old) {
+            // Its node and its path follow from its record.
+            return validate_unchanged(new, old, &[spec::VOLUME_MODE]);
+        }
+        if let Some(error) = refuse_new_record(new, old) {
+            return vec![error];
+        }
         let restored_on = RestoreOrder::find_active(old).and_then(|order| order.node);
         if closed_for(old).or(restored_on.as_deref()).is_some_and(|target| folder_node(new) == Some(target)) {
             // The last step of a move, or the first of a restore, gives the volume its new node and path.
@@ -95,6 +114,10 @@ impl Strategy for PersistentVolume {
             errors.extend(validate_unchanged(new, old, &[spec::NODE_AFFINITY]));
         }
         errors
+    }
+
+    fn validate_status(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        Vec::from_iter(refuse_new_record(new, old))
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
@@ -115,6 +138,14 @@ impl Strategy for PersistentVolume {
             Column::wide("VOLUMEMODE", spec::VOLUME_MODE.text(object)),
         ]
     }
+}
+
+/// Only a new object's record is distrusted.
+fn refuse_new_record(new: &Object, old: &Object) -> Option<FieldError> {
+    let has_record = |volume: &Object| volume.annotation(REPLICATION).is_some() || is_replicated(volume);
+    let why = "Forbidden: a volume cannot become replicated: create a claim of the class replicated";
+    (has_record(new) && !has_record(old))
+        .then(|| FieldError::forbidden(format!("metadata.annotations[{REPLICATION}]"), why))
 }
 
 /// Gives a new object the finalizer that keeps it while it is in use.

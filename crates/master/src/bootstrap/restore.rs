@@ -11,15 +11,18 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use xebec_apiserver::store::decode_entry;
 use xebec_backup::{VerifiedArchive, staging};
-use xebec_model::config_map;
+use xebec_model::object::metadata::RESOURCE_VERSION;
+use xebec_model::{config_map, persistent_volume};
 use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
-use xebec_state::{Key, State};
+use xebec_replication::ReplicatedVolume;
+use xebec_state::{Key, State, Transaction};
 
 use super::{member_from_config, random_id, successor, write_founder_files};
 use crate::admin;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
+use crate::json_record::put_json;
 use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id};
 
 /// How long another master may take for a TLS handshake.
@@ -65,6 +68,7 @@ async fn install_archive(
     let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     let epoch = revision_bound(state.revision() + 1, taken_at_us, now.as_microsecond());
     set_cluster_id(&mut state, &identity.cluster_id, epoch);
+    distrust_replicated_volumes(&mut state);
     state = state.renumbered_after(epoch);
     assert!(state.revision() >= epoch, "a master below its own epoch would refuse its own nodes");
     let dir = &config.data_dir;
@@ -83,6 +87,21 @@ async fn install_archive(
     identity.store(dir)?;
     tracing::info!(cluster_id = identity.cluster_id, revision, "founded a cluster from a backup");
     Ok(())
+}
+
+/// Either copy may have gone on alone since the backup.
+fn distrust_replicated_volumes(state: &mut State) {
+    let resource = persistent_volume::KIND.plural;
+    let mut operations = Vec::new();
+    for mut volume in state.list(resource, None).filter_map(|(.., entry)| decode_entry(entry)) {
+        if ReplicatedVolume::distrust(&mut volume) {
+            RESOURCE_VERSION.remove(&mut volume);
+            operations.push(put_json(Key::new(resource, "", volume.name()), &volume));
+        }
+    }
+    if !operations.is_empty() {
+        state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("no hash is compared");
+    }
 }
 
 /// A revision that no client can have seen yet, given that a cluster writes less than once a microsecond.

@@ -1,15 +1,20 @@
 //! Executes a controller's plan through the API server, fenced by the leader's term.
 
+use std::time::Duration;
+
 use futures::future::join_all;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::{ApiServer, DeleteOptions, Propagation, RequestContext, Target};
 use xebec_controllers::Action;
+use xebec_raft::FeatureLevel;
 
 use crate::leader::LeaderTerm;
 
 /// The number of concurrent creates. Consecutive creates of a plan are independent.
 const MAX_CONCURRENT_CREATES: usize = 32;
+/// How long all masters may take to agree on a feature level.
+const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Executes the actions in order, consecutive creates concurrently. Stops at the first error.
 ///
@@ -116,6 +121,12 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
         Action::Record(event) => {
             term.events.record(context, &event).await;
             Ok(())
+        }
+        Action::EnableReplication => {
+            // Without one, this process is only an API server for tests.
+            let Some(master) = term.context.master.upgrade() else { return Ok(()) };
+            let raised = master.node.raise_feature_level(FeatureLevel::REPLICATION, AGREEMENT_TIMEOUT).await;
+            raised.map_err(|error| ApiError::new(Reason::Forbidden, error.to_string()))
         }
     }
 }

@@ -15,6 +15,7 @@ use xebec_controllers::EventType;
 use xebec_model::local_disk::FolderContent;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_backup::BackupStatus;
 use xebec_model::volume_move::after_move;
@@ -48,6 +49,10 @@ pub(crate) fn new_order_id() -> String {
 
 /// Fails for a backup that a volume cannot hold.
 pub(crate) fn check_fit(backup: &VolumeBackup, volume: &Object) -> Result<()> {
+    ensure!(
+        !is_replicated(volume),
+        "a replicated claim cannot be restored: restore into a claim of another class"
+    );
     let is_block = FolderContent::from_volume(volume) == Some(FolderContent::RawImage);
     let mode = if backup.is_block { "Block" } else { "Filesystem" };
     ensure!(backup.is_block == is_block, "the backup needs a claim with the volumeMode {mode}");

@@ -226,7 +226,8 @@ impl v1::cluster_server::Cluster for ClusterService {
     ) -> Result<Response<v1::FinishUpgradeResponse>, Status> {
         self.0.authorize_admin(&request, "finish an upgrade")?;
         self.0.finish_upgrade().await.map_err(|error| to_status(&error))?;
-        Ok(Response::new(v1::FinishUpgradeResponse { feature_level: FeatureLevel::SUPPORTED.0 }))
+        let FeatureLevel(feature_level) = FeatureLevel::from_state(&self.0.node.state());
+        Ok(Response::new(v1::FinishUpgradeResponse { feature_level }))
     }
 
     type BackupStream = backup::BackupStream;

@@ -28,7 +28,7 @@ const NAMED_OBJECTS: usize = 5;
 impl MasterContext {
     /// Raises the feature level, so that no master of release 0.2.0 takes part again.
     pub(super) async fn finish_upgrade(&self) -> Result<(), ApiError> {
-        self.node.raise_feature_level(FeatureLevel::SUPPORTED, AGREEMENT_TIMEOUT).await.map_err(conflict)
+        self.node.raise_feature_level(FeatureLevel::KEY_ROTATION, AGREEMENT_TIMEOUT).await.map_err(conflict)
     }
 
     /// Does nothing while a rotation is in progress.

@@ -56,8 +56,10 @@ impl FeatureLevel {
     pub const ENCRYPTION: Self = Self(2);
     /// No master goes back to release 0.2.0, and the cluster's keys may be rotated.
     pub const KEY_ROTATION: Self = Self(3);
+    /// No master goes back to release 0.3.0, which would restore the record of a replicated volume as it was.
+    pub const REPLICATION: Self = Self(4);
     /// The newest level of this binary.
-    pub const SUPPORTED: Self = Self::KEY_ROTATION;
+    pub const SUPPORTED: Self = Self::REPLICATION;
 
     /// The level of a cluster. An unreadable record counts as newer than any binary.
     #[must_use]

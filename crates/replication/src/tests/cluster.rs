@@ -67,8 +67,7 @@ pub(super) const TIMEOUT: ClusterEvent = ClusterEvent::Decide { is_peer_overdue:
 struct AgentState {
     /// It is on its way to the masters. Of two for one record only one can win, so a newer one takes its place.
     proposal: Option<VolumeRecord>,
-    /// What it does once the proposal is committed.
-    licensed_command: Option<CopyCommand>,
+    /// It waits for the commit of the proposal, if there is one.
     next_command: Option<CopyCommand>,
 }
 
@@ -90,7 +89,7 @@ fn paired_record(primary: CopySide) -> VolumeRecord {
 impl ModelCluster {
     pub(super) fn new() -> Self {
         Self {
-            record: VolumeRecord::new_volume(),
+            record: VolumeRecord::new_volume().with_only_copy(CopySide::First),
             pair: DevicePair::new(),
             agents: [AgentState::default(); 2],
         }
@@ -103,6 +102,8 @@ impl ModelCluster {
             local: self.pair.observe(side),
             saved_epoch: self.pair.files[side.index()].map_or(0, |file| file.epoch),
             is_peer_overdue,
+            // It only disconnects, as a late command does, and leaves out steps.
+            is_parting: false,
         }
     }
 
@@ -126,8 +127,7 @@ impl ModelCluster {
     }
 
     fn is_idle(&self, side: CopySide) -> bool {
-        let agent = &self.agents[side.index()];
-        agent.licensed_command.is_none() && agent.next_command.is_none()
+        self.agents[side.index()].next_command.is_none()
     }
 
     fn apply(&mut self, side: CopySide, event: ClusterEvent, broken: Option<BrokenRule>) -> Option<()> {
@@ -137,13 +137,12 @@ impl ModelCluster {
             ClusterEvent::Decide { is_peer_overdue } if is_idle => {
                 self.begin(side, decide_without(broken, &self.facts(side, is_peer_overdue)))?;
             }
-            ClusterEvent::RunCommand => {
+            ClusterEvent::RunCommand if agent.proposal.is_none() => {
                 let command = agent.next_command.take()?;
                 self.try_command(side, command);
             }
             ClusterEvent::CommitProposal => {
                 let record = agent.proposal.take()?;
-                agent.next_command = agent.licensed_command.take();
                 self.commit(record, broken);
             }
             ClusterEvent::HandOver if self.record.primary() != side => {
@@ -175,7 +174,7 @@ impl ModelCluster {
             CopyStep::Commit { first, record, then } => {
                 first.map_or(Some(()), |command| self.pair.run(side, command))?;
                 agent.proposal = Some(record);
-                agent.licensed_command = then;
+                agent.next_command = then;
             }
         }
         Some(())
@@ -185,9 +184,9 @@ impl ModelCluster {
     fn commit(&mut self, record: VolumeRecord, broken: Option<BrokenRule>) {
         self.record = record;
         if broken != Some(BrokenRule::CompareAndSwap) {
-            self.agents = self
-                .agents
-                .map(|agent| AgentState { next_command: agent.next_command, ..AgentState::default() });
+            for agent in self.agents.iter_mut().filter(|agent| agent.proposal.is_some()) {
+                *agent = AgentState::default();
+            }
         }
     }
 
@@ -278,11 +277,8 @@ impl ModelCluster {
             if let Some(file) = &mut self.pair.files[side.index()] {
                 visit(side, &mut file.epoch);
             }
-            let agent = &mut self.agents[side.index()];
-            for command in [&mut agent.licensed_command, &mut agent.next_command] {
-                if let Some(CopyCommand::Open { epoch }) = command {
-                    visit(side, epoch);
-                }
+            if let Some(CopyCommand::Open { epoch }) = &mut self.agents[side.index()].next_command {
+                visit(side, epoch);
             }
         }
     }

@@ -131,7 +131,7 @@ impl DevicePair {
         let file = self.working_file(side)?;
         file.has_holes |= file.is_whole && !file.is_whole_on_disk;
         file.lose_cache();
-        self.notice_finished_resync(side.peer());
+        self.deliver_finished_resync(side.peer());
         self.device(side)?.status.disk = DiskState::Diskless;
         let own = self.status(side)?;
         if self.is_connected {
@@ -166,7 +166,9 @@ impl DevicePair {
                 device.discards_changes = discards_changes;
             }
             CopyCommand::Disconnect => {
-                self.lose_link(side);
+                if matches!(self.status(side)?.link, LinkState::Connected { .. }) {
+                    self.lose_link(side)?;
+                }
                 let device = self.device(side)?;
                 device.status.link = LinkState::StandAlone;
                 device.discards_changes = false;
@@ -240,6 +242,14 @@ impl DevicePair {
         self.device(side.peer())?.status.link =
             LinkState::Connected { peer_role: own.role, peer_disk: own.disk };
         Some(())
+    }
+
+    /// For a message that follows the end of a resync on the connection, if one has ended.
+    fn deliver_finished_resync(&mut self, side: CopySide) {
+        let mut pair = *self;
+        if pair.notice_finished_resync(side).is_some() {
+            *self = pair;
+        }
     }
 
     fn notice_finished_resync(&mut self, side: CopySide) -> Option<()> {
@@ -356,7 +366,7 @@ impl DevicePair {
             return None;
         }
         // The end of a resync reaches the peer first, since both use one connection.
-        self.notice_finished_resync(side.peer());
+        self.deliver_finished_resync(side.peer());
         let has_peer_disk = self.is_connected && self.working_file(side.peer()).is_some();
         let file = self.file(side)?;
         file.is_primary = true;

@@ -32,6 +32,12 @@ impl WireGuardKey {
     pub fn public_key(&self) -> [u8; 32] {
         PublicKey::from(&StaticSecret::from(self.0)).to_bytes()
     }
+
+    /// The X25519 secret that only this key and that of a peer can compute.
+    #[must_use]
+    pub fn shared_secret(&self, peer: [u8; 32]) -> [u8; 32] {
+        StaticSecret::from(self.0).diffie_hellman(&PublicKey::from(peer)).to_bytes()
+    }
 }
 
 impl fmt::Debug for WireGuardKey {

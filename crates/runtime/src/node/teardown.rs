@@ -51,6 +51,24 @@ impl NodeRuntime {
         Ok(())
     }
 
+    /// The shim goes first, so that it starts nothing after the kill.
+    pub(super) async fn kill_processes(&self, uid: &str) -> Result<(), RuntimeError> {
+        let shared = self.shared.clone();
+        let shim = shim_cgroup(&shared.config.cgroup_root, uid);
+        let pod = pod_cgroup(&shared.config.cgroup_root, uid);
+        let identity = live_identity(&self.run_dir(uid));
+        run_blocking(move || {
+            if let Some(identity) = identity {
+                // The process may have exited already.
+                let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
+            }
+            shared.hierarchies.kill(&shim);
+            shared.hierarchies.kill(&pod);
+            Ok(())
+        })
+        .await
+    }
+
     /// Executes every step even if others fail. Returns all errors.
     async fn release_resources(&self, uid: &str) -> Vec<RuntimeError> {
         if let Some(entry) = self.sandboxes().get(uid) {

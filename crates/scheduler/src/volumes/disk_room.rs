@@ -28,14 +28,18 @@ impl DiskLedger {
     /// Returns whether a local disk is gone.
     pub(super) fn replace_volume(&mut self, old: Option<&VolumeInfo>, new: Option<&VolumeInfo>) -> bool {
         for (volume, sign) in [(old, -1), (new, 1)] {
-            let Some(VolumeInfo { disk_node: Some(node), terms, .. }) = volume else { continue };
-            let total = self.volume_bytes.entry(node.clone()).or_default();
-            *total += sign * terms.bytes;
-            if *total == 0 {
-                self.volume_bytes.remove(node);
+            let Some(VolumeInfo { disk_nodes, terms, .. }) = volume else { continue };
+            for node in disk_nodes {
+                let total = self.volume_bytes.entry(node.clone()).or_default();
+                *total += sign * terms.bytes;
+                if *total == 0 {
+                    self.volume_bytes.remove(node);
+                }
             }
         }
-        old.is_some_and(|old| old.disk_node.is_some() && new.is_none_or(|new| new.disk_node != old.disk_node))
+        old.is_some_and(|old| {
+            !old.disk_nodes.is_empty() && new.is_none_or(|new| new.disk_nodes != old.disk_nodes)
+        })
     }
 
     /// Returns whether a claim has stopped waiting on its node without getting a volume.

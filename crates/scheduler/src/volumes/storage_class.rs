@@ -5,8 +5,9 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
 use xebec_model::csi_storage_capacity::{CAPACITY, MAXIMUM_VOLUME_SIZE, NODE_TOPOLOGY, STORAGE_CLASS_NAME};
-use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
+use xebec_model::local_disk::{LOCAL_DISK_PROVISIONER, makes_local_disks};
 use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::replicated::REPLICATED_PROVISIONER;
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
 use xebec_model::topology_selector_label_requirement::{KEY, VALUES};
 use xebec_model::topology_selector_term::MATCH_LABEL_EXPRESSIONS;
@@ -39,7 +40,11 @@ impl StorageClassInfo {
     }
 
     pub(super) fn makes_local_disks(&self) -> bool {
-        self.provisioner == LOCAL_DISK_PROVISIONER
+        makes_local_disks(&self.provisioner)
+    }
+
+    pub(super) fn replicates(&self) -> bool {
+        self.provisioner == REPLICATED_PROVISIONER
     }
 
     pub(super) fn provisions_on(&self, claim: &ClaimInfo, node: &NodeInfo) -> bool {
@@ -50,6 +55,7 @@ impl StorageClassInfo {
                 node.has_local_path && claim.fits_on_one_node() && !claim.terms.is_block
             }
             LOCAL_DISK_PROVISIONER => claim.fits_on_one_node(),
+            REPLICATED_PROVISIONER => claim.fits_on_one_node() && !claim.terms.is_block,
             _ => true,
         };
         has_provisioner && self.allowed_topologies.matches(&node.name, &node.labels)

@@ -253,6 +253,21 @@ fn local_disks_never_exceed_the_room_of_their_node() {
 }
 
 #[test]
+fn a_replicated_claim_needs_a_host_with_drbd_and_both_copies_take_room() {
+    let mut scheduler = cluster(class("xebec.io/replicated"));
+    let annotations = json!({"xebec.io/local-disk-room": "10Gi", "xebec.io/replication-support": "Ready"});
+    let secondary = json!({"metadata": {"name": "other", "labels": {"copy.xebec.io/n1": "true", "copy.xebec.io/n2": "true",
+        "xebec.io/local-path-node": "n1"}, "annotations": {"pv.kubernetes.io/provisioned-by": "xebec.io/replicated"}},
+        "spec": {"capacity": {"storage": "8Gi"}, "claimRef": {"namespace": "default", "name": "other"}}});
+    scheduler
+        .put("nodes", with(node("n2", "b"), "metadata.annotations", annotations))
+        .put(VOLUMES, secondary.clone());
+    scheduler.put(CLAIMS, claim("a", "3Gi")).put("pods", user("a", "0", &["a"]));
+    expect![""].assert_eq(&scheduler.pass());
+    assert_eq!(scheduler.delete(VOLUMES, secondary).pass(), r#"a waits on n2, writes ["a"]"#);
+}
+
+#[test]
 fn a_pod_holds_no_room_for_a_claim_that_nobody_will_bind() {
     let shared = with(claim("data", "1Gi"), "spec.accessModes", json!(["ReadWriteMany"]));
     let unfit =

@@ -33,6 +33,14 @@ pub enum VolumeConflict {
     /// The node lacks what the local-disk volume of this claim needs.
     #[error("node(s) cannot create local-disk volumes")]
     NoLocalDisks(String),
+    /// The node cannot have a copy of a replicated volume.
+    #[error("node(s) cannot have replicated volumes ({cure})")]
+    NoReplication {
+        /// The name of the claim.
+        claim: String,
+        /// What to do on the host.
+        cure: &'static str,
+    },
     /// The CSI driver, or the node for a local disk, reports too little capacity for this claim.
     #[error("node(s) did not have enough free storage")]
     NoCapacity(String),

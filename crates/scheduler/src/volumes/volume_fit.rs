@@ -180,6 +180,11 @@ impl<'a> VolumeOptions<'a> {
         if is_elsewhere || !self.class.provisions_on(claim, node) {
             return Err(VolumeConflict::NoVolume(claim.key.name.clone()));
         }
+        if self.class.replicates()
+            && let Some(cure) = node.replication.cure()
+        {
+            return Err(VolumeConflict::NoReplication { claim: claim.key.name.clone(), cure });
+        }
         if self.capacities.as_ref().is_some_and(|all| !all.iter().any(|it| it.is_reachable_from(node))) {
             return Err(VolumeConflict::NoCapacity(claim.key.name.clone()));
         }

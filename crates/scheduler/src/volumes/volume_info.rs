@@ -3,11 +3,11 @@
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::VolumePhase;
-use xebec_model::local_disk::is_local_disk;
+use xebec_model::local_disk::disk_node_labels;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::persistent_volume::{spec, status};
-use xebec_model::storage::{BOUND_BY_CONTROLLER, capacity_bytes, node_label};
+use xebec_model::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
 use xebec_model::volume_move::closed_for;
 
 use super::claim_info::{ClaimInfo, StorageTerms};
@@ -27,8 +27,8 @@ pub(super) struct VolumeInfo {
     pub(super) name: String,
     pub(super) terms: StorageTerms,
     pub(super) csi_driver: Option<String>,
-    /// The label of its node, if it is a local disk.
-    pub(super) disk_node: Option<String>,
+    /// The labels of the nodes that have an image of it.
+    pub(super) disk_nodes: Vec<String>,
     /// Whether no pod may start with it until its move has ended.
     pub(super) is_closed: bool,
     /// `spec.claimRef`.
@@ -51,7 +51,7 @@ impl VolumeInfo {
             name: volume.name().to_owned(),
             terms: StorageTerms::from_object(volume, capacity_bytes(volume)),
             csi_driver: spec::csi::DRIVER.non_empty(volume).map(str::to_owned),
-            disk_node: is_local_disk(volume).then(|| node_label(volume).to_owned()),
+            disk_nodes: disk_node_labels(volume).into_iter().map(str::to_owned).collect(),
             is_closed: closed_for(volume).is_some(),
             claim: claim_name.map(|name| NamespacedName::new(spec::claim_ref::NAMESPACE.get(volume), name)),
             claim_uid: spec::claim_ref::UID.get(volume).to_owned(),

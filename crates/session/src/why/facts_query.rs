@@ -94,7 +94,7 @@ pub(super) async fn add_related(
     }
     let event_namespace = if namespace.is_empty() { "default" } else { namespace };
     add_kind(session, resolve_kind("events")?, event_namespace, facts).await?;
-    if facts.objects("Pod").next().is_some() {
+    if facts.objects("Pod").chain(facts.objects("PersistentVolumeClaim")).next().is_some() {
         add_kind(session, resolve_kind("nodes")?, "", facts).await?;
     }
     if facts.objects("PersistentVolumeClaim").next().is_some() {

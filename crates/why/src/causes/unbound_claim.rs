@@ -6,6 +6,7 @@ use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::status::PHASE as VOLUME_PHASE;
 use xebec_model::persistent_volume_claim::{spec, status};
+use xebec_model::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER};
 use xebec_model::storage::{
     LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
     claim_names, class_name, find_mismatch,
@@ -113,13 +114,15 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacl
         && claim.annotation(SELECTED_NODE).is_none();
     match storage_class::PROVISIONER.get(class) {
         NO_PROVISIONER => no_fitting_volume(facts, claim, &format!("its class {name} creates no volumes")),
-        LOCAL_PATH_PROVISIONER | LOCAL_DISK_PROVISIONER => match find_unmet_demand(claim, class) {
-            Some(demand) => Some(BindingObstacle {
-                cause: demand.cause,
-                fix: format!("To get a volume, {}.", demand.fix),
-            }),
-            None => last_warning(facts, claim),
-        },
+        LOCAL_PATH_PROVISIONER | LOCAL_DISK_PROVISIONER | REPLICATED_PROVISIONER => {
+            match find_unmet_demand(claim, class) {
+                Some(demand) => Some(BindingObstacle {
+                    cause: demand.cause,
+                    fix: format!("To get a volume, {}.", demand.fix),
+                }),
+                None => last_warning(facts, claim),
+            }
+        }
         // The built-in provisioner may stand in for it, and refuses a claim before it has a pod.
         RANCHER_PROVISIONER if waits_for_pod => last_warning(facts, claim),
         _ if waits_for_pod => None,
@@ -135,7 +138,7 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<BindingObstacl
 }
 
 fn missing_class(facts: &ClusterFacts, name: &str) -> BindingObstacle {
-    if name == LOCAL_PATH_CLASS || name == LOCAL_DISK_CLASS {
+    if [LOCAL_PATH_CLASS, LOCAL_DISK_CLASS, REPLICATED_CLASS].contains(&name) {
         let fix = "Remove local-path from cluster.disable, or create the claim again with another class.";
         return BindingObstacle {
             cause: format!("its StorageClass {name} is switched off"),

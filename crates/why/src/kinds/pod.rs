@@ -12,7 +12,7 @@ use xebec_model::{PodPhase, condition, event, object};
 use super::node;
 use crate::causes::{
     failed_pod, image, log_clue, missing_data, missing_reference, preemption, probe, quantity_mistake,
-    restart, service_dependency, terminating, unbound_claim, unschedulable,
+    replicated_volume, restart, service_dependency, terminating, unbound_claim, unschedulable,
 };
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
@@ -33,6 +33,9 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
         PodPhase::Succeeded => return explain_succeeded(facts, pod),
         PodPhase::Failed => return explain_failed(facts, pod),
         _ => {}
+    }
+    if let Some(outage) = replicated_volume::explain_pod(facts, pod) {
+        return outage;
     }
     let Some(node) = node_name(pod) else {
         return unbound_claim::explain_pod(facts, pod).unwrap_or_else(|| unschedulable::explain(facts, pod));

@@ -13,6 +13,7 @@ use xebec_model::{
 
 use super::pod;
 use super::workload::{self, ReplicaState};
+use crate::causes::replicated_volume;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::kind_and_name;
@@ -53,7 +54,19 @@ fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option
     let node = facts.find("Node", "", node_name(pod)?).filter(|node| !is_ready(node))?;
     let pod_name = kind_and_name(pod);
     let name = node.name();
-    let (summary, fix) = if let Some(claim) = find_local_claim(facts, pod, node) {
+    if let Some(outage) = replicated_volume::explain_pod(facts, pod) {
+        return Some(Explanation::unhealthy(set, format!("cannot replace {pod_name}.")).caused_by(outage));
+    }
+    let (summary, fix) = if let Some(other) = replicated_volume::find_successor_node(facts, pod) {
+        (
+            format!(
+                "replaces {pod_name} of the lost node {name} once the copy of its data on node {other} has taken over."
+            ),
+            format!(
+                "Wait some seconds. If this lasts, check that node {other} is not cordoned, and suits the pod."
+            ),
+        )
+    } else if let Some(claim) = find_local_claim(facts, pod, node) {
         (
             format!("cannot move {pod_name}, whose claim {claim} has its data on the lost node {name}."),
             "Bring the node back.".to_owned(),

@@ -8,7 +8,7 @@ use xebec_model::storage::claim_names;
 use xebec_model::volume_restore::RestoreOrder;
 
 use super::pod;
-use crate::causes::{missing_data, unbound_claim, volume_backup};
+use crate::causes::{missing_data, replicated_volume, unbound_claim, volume_backup};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::list;
@@ -22,6 +22,9 @@ pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
         let stored = facts.find("PersistentVolume", "", volume);
         if let Some(order) = stored.and_then(RestoreOrder::find_active) {
             return volume_backup::explain_restore(facts, claim, &order);
+        }
+        if let Some(problem) = replicated_volume::explain_claim(facts, claim) {
+            return problem;
         }
         for user in users {
             if let Some(missing) = missing_data::find(user).filter(|missing| missing.volume == volume) {

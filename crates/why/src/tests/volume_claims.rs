@@ -175,3 +175,22 @@ fn restore_has_failed_or_waits_for_a_node() {
         ],
     );
 }
+
+#[test]
+fn replicated_volume_has_one_copy_or_none_that_can_serve() {
+    let check = |standings: [&str; 2], report: Value, expected: &Expect| {
+        let mut bound = claim("replicated");
+        bound["spec"]["volumeName"] = "pvc-1".into();
+        bound["status"]["phase"] = "Bound".into();
+        let copies = standings.map(|standing| json!({"standing": standing, "epoch": 1, "isDamaged": false}));
+        let record = json!({"replaces": "1", "record": {"primary": "First", "copies": copies},
+            "members": [{"node": "n1", "report": report}, {"node": "gone"}]});
+        let mut replicated = volume("pvc-1", "2Gi", "Bound");
+        replicated["metadata"]["annotations"] = json!({"xebec.io/replication": record.to_string()});
+        situation(bound).with(replicated).check(CLAIM, expected);
+    };
+    check(["Alone", "Out"], json!({}), &expect![""]);
+    check(["Joined", "Current"], json!({"wait": "PeerToReturn", "isUsable": true}), &expect![""]);
+    check(["Joined", "Current"], json!({"wait": "PeerToReturn"}), &expect![""]);
+    check(["Alone", "Out"], json!({"wait": "LostData"}), &expect![""]);
+}

@@ -131,6 +131,10 @@ pub(crate) enum VolumeError {
     ForeignFolder(String),
     #[error("the file system in {image} needs a repair: copy that file, then run `e2fsck` on it ({source})")]
     DamagedDisk { image: PathBuf, source: io::Error },
+    #[error(
+        "the copy of PersistentVolume {0:?} on this node does not serve: `xctl why` of its claim tells why"
+    )]
+    CopyNotOpen(String),
     #[error("{0}")]
     MissingData(MissingData),
 

@@ -8,7 +8,7 @@ mod cleanup;
 mod csi;
 mod expansion;
 pub(crate) mod holds;
-mod host_program;
+pub(crate) mod host_program;
 mod host_volume;
 pub(crate) mod local_disk;
 mod local_path;
@@ -42,6 +42,7 @@ use crate::data_dir::DataDir;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::selinux::SelinuxPolicy;
+use crate::replicated_devices::ReplicatedDevices;
 
 pub(super) fn is_external(volume: &Volume) -> bool {
     volume::PERSISTENT_VOLUME_CLAIM.is_set(volume)
@@ -97,6 +98,7 @@ impl ExternalVolumes {
             eviction: config.eviction.clone(),
             turns: turns.clone(),
             settled: SettledSizes::default(),
+            devices: ReplicatedDevices::load(&data_dir.local_path_root()),
         };
         Self {
             node_name: node_name.to_owned(),
@@ -118,6 +120,15 @@ impl ExternalVolumes {
     /// The CSI drivers that are registered on this node.
     pub(crate) fn csi_drivers(&self) -> Arc<CsiDrivers> {
         self.csi.drivers.clone()
+    }
+
+    pub(crate) fn replicated_devices(&self) -> &ReplicatedDevices {
+        &self.disks.devices
+    }
+
+    /// Unmounts a local disk, whichever pods have it.
+    pub(crate) async fn unmount_disk(&self, volume: &str) -> std::io::Result<()> {
+        mount_program::unmount(&self.kubelet_dir.local_disk(volume)).await
     }
 
     /// Makes a volume available at the path of its record. May be repeated after a failure or a cancellation.

@@ -196,3 +196,23 @@ fn a_replaced_folder_stays_until_its_restore_has_ended() {
     node.volumes[0].replaced_name = None;
     assert_eq!(node.settle(1000), "");
 }
+
+#[test]
+fn only_the_primary_of_a_deleted_replicated_volume_comes_back() {
+    let copy = |uid, earlier_claim, primary_node: Option<&str>| {
+        let mut copy = volume(uid, earlier_claim);
+        copy.owner.content = FolderContent::ReplicatedImage;
+        copy.owner.moved_to = primary_node.map(str::to_owned);
+        LocalVolume { is_secondary: primary_node.is_some(), ..copy }
+    };
+    for (what, before, expected) in [
+        ("the primary", released(copy("a", None, None)), "b"),
+        ("the secondary", released(copy("a", None, Some("n2"))), ".kept/a"),
+        ("a primary whose node was away", copy("a", None, None), "a"),
+    ] {
+        let mut node = TestNode::new(vec![before]);
+        node.settle(0);
+        node.volumes = vec![copy("b", Some("a"), None)];
+        assert_eq!(node.settle(1), expected, "{what}");
+    }
+}

@@ -1,12 +1,14 @@
-//! A node's access to storage: the claims and volumes of its pods, their Secrets, and its local-path volumes.
+//! A node's access to storage: the claims and volumes of its pods, their Secrets, and its built-in volumes.
 
 use xebec_api::object::Object;
 use xebec_model::field::Field;
-use xebec_model::local_disk::awaits_format;
-use xebec_model::persistent_volume::spec::{self, claim_ref, csi};
-use xebec_model::persistent_volume::status;
-use xebec_model::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label, node_label};
-use xebec_model::{ReclaimPolicy, SecretReference, VolumePhase, persistent_volume_claim, secret_reference};
+use xebec_model::local_disk::{awaits_format, has_disk_on};
+use xebec_model::persistent_volume::spec::{claim_ref, csi};
+use xebec_model::replicated::{HAS_COPY, copy_label, is_replicated};
+use xebec_model::storage::{
+    LOCAL_PATH_NODE, awaits_deletion, claim_names, local_path_node_label, node_label,
+};
+use xebec_model::{SecretReference, persistent_volume_claim, secret_reference};
 use xebec_state::State;
 
 use super::{AccessRequest, pods_naming};
@@ -24,14 +26,19 @@ pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str)
 }
 
 /// Decides a request for PersistentVolumes. A node patches a volume to report that it is formatted, and deletes one to
-/// report that its folder is gone.
+/// report that its folder is gone. It updates a replicated one to commit its record.
 pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     let label = local_path_node_label(node);
     let volume = || lookup::find(state, VOLUMES, request.namespace, request.name);
     let is_own = |volume: &Object| node_label(volume) == label;
+    let has_copy = |volume: &Object| is_replicated(volume) && has_disk_on(volume, node);
     match request.verb {
-        "list" | "watch" => request.requires_label(LOCAL_PATH_NODE, &label),
-        "get" => volume().is_some_and(|volume| is_own(&volume) || uses_volume(state, node, &volume)),
+        "list" | "watch" => {
+            request.requires_label(LOCAL_PATH_NODE, &label)
+                || request.requires_label(&copy_label(node), HAS_COPY)
+        }
+        "get" => volume().is_some_and(|it| is_own(&it) || has_copy(&it) || uses_volume(state, node, &it)),
+        "update" => volume().is_some_and(|volume| has_copy(&volume)),
         "patch" => volume().is_some_and(|volume| is_own(&volume) && awaits_format(&volume)),
         "delete" => volume().is_some_and(|volume| is_own(&volume) && awaits_deletion(&volume)),
         _ => false,
@@ -65,9 +72,4 @@ pub(crate) fn bound_volume(state: &State, namespace: &str, name: &str) -> Option
 /// Only the volume's own reference counts, because any user can name a volume in a claim.
 fn uses_volume(state: &State, node: &str, volume: &Object) -> bool {
     uses_claim(state, node, claim_ref::NAMESPACE.get(volume), claim_ref::NAME.get(volume))
-}
-
-fn awaits_deletion(volume: &Object) -> bool {
-    status::PHASE.is(volume, VolumePhase::Released)
-        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
 }

@@ -2,7 +2,8 @@
 //!
 //! An agent writes only its own Node, Lease and CSINode, and no field that would attract workloads or the
 //! traffic of other nodes. It creates only mirror pods, cannot change the labels of its pods, and
-//! reports only the expansion of a claim and the formatting of a volume. The authorizer enforces the other rules.
+//! reports only the expansion of a claim, the formatting of a volume and the state of its copy. The authorizer enforces
+//! the other rules.
 //!
 //! Unlike in Kubernetes, a node cannot set its own pod range, because all agents route that range
 //! to it.
@@ -17,6 +18,7 @@ use xebec_model::local_disk::FORMATTED;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::object::metadata;
 use xebec_model::{node, persistent_volume_claim, pod, resource_slice};
+use xebec_replication::{REPLICATION, ReplicatedVolume};
 
 use crate::authentication::node_key::{self, NODE_KEY};
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -47,6 +49,10 @@ pub(crate) fn run(
         ("pods", Some(old)) => find_pod_violation(new, old),
         ("persistentvolumeclaims", Some(old)) if without_expansion(new) != without_expansion(old) => {
             Some("change more of a claim than the progress of its expansion".to_owned())
+        }
+        ("persistentvolumes", Some(old)) if old.annotation(REPLICATION).is_some() => {
+            (!only_commits_copy(node, new, old))
+                .then(|| "change more of a volume than the state of its copy".to_owned())
         }
         ("persistentvolumes", Some(old)) if !only_records_format(new, old) => {
             Some("change more of a volume than to mark it as formatted".to_owned())
@@ -98,15 +104,27 @@ fn without_expansion(claim: &Object) -> Object {
     rest
 }
 
+/// A volume without what a node reports, and without the fields of the server.
+fn without_records(volume: &Object) -> Object {
+    let mut rest = volume.clone();
+    metadata::ANNOTATIONS.remove_key(&mut rest, FORMATTED);
+    if volume.annotation(REPLICATION).is_some() {
+        metadata::ANNOTATIONS.insert(&mut rest, REPLICATION, "");
+    }
+    metadata::RESOURCE_VERSION.remove(&mut rest);
+    metadata::MANAGED_FIELDS.remove(&mut rest);
+    rest
+}
+
 fn only_records_format(new: &Object, old: &Object) -> bool {
-    let without_record = |volume: &Object| {
-        let mut rest = volume.clone();
-        metadata::ANNOTATIONS.remove_key(&mut rest, FORMATTED);
-        metadata::RESOURCE_VERSION.remove(&mut rest);
-        metadata::MANAGED_FIELDS.remove(&mut rest);
-        rest
-    };
-    new.annotation(FORMATTED) == Some("true") && without_record(new) == without_record(old)
+    new.annotation(FORMATTED) == Some("true") && without_records(new) == without_records(old)
+}
+
+fn only_commits_copy(node: &str, new: &Object, old: &Object) -> bool {
+    let records = ReplicatedVolume::from_volume(new).zip(ReplicatedVolume::from_volume(old));
+    records.is_some_and(|(new, old)| new.is_commit_by(node, &old))
+        && [Some("true"), old.annotation(FORMATTED)].contains(&new.annotation(FORMATTED))
+        && without_records(new) == without_records(old)
 }
 
 /// The first change to its own Node that an agent may not make.

@@ -231,6 +231,7 @@ fn disabled_parts_leave_and_return() {
         update Service ingress
         delete StorageClass local-path
         delete StorageClass local-disk
+        delete StorageClass replicated
         delete IngressClass xebec
         delete Deployment ingress
     "#]]
@@ -244,6 +245,7 @@ fn disabled_parts_leave_and_return() {
         update Service ingress
         create StorageClass local-path
         create StorageClass local-disk
+        create StorageClass replicated
         create IngressClass xebec
         update Service ingress
         create Deployment ingress

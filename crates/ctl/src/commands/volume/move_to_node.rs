@@ -12,6 +12,7 @@ use xebec_client::{ListParams, Patch};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{LOCAL_PATH_NODE, folder_node};
 use xebec_model::volume_group::VolumeGroup;
 use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MovePhase, MoveStatus};
@@ -47,7 +48,12 @@ pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Outp
         format!("claim {name:?} has no volume yet: it gets one on the node of its first pod")
     })?;
     let volumes = list_built_in_volumes(session).await?;
-    let source = volumes.iter().find(|it| it.name() == volume).and_then(folder_node);
+    let stored = volumes.iter().find(|it| it.name() == volume);
+    ensure!(
+        !stored.is_some_and(is_replicated),
+        "claim {name:?} is replicated: drain its node, and its pods start on that of its other copy"
+    );
+    let source = stored.and_then(folder_node);
     let source =
         source.with_context(|| format!("claim {name:?} is not of a built-in class, so it is on no node"))?;
     let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;

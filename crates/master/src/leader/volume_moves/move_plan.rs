@@ -2,10 +2,11 @@
 
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
-use xebec_model::local_disk::{disk_bytes, is_local_disk, room_bytes};
+use xebec_model::local_disk::{disk_bytes, has_disk_on, is_local_disk, room_bytes};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
 use xebec_model::volume_restore::RestoreOrder;
@@ -29,6 +30,9 @@ impl MovePlan {
         let refused = |cause: String| MoveError::Refused(cause);
         let source = folder_node(volume);
         let source = source.ok_or_else(|| refused("only volumes of the built-in classes move".to_owned()))?;
+        if is_replicated(volume) {
+            return Err(refused("a replicated volume changes sides when its node is drained".to_owned()));
+        }
         if source == target {
             return Err(refused("it is there already".to_owned()));
         }
@@ -56,7 +60,7 @@ impl MovePlan {
         }
         let volumes = state.list(VOLUMES.plural, None).filter_map(|(.., entry)| decode_entry(entry));
         let is_promised = |other: &Object| {
-            other.name() != volume.name() && [folder_node(other), closed_for(other)].contains(&Some(target))
+            other.name() != volume.name() && (has_disk_on(other, target) || closed_for(other) == Some(target))
         };
         let promised = Vec::from_iter(volumes.filter(is_promised));
         if disk_bytes(&promised) + capacity_bytes(volume) > self.room_bytes {

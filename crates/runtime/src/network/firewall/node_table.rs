@@ -7,10 +7,12 @@
 //! ```text
 //! postrouting      ip saddr PODS ip daddr != PODS masquerade
 //! input            TUNNEL ip saddr != @nodes drop
+//! input            to the port of a replicated volume, ip saddr != its peer drop
 //!
 //! # If the node manages the firewall:
 //! prerouting       TUNNEL ip saddr @nodes notrack MARK
 //! prerouting       tcp dport METRICS fib daddr type local ip saddr @nodes fib saddr . iif oif != 0 MARK
+//! input, output    the connection of a replicated volume MARK
 //! input            meta mark & PROXY == PROXY MARK
 //! input, forward   iifname "xbc*" MARK; iifname "xebec.vxlan" MARK
 //! forward          ip daddr PODS ct state established,related MARK
@@ -29,7 +31,7 @@
 //! them. The tunnel's are not either: each inner connection would take two more entries.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use xebec_api::ip::{IpFamily, octets};
@@ -38,12 +40,13 @@ use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::PacketField::{Destination, Source};
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    TCP, UDP, destination, from_port, has_proxy_socket, leaves_network, pod_tunnel_packet, source,
+    TCP, UDP, destination, from_port, has_proxy_socket, leaves_network, outside, pod_tunnel_packet, source,
     to_local_address, to_port, transport,
 };
 use xebec_netlink::nftables::{Chain, Family, Hook, NftSet, NftTable, NftTransaction, TableVersion};
 
 use super::ACCEPT_MARK;
+use crate::VolumeLink;
 use crate::network::WIREGUARD_PORT;
 use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME, WIREGUARD_NAME};
 
@@ -74,6 +77,7 @@ pub(crate) struct TableSettings {
     pub(crate) has_wireguard: bool,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
+    pub(crate) volume_links: Vec<VolumeLink>,
 }
 
 impl TableSettings {
@@ -120,6 +124,9 @@ pub(super) fn sync(
 fn rules(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
     let family = settings.family;
     let mut rules = vec![(INPUT, pod_tunnel_packet(family).lookup_absent(FROM_NODES).drop())];
+    for link in &settings.volume_links {
+        rules.push((INPUT, outside(to_tcp_socket(link.own), Source, link.peer.ip().into()).drop()));
+    }
     if let Some(pods) = settings.pods {
         rules.push((POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()));
     }
@@ -150,6 +157,9 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
             (OUTPUT, from_port(transport(family, UDP), WIREGUARD_PORT)),
         ]);
     }
+    for link in &settings.volume_links {
+        matches.extend([(INPUT, to_tcp_socket(link.own)), (OUTPUT, to_tcp_socket(link.peer))]);
+    }
     // The metrics ports are open to other nodes, because a pod that scrapes them from there has its node's address.
     for port in &settings.metrics_ports {
         matches.push((
@@ -158,6 +168,11 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
         ));
     }
     matches
+}
+
+fn to_tcp_socket(socket: SocketAddr) -> Expressions {
+    let to_host = destination(transport(IpFamily::of(socket.ip()), TCP), socket.ip().into());
+    to_port(to_host, socket.port())
 }
 
 /// Matches the traffic of pods that the host's firewall must let through.

@@ -30,6 +30,7 @@ async fn set_network(node: &TestNode, manage_firewall: bool) {
     let peer = [10, 88, 1, 2].into();
     let network = NodeNetwork {
         wireguard: None,
+        volume_links: Vec::new(),
         publishes_ipv6: false,
         pod_cidrs: vec!["10.77.1.0/24".into()],
         peers: vec![("10.77.2.0/24".into(), peer)],

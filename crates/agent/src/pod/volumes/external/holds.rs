@@ -15,6 +15,7 @@ use xebec_model::local_disk::{FolderContent, is_local_disk};
 use xebec_model::object::metadata::UID;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::replicated::is_replicated;
 use xebec_model::volume_move::{MOVE_TO, closed_for};
 use xebec_model::volume_restore::RestoreOrder;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
@@ -87,6 +88,17 @@ impl VolumeHold {
         match self.raw_device {
             Some(_) => Err(VolumeError::HasNoFiles(self.volume.name().to_owned())),
             None => Ok(self),
+        }
+    }
+
+    /// A pod is killed when its replicated volume leaves the node. A hold must ask before it reports a write as done.
+    pub(crate) fn check_still_here(&self) -> Result<(), VolumeError> {
+        let name = self.volume.name();
+        let is_open = || self.volumes.replicated_devices().get(name).is_some_and(|device| device.is_open);
+        if is_replicated(&self.volume) && !is_open() {
+            Err(VolumeError::CopyNotOpen(name.to_owned()))
+        } else {
+            Ok(())
         }
     }
 }
@@ -217,13 +229,22 @@ impl ExternalVolumes {
         self.own_folder(volume)
     }
 
+    /// The folder for a copy that gets its data from another node.
+    pub(crate) fn provide_blank_folder(&self, volume: &Object) -> Result<(), VolumeError> {
+        self.check_disks(volume)?;
+        let folder = self.own_folder(volume)?;
+        self.local_path.create(&folder, volume).map_err(VolumeError::at(&folder))
+    }
+
     /// Returns once nothing writes to the volume. If it was closed before, that stays so.
     pub(crate) async fn wait_until_unused(&self, volume: &Object) -> Result<(), VolumeError> {
         let folder = self.own_folder(volume)?;
         loop {
             let turn = self.turns.acquire(volume.uid()).await;
+            // The loop device of a replicated volume stays without a pod.
+            let has_own_device = is_local_disk(volume) && !is_replicated(volume);
             let is_used =
-                self.is_in_use(&folder)? || is_local_disk(volume) && local_disk::is_attached(&folder).await?;
+                self.is_in_use(&folder)? || has_own_device && local_disk::is_attached(&folder).await?;
             if !is_used {
                 return Ok(());
             }

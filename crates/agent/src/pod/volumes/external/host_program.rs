@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::Command;
 
-pub(super) fn is_installed(program: &str) -> bool {
+pub(crate) fn is_installed(program: &str) -> bool {
     env::split_paths(&env::var_os("PATH").unwrap_or_default()).any(|folder| folder.join(program).is_file())
 }
 
@@ -15,9 +15,11 @@ pub(super) fn is_installed(program: &str) -> bool {
 ///
 /// # Errors
 /// Its last complaint, unless its exit code is at most `max_code`.
-pub(super) async fn run(command: Command, max_code: i32) -> io::Result<String> {
+pub(crate) async fn run(command: Command, max_code: i32) -> io::Result<String> {
     let program = command.as_std().get_program().to_string_lossy().into_owned();
-    tracing::debug!(command = ?command.as_std(), "running a program of the host");
+    let shown =
+        command.as_std().get_args().filter(|it| !it.as_encoded_bytes().starts_with(b"--shared-secret="));
+    tracing::debug!(program, arguments = ?Vec::from_iter(shown), "running a program of the host");
     let output = run_in_group(command).await;
     let output = output.map_err(|error| io::Error::other(format!("cannot run `{program}`: {error}")))?;
     if output.status.code().is_some_and(|code| code <= max_code) {

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use xebec_model::Volume;
 use xebec_model::local_disk::is_local_disk;
 use xebec_model::persistent_volume::{SPEC, spec};
+use xebec_model::replicated::is_replicated;
 
 use super::ExternalVolumes;
 use super::mount_program::HostMount;
@@ -38,7 +39,10 @@ impl ExternalVolumes {
     ) -> Result<(VolumeRecord, bool), VolumeError> {
         let volume = &request.volume;
         self.local_path.wait_for_undone_folder(volume).await;
-        let record = if is_local_disk(volume) {
+        let record = if is_replicated(volume) {
+            let folder = self.local_path.folder(volume).expect("each node has a place for a copy");
+            Box::pin(self.disks.set_up(request, &folder)).await?
+        } else if is_local_disk(volume) {
             let folder = self.provide_folder(volume)?;
             Box::pin(self.disks.set_up(request, &folder)).await?
         } else {

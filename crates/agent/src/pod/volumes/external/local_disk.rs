@@ -7,10 +7,13 @@
 //!
 //! Only the volume's annotation allows an empty image, and no pod gets the image while it does. So a lost image is
 //! never replaced by an empty one. An image that exists is never formatted, whatever a restored backup says.
+//!
+//! [`crate::replication`] makes the image and the device of a replicated volume. Only its mount is made here.
 
-mod disk_image;
+pub(crate) mod disk_image;
 mod growth;
-pub(super) mod loop_device;
+pub(crate) mod loop_device;
+mod replicated_mount;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,6 +27,7 @@ use xebec_files::if_found;
 use xebec_model::local_disk::{FORMATTED, FolderContent, IMAGE_FILE, awaits_format};
 use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec};
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::capacity_bytes;
 use xebec_shares::KeyedLocks;
 
@@ -40,6 +44,7 @@ use crate::host_mounts;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::volumes::error::VolumeError;
+use crate::replicated_devices::ReplicatedDevices;
 use crate::volume_folders::store::INCOMING;
 
 const PROGRAMS: [&str; 5] = ["mkfs.ext4", "e2fsck", "resize2fs", "losetup", "flock"];
@@ -86,6 +91,7 @@ pub(super) struct LocalDisks {
     pub(super) eviction: EvictionConfig,
     pub(super) turns: Arc<KeyedLocks>,
     pub(super) settled: SettledSizes,
+    pub(super) devices: ReplicatedDevices,
 }
 
 impl LocalDisks {
@@ -109,7 +115,9 @@ impl LocalDisks {
             label: request.label.clone(),
         };
         self.records.put(request.pod.uid(), &request.name, &record)?;
-        if awaits_format(volume) {
+        if is_replicated(volume) {
+            self.wait_until_open(volume).await?;
+        } else if awaits_format(volume) {
             self.format_once(volume, &image).await?;
         }
         if !image.is_file() {
@@ -150,18 +158,11 @@ impl LocalDisks {
         if host_mounts::is_mount_point(mount_point)? {
             return Ok(());
         }
-        // A container with a copy of the host's mounts may still hold the file system. `mount` then joins it.
-        if LoopDevice::find(image).await?.is_none() {
-            let checked = disk_image::check_file_system(image).await;
-            checked.map_err(|source| VolumeError::DamagedDisk { image: image.to_owned(), source })?;
-        }
-        let mut options = vec!["loop".to_owned()];
-        options.extend(spec::MOUNT_OPTIONS.get(volume).map(str::to_owned));
-        let mount = HostMount { fs_type: "ext4".to_owned(), source: image.display().to_string(), options };
         self.kubelet_dir.prepare()?;
-        mount.mount_at(mount_point).await?;
-        if let Some(device) = LoopDevice::find(image).await? {
-            device.try_direct_io().await;
+        if is_replicated(volume) {
+            Box::pin(self.mount_replicated(volume, mount_point)).await?;
+        } else {
+            mount_image(volume, image, mount_point).await?;
         }
         // An interrupted import has left them.
         let unfinished = mount_point.join(INCOMING);
@@ -194,6 +195,22 @@ impl LocalDisks {
         self.kubelet_dir.remove_if_empty(mount_point);
         Ok(())
     }
+}
+
+async fn mount_image(volume: &Object, image: &Path, mount_point: &Path) -> Result<(), VolumeError> {
+    // A container with a copy of the host's mounts may still hold the file system. `mount` then joins it.
+    if LoopDevice::find(image).await?.is_none() {
+        let checked = disk_image::check_file_system(image, image).await;
+        checked.map_err(|source| VolumeError::DamagedDisk { image: image.to_owned(), source })?;
+    }
+    let mut options = vec!["loop".to_owned()];
+    options.extend(spec::MOUNT_OPTIONS.get(volume).map(str::to_owned));
+    let mount = HostMount { fs_type: "ext4".to_owned(), source: image.display().to_string(), options };
+    mount.mount_at(mount_point).await?;
+    if let Some(device) = LoopDevice::find(image).await? {
+        device.try_direct_io().await;
+    }
+    Ok(())
 }
 
 pub(crate) fn size_bytes(volume: &Object) -> u64 {

@@ -50,6 +50,8 @@ impl LocalPathRoot {
         let path = Path::new(spec::local::PATH.get(volume));
         let folder = match FolderContent::from_volume(volume)? {
             FolderContent::Files => path,
+            // The path is that on the node of the primary.
+            FolderContent::ReplicatedImage => return Some(self.root.join(volume.name())),
             FolderContent::Ext4Image | FolderContent::RawImage if path.ends_with(IMAGE_FILE) => {
                 path.parent()?
             }
@@ -90,7 +92,7 @@ impl LocalPathRoot {
         if !folder.exists() && (has_had_data || self.is_older_than_marks(volume).map_err(&describe)?) {
             return Err(missing_data(volume, &folder, MissingDataCause::FolderGone));
         }
-        if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
+        if mark.exists() { Ok(()) } else { self.create(&folder, volume).map_err(describe) }
     }
 
     /// Since when every created folder has its mark. The first call records it.
@@ -111,7 +113,7 @@ impl LocalPathRoot {
         Ok(created.is_some_and(|created| started.duration_since(created) > MAX_CLOCK_SKEW))
     }
 
-    fn create(&self, folder: &Path, mark: &Path) -> io::Result<()> {
+    pub(super) fn create(&self, folder: &Path, volume: &Object) -> io::Result<()> {
         // Any user of a pod may write to its volume, but no user of the host can reach it.
         create_folder(&self.root)?;
         fs::create_dir_all(folder)?;
@@ -121,6 +123,6 @@ impl LocalPathRoot {
         }
         sync_folder(&self.root)?;
         create_folder(&self.marks)?;
-        write_durably(mark, b"")
+        write_durably(&self.marks.join(volume.name()), b"")
     }
 }

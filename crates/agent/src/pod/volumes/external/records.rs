@@ -228,6 +228,17 @@ impl VolumeRecords {
         Ok(users)
     }
 
+    /// The UIDs of the pods and holds that have a folder of the host, or are setting it up.
+    pub(crate) fn find_users(&self, folder: &Path) -> Result<Vec<String>, VolumeError> {
+        let mut users = Vec::new();
+        for uid in self.pods()? {
+            if self.list_pod(&uid)?.iter().any(|(_, record)| record.uses_folder(folder)) {
+                users.push(uid);
+            }
+        }
+        Ok(users)
+    }
+
     /// The records of all pods.
     pub(crate) fn list(&self) -> Result<Vec<VolumeRecord>, VolumeError> {
         let mut records = Vec::new();

@@ -30,7 +30,7 @@ pub(crate) fn reserved_bytes(folder: &Path) -> u64 {
     files.iter().flatten().map(allocated_bytes).sum()
 }
 
-pub(super) async fn create(
+pub(crate) async fn create(
     image: &Path,
     size_bytes: u64,
     content: FolderContent,
@@ -93,11 +93,12 @@ async fn format(image: &Path) -> io::Result<()> {
     host_program::run(command, 0).await.map(drop)
 }
 
-/// Replays the journal, and makes the repairs that need no decision. The image must not be in use.
-pub(super) async fn check_file_system(image: &Path) -> io::Result<()> {
+/// Replays the journal, and makes the repairs that need no decision. `disk` is the image or a device on it, and must not
+/// be mounted.
+pub(super) async fn check_file_system(image: &Path, disk: &Path) -> io::Result<()> {
     // The check of an agent that was killed may still run.
     let mut command = Command::new("flock");
-    command.arg(image).args(["e2fsck", "-p", "-E", "nodiscard"]).arg(image);
+    command.arg(image).args(["e2fsck", "-p", "-E", "nodiscard"]).arg(disk);
     host_program::run(command, MAX_REPAIRED_CODE).await.map(drop)
 }
 

@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::local_disk::is_local_disk;
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{capacity_bytes, uses_volume};
 
 use super::loop_device::LoopDevice;
@@ -124,6 +125,9 @@ impl LocalDisks {
     }
 
     async fn grow(&self, request: &VolumeRequest, image: &Path) -> io::Result<()> {
+        if is_replicated(&request.volume) {
+            return Box::pin(self.grow_replicated(&request.volume)).await;
+        }
         disk_image::reserve(image, size_bytes(&request.volume), &self.eviction).await?;
         let device =
             LoopDevice::find(image).await?.ok_or_else(|| io::Error::other("it has no loop device"))?;

@@ -8,14 +8,22 @@ use tokio::process::Command;
 
 use crate::pod::volumes::external::host_program;
 
-pub(super) struct LoopDevice {
-    pub(super) path: PathBuf,
+pub(crate) struct LoopDevice {
+    pub(crate) path: PathBuf,
 }
 
 impl LoopDevice {
-    pub(super) async fn find(image: &Path) -> io::Result<Option<Self>> {
+    pub(crate) async fn find(image: &Path) -> io::Result<Option<Self>> {
         let listing = losetup(&["--noheadings", "--output=NAME", "--associated"], image).await?;
         Ok(listing.split_whitespace().next().map(|name| Self { path: name.into() }))
+    }
+
+    /// Returns the device that the image has, or a new one.
+    pub(crate) async fn attach(image: &Path) -> io::Result<Self> {
+        Ok(match Self::find(image).await? {
+            Some(device) => device,
+            None => Self { path: losetup(&["--find", "--show"], image).await?.trim().into() },
+        })
     }
 
     /// Attaches an image for a pod that gets the device itself.
@@ -24,10 +32,7 @@ impl LoopDevice {
     /// still has access to that number. The kernel puts a detachment off while the device is open elsewhere. So a second
     /// loop device, the *pin*, is put on top, which outlives the agent too.
     pub(super) async fn attach_pinned(image: &Path) -> io::Result<Self> {
-        let device = match Self::find(image).await? {
-            Some(device) => device,
-            None => Self { path: losetup(&["--find", "--show"], image).await?.trim().into() },
-        };
+        let device = Self::attach(image).await?;
         if Self::find(&device.path).await?.is_none() {
             losetup(&["--find", "--read-only"], &device.path).await?;
         }
@@ -58,17 +63,17 @@ impl LoopDevice {
     }
 
     /// Spares the host a second copy of each page in its cache. Some file systems cannot do that.
-    pub(super) async fn try_direct_io(&self) {
+    pub(crate) async fn try_direct_io(&self) {
         if let Err(error) = losetup(&["--direct-io=on"], &self.path).await {
             tracing::debug!(device = %self.path.display(), %error, "the loop device uses the host's cache");
         }
     }
 
-    pub(super) async fn follow_image_size(&self) -> io::Result<()> {
+    pub(crate) async fn follow_image_size(&self) -> io::Result<()> {
         losetup(&["--set-capacity"], &self.path).await.map(drop)
     }
 
-    async fn detach(self) -> io::Result<()> {
+    pub(crate) async fn detach(self) -> io::Result<()> {
         losetup(&["--detach"], &self.path).await.map(drop)
     }
 }

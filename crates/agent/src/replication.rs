@@ -1,0 +1,122 @@
+//! Runs this node's copies of replicated volumes. DRBD moves the data, so that goes on without the agent.
+//!
+//! ```text
+//!   PersistentVolumes ──┐                                        ┌─► commits to the masters
+//!                       ├─► one driver for each copy: decide ────┤
+//!   DRBD's events ──────┘                                        └─► commands: copy_folder, drbd
+//! ```
+//!
+//! The crate `xebec-replication` decides. A host without DRBD has no watch for copies, and one without a copy has
+//! neither the module nor a process.
+
+mod commands;
+mod copy_folder;
+mod drbd;
+mod driver;
+pub(crate) mod host_support;
+mod links;
+mod pacing;
+
+use std::collections::{BTreeSet, HashMap};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Notify, watch};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use xebec_client::{Cache, CacheSelection, Change, Client};
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::replicated::{ReplicationSupport, copy_selector};
+use xebec_runtime::{NodeNetwork, Runtime};
+
+use self::drbd::DrbdEvents;
+use self::driver::CopyDriver;
+use crate::data_dir::DataDir;
+use crate::replicated_devices::ReplicatedDevices;
+use crate::volume_folders::VolumeFolders;
+
+/// How often a host without DRBD is asked again, and a driver that has panicked is replaced.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What the drivers of a node share.
+pub(crate) struct ReplicationContext {
+    pub(crate) node_name: String,
+    pub(crate) client: Client,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) folders: Arc<VolumeFolders>,
+    pub(crate) devices: ReplicatedDevices,
+    pub(crate) nodes: Arc<Cache>,
+    /// What the host's routes and firewall have been set to last.
+    pub(crate) network: watch::Receiver<Option<NodeNetwork>>,
+    /// Held while a new copy takes a number.
+    pub(crate) numbering: Mutex<()>,
+}
+
+impl ReplicationContext {
+    /// Never returns.
+    pub(crate) async fn run(self) {
+        while host_support::find() == ReplicationSupport::NoTools && self.devices.list().is_empty() {
+            sleep(CHECK_INTERVAL).await;
+        }
+        let label_selector = copy_selector(&self.node_name);
+        let selection = CacheSelection { label_selector, ..CacheSelection::all(VOLUMES) };
+        let (volumes, _) = Cache::start(self.client.clone(), selection);
+        if volumes.synced().await {
+            Arc::new(self).supervise(volumes).await;
+        }
+    }
+
+    /// Keeps a driver for each volume and each device, and wakes it when either changes.
+    async fn supervise(self: Arc<Self>, volumes: Arc<Cache>) {
+        let mut changes = volumes.changes();
+        let mut events = DrbdEvents::default();
+        let mut devices = self.devices.subscribe();
+        let mut drivers = JoinSet::new();
+        let mut wakers = HashMap::<String, Arc<Notify>>::new();
+        loop {
+            let listed = volumes.list();
+            let mut names = BTreeSet::from_iter(listed.iter().map(|volume| volume.name().to_owned()));
+            names.extend(devices.borrow_and_update().keys().cloned());
+            self.folders
+                .replicated_volumes
+                .send_if_modified(|known| std::mem::replace(known, listed) != *known);
+            // A driver that has ended has dropped its half.
+            wakers.retain(|_, waker| Arc::strong_count(waker) > 1);
+            for name in names {
+                wakers.entry(name.clone()).or_insert_with(|| {
+                    let waker = Arc::<Notify>::default();
+                    drivers.spawn(Box::pin(
+                        CopyDriver::new(self.clone(), volumes.clone(), name).run(waker.clone()),
+                    ));
+                    waker
+                });
+            }
+            let has_devices = devices.borrow().values().any(|device| device.is_attached);
+            let changed = tokio::select! {
+                change = changes.recv() => change.ok().map(|(Change::Applied(it) | Change::Deleted(it))| it.name().to_owned()),
+                resource = events.next(has_devices) => resource,
+                _ = devices.changed() => continue,
+                Some(ended) = drivers.join_next() => {
+                    if let Err(error) = ended {
+                        tracing::error!(%error, "the driver of a replicated volume has failed; starting it again");
+                        sleep(CHECK_INTERVAL).await;
+                    }
+                    None
+                }
+            };
+            let concerned = wakers.iter().filter(|(name, _)| changed.as_ref().is_none_or(|it| it == *name));
+            concerned.for_each(|(_, waker)| waker.notify_one());
+        }
+    }
+}
+
+/// Removes the devices of a node whose pods have been killed. For the other copies, that is like a power failure.
+pub(crate) async fn remove_devices(data_dir: &DataDir) -> io::Result<()> {
+    let devices = ReplicatedDevices::load(&data_dir.local_path_root());
+    for device in devices.list() {
+        commands::remove_device(&device).await?;
+        devices.remove(&device.identity.volume)?;
+    }
+    Ok(())
+}

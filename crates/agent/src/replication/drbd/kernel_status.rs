@@ -1,0 +1,148 @@
+//! Reads `/proc/drbd`, which needs no process, and shows each device at one instant.
+
+use std::{fs, io};
+
+use xebec_files::if_found;
+use xebec_replication::{DeviceRole, DeviceStatus, DiskState, LinkState};
+
+/// The text of that file.
+pub(in crate::replication) struct KernelStatus(String);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::replication) struct KernelDevice {
+    /// DRBD does not know `is_open`, so that is false.
+    pub(in crate::replication) status: DeviceStatus,
+    pub(in crate::replication) is_outdated: bool,
+    /// What a resync into this copy has left, while it runs.
+    pub(in crate::replication) missing_bytes: Option<u64>,
+}
+
+impl KernelStatus {
+    /// `None` while the module is not loaded.
+    pub(in crate::replication) fn read() -> io::Result<Option<Self>> {
+        Ok(if_found(fs::read_to_string("/proc/drbd"))?.map(Self))
+    }
+
+    /// `None` if there is no such device.
+    pub(in crate::replication) fn read_device(minor: u16) -> io::Result<Option<KernelDevice>> {
+        Self::read()?.map_or(Ok(None), |status| status.find_device(minor))
+    }
+
+    pub(in crate::replication) fn is_version_84(&self) -> bool {
+        self.0.starts_with("version: 8.4.")
+    }
+
+    pub(in crate::replication) fn minors(&self) -> impl Iterator<Item = u32> {
+        self.0.lines().filter_map(parse_minor)
+    }
+
+    /// A state that is not known is an error. So are those that last a moment, such as `Attaching`.
+    fn find_device(&self, minor: u16) -> io::Result<Option<KernelDevice>> {
+        let mut lines = self.0.lines().skip_while(|line| parse_minor(line) != Some(minor.into()));
+        let Some(states) = lines.next() else { return Ok(None) };
+        let device = parse_device(states, lines.next().unwrap_or_default());
+        device.map(Some).ok_or_else(|| io::Error::other(format!("DRBD has not settled: {}", states.trim())))
+    }
+}
+
+fn parse_minor(line: &str) -> Option<u32> {
+    line.split_once(": cs:")?.0.trim().parse().ok()
+}
+
+fn find_field<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+    line.split_whitespace().find_map(|word| word.strip_prefix(name))
+}
+
+fn parse_device(states: &str, counters: &str) -> Option<KernelDevice> {
+    let connection = find_field(states, "cs:")?;
+    if connection == "Unconfigured" {
+        return parse_device("cs:StandAlone ro:Secondary/Unknown ds:Diskless/DUnknown r-----", "wo:f");
+    }
+    let (role, peer_role) = find_field(states, "ro:")?.split_once('/')?;
+    let (disk, peer_disk) = find_field(states, "ds:")?.split_once('/')?;
+    let link = match connection {
+        "StandAlone" => LinkState::StandAlone,
+        "Disconnecting" | "Unconnected" | "Timeout" | "BrokenPipe" | "NetworkFailure" | "ProtocolError"
+        | "TearDown" | "WFConnection" | "WFReportParams" => LinkState::Connecting,
+        _ => LinkState::Connected { peer_role: parse_role(peer_role)?, peer_disk: parse_disk(peer_disk)? },
+    };
+    // After a flush has failed, DRBD keeps the disk and sends no more flushes.
+    let flushes = find_field(counters, "wo:")? == "f";
+    let status = DeviceStatus {
+        role: parse_role(role)?,
+        disk: if flushes { parse_disk(disk)? } else { DiskState::Diskless },
+        link,
+        is_suspended: states.split_whitespace().next_back()?.starts_with('s'),
+        is_open: false,
+    };
+    let missing_kibibytes = find_field(counters, "oos:").and_then(|text| text.parse::<u64>().ok());
+    let is_target = matches!(connection, "SyncTarget" | "PausedSyncT");
+    let missing_bytes = if is_target { missing_kibibytes.map(|it| it << 10) } else { None };
+    Some(KernelDevice { status, is_outdated: disk == "Outdated", missing_bytes })
+}
+
+fn parse_role(word: &str) -> Option<DeviceRole> {
+    match word {
+        "Primary" => Some(DeviceRole::Primary),
+        "Secondary" => Some(DeviceRole::Secondary),
+        _ => None,
+    }
+}
+
+fn parse_disk(word: &str) -> Option<DiskState> {
+    match word {
+        "Diskless" | "Failed" => Some(DiskState::Diskless),
+        "Inconsistent" => Some(DiskState::Inconsistent),
+        "Consistent" | "Outdated" => Some(DiskState::Consistent),
+        "UpToDate" => Some(DiskState::UpToDate),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+
+    const TEXT: &str = "\
+version: 8.4.11 (api:1/proto:86-101)
+srcversion: 0
+
+ 1: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
+    ns:8 nr:0 dw:8 dr:0 al:1 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:0
+ 2: cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s-----
+    ns:8 nr:0 dw:8 dr:0 al:1 bm:0 lo:0 pe:0 ua:0 ap:1 ep:1 wo:f oos:4
+ 3: cs:SyncTarget ro:Secondary/Primary ds:Inconsistent/UpToDate C r-----
+    ns:0 nr:8 dw:8 dr:0 al:0 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:2
+\t[==========>.........] sync'ed: 50.0% (2/4)K
+ 4: cs:StandAlone ro:Secondary/Unknown ds:UpToDate/DUnknown   r-----
+    ns:0 nr:8 dw:8 dr:0 al:0 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:d oos:0
+ 5: cs:Unconfigured
+ 6: cs:StandAlone ro:Secondary/Unknown ds:Attaching/DUnknown   r-----
+    ns:0 nr:0 dw:0 dr:0 al:0 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:0
+";
+
+    #[test]
+    fn each_device_is_read_and_a_failed_flush_is_a_failed_disk() {
+        let status = KernelStatus(TEXT.to_owned());
+        assert!(status.is_version_84() && status.minors().eq(1..=6));
+        let describe = |minor| match status.find_device(minor) {
+            Ok(Some(KernelDevice { status: it, missing_bytes, .. })) => {
+                format!("{:?} {:?} {:?} {} {missing_bytes:?}\n", it.role, it.disk, it.link, it.is_suspended)
+            }
+            Ok(None) => "none\n".to_owned(),
+            Err(error) => format!("{error}\n"),
+        };
+        expect![[r#"
+            Primary UpToDate Connected { peer_role: Secondary, peer_disk: UpToDate } false None
+            Primary UpToDate Connecting true None
+            Secondary Inconsistent Connected { peer_role: Primary, peer_disk: UpToDate } false Some(2048)
+            Secondary Diskless StandAlone false None
+            Secondary Diskless StandAlone false None
+            DRBD has not settled: 6: cs:StandAlone ro:Secondary/Unknown ds:Attaching/DUnknown   r-----
+            none
+        "#]]
+        .assert_eq(&String::from_iter((1..=7).map(describe)));
+    }
+}

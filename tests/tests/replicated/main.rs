@@ -1,0 +1,38 @@
+//! A replicated volume on real agents and the kernel's DRBD, in two emulated hosts. The release check has more faults.
+
+mod ledger_volume;
+
+use std::process::ExitCode;
+
+use xebec_tests::guest_cluster::GuestCluster;
+use xebec_tests::kubectl::Kubectl;
+use xebec_tests::{suite, test_cases};
+
+use self::ledger_volume::LedgerVolume;
+
+fn main() -> ExitCode {
+    // Beside other suites, an emulated agent without optimization misses heartbeats.
+    let boot = || GuestCluster::boot(2, "node_timeout_seconds = 30\neviction_timeout_seconds = 30");
+    suite::run(boot, test_cases![a_stateful_set_survives_the_death_of_its_host])
+}
+
+fn a_stateful_set_survives_the_death_of_its_host(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "ledger", "StatefulSet", "replicated");
+    let first = volume.wait_for_writes(cluster);
+    let listing = cluster.xctl("volume list").expect("it lists");
+    assert!(
+        listing.contains("Bound, primary, current") && listing.contains("Bound, secondary, current"),
+        "{listing}"
+    );
+
+    cluster.guest(&first).cut_power();
+    let second = volume.wait_for_failover(cluster, &first);
+    let metrics = Kubectl::new(&cluster.master.dir().join("admin.kubeconfig"))
+        .run(&["get", "--raw=/metrics"])
+        .expect("served");
+    assert!(metrics.contains(&format!(r#"persistentvolumeclaim="ledger",node="{first}"}} 0"#)), "{metrics}");
+    volume.wait_for_explanation(
+        cluster,
+        &format!("would not survive the loss of node {second}: node {first} is not ready"),
+    );
+}
