@@ -263,7 +263,7 @@ fn a_replicated_claim_needs_a_host_with_drbd_and_both_copies_take_room() {
         .put("nodes", with(node("n2", "b"), "metadata.annotations", annotations))
         .put(VOLUMES, secondary.clone());
     scheduler.put(CLAIMS, claim("a", "3Gi")).put("pods", user("a", "0", &["a"]));
-    expect![""].assert_eq(&scheduler.pass());
+    expect!["a: 0/2 nodes are available: 1 node(s) cannot have replicated volumes (install drbd-utils), 1 node(s) did not have enough free storage."].assert_eq(&scheduler.pass());
     assert_eq!(scheduler.delete(VOLUMES, secondary).pass(), r#"a waits on n2, writes ["a"]"#);
 }
 

@@ -184,13 +184,37 @@ fn replicated_volume_has_one_copy_or_none_that_can_serve() {
         bound["status"]["phase"] = "Bound".into();
         let copies = standings.map(|standing| json!({"standing": standing, "epoch": 1, "isDamaged": false}));
         let record = json!({"replaces": "1", "record": {"primary": "First", "copies": copies},
-            "members": [{"node": "n1", "report": report}, {"node": "gone"}]});
+            "members": [{"node": "n1", "report": report}, {"node": "n2"}]});
         let mut replicated = volume("pvc-1", "2Gi", "Bound");
         replicated["metadata"]["annotations"] = json!({"xebec.io/replication": record.to_string()});
         situation(bound).with(replicated).check(CLAIM, expected);
     };
-    check(["Alone", "Out"], json!({}), &expect![""]);
-    check(["Joined", "Current"], json!({"wait": "PeerToReturn", "isUsable": true}), &expect![""]);
-    check(["Joined", "Current"], json!({"wait": "PeerToReturn"}), &expect![""]);
-    check(["Alone", "Out"], json!({"wait": "LostData"}), &expect![""]);
+    check(
+        ["Alone", "Out"],
+        json!({}),
+        &expect![
+            "PersistentVolumeClaim data would not survive the loss of node n1: node n2 is not ready; start node n2."
+        ],
+    );
+    check(
+        ["Joined", "Current"],
+        json!({"wait": "PeerToReturn", "isUsable": true}),
+        &expect![
+            "PersistentVolumeClaim data has no copy that can serve: node n2, which has a current copy, is not ready, and the copy on node n1 may lack writes; start node n2. If the copy on node n2 is gone for good, `xctl volume accept-loss -n default data n1` goes on without the writes that only it has."
+        ],
+    );
+    check(
+        ["Joined", "Current"],
+        json!({"wait": "PeerToReturn"}),
+        &expect![
+            "PersistentVolumeClaim data has no copy that can serve: node n2, which has a current copy, is not ready, and node n1 has no whole copy; start node n2."
+        ],
+    );
+    check(
+        ["Alone", "Out"],
+        json!({"wait": "LostData"}),
+        &expect![
+            "PersistentVolumeClaim data has no copy that can serve: node n2 is not ready, and the copy on node n1 is lost or damaged; start node n2."
+        ],
+    );
 }

@@ -1,7 +1,7 @@
 //! Where the copies of a replicated volume go, and when the other one takes over.
 
 use expect_test::expect;
-use xebec_replication::{REPLICATION, ReplicatedVolume};
+use xebec_replication::ReplicatedVolume;
 
 use super::*;
 use crate::resources::PODS;
@@ -47,10 +47,10 @@ fn commit(cluster: &mut TestCluster, standings: [&str; 2]) {
     for (index, standing) in standings.into_iter().enumerate() {
         record["record"]["copies"][index]["standing"] = standing.into();
     }
+    let wanted: ReplicatedVolume = serde_json::from_value(record).expect("it is a record");
     let name = cluster.names(VOLUMES).remove(0);
-    cluster.edit(VOLUMES, "", &name, |volume| {
-        volume.set(&["metadata", "annotations", REPLICATION], record.to_string())
-    });
+    cluster.edit(VOLUMES, "", &name, |volume| wanted.clone().set(volume));
+    assert_eq!(stored(cluster).record, wanted.record);
 }
 
 fn pass_time(cluster: &mut TestCluster, seconds: u64, silent: &[&str]) -> String {
@@ -71,10 +71,20 @@ fn the_name_of_a_lost_pod_is_freed_only_once_the_other_copy_is_alone() {
     let mut cluster = cluster_with_pod(&["a", "b"]);
     commit(&mut cluster, ["Current", "Current"]);
     assert_eq!(pass_time(&mut cluster, 9, &["n1"]), "");
-    expect![[r#""#]].assert_eq(&pass_time(&mut cluster, 100, &["n1"]));
+    expect![[r#"
+        update PersistentVolume v
+          Normal PersistentVolumeClaim/data: PrimaryChanged
+        delete Pod db
+          Normal Pod/db: VolumeFailedOver
+    "#]]
+    .assert_eq(&pass_time(&mut cluster, 100, &["n1"]));
     assert_eq!(nodes(&cluster), "n2 n1");
     commit(&mut cluster, ["Out", "Alone"]);
-    expect![[r#""#]].assert_eq(&pass_time(&mut cluster, 1, &["n1"]));
+    expect![[r#"
+        delete Pod db within 0
+          Normal Pod/db: VolumeFailedOver
+    "#]]
+    .assert_eq(&pass_time(&mut cluster, 1, &["n1"]));
 }
 
 #[test]
@@ -110,13 +120,20 @@ fn a_cordon_waits_for_the_pod_and_a_failed_disk_does_not() {
 
     let mut cluster = cluster_with_pod(&["a", "b"]);
     commit(&mut cluster, ["Out", "Current"]);
-    expect![[r#""#]].assert_eq(&pass_time(&mut cluster, 60, &[]));
+    expect![[r#"
+        update PersistentVolume v
+          Normal PersistentVolumeClaim/data: PrimaryChanged
+        delete Pod db
+          Normal Pod/db: VolumeFailedOver
+    "#]]
+    .assert_eq(&pass_time(&mut cluster, 60, &[]));
 }
 
 #[test]
 fn a_copy_is_rebuilt_after_ten_minutes_and_only_from_a_primary_that_is_alone() {
     let mut cluster = cluster_with_pod(&["a", "b", "a"]);
     commit(&mut cluster, ["Alone", "Out"]);
+    cluster.edit_unchecked(NODES, "", "n2", |node| node.set(&["status", "conditions"], json!([])));
     assert_eq!(pass_time(&mut cluster, 599, &["n2"]), "");
     commit(&mut cluster, ["Joined", "Out"]);
     assert_eq!(pass_time(&mut cluster, 2, &["n2"]), "");
