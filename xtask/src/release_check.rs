@@ -81,7 +81,7 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         CheckPart::Binary => test_binary(dirs, binary),
         CheckPart::ReleasedData => released_data::check(dirs, binary),
         CheckPart::Compatibility => test_in_turns("compatibility", dirs, binary),
-        CheckPart::Replicated => test_in_turns("replicated_faults", dirs, binary),
+        CheckPart::Replicated => test_replicated_faults(dirs, binary),
         CheckPart::UserData => test_in_turns("user_data", dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
@@ -114,6 +114,11 @@ fn test_in_turns(suite: &str, dirs: &WorkspaceDirs, binary: &Path) -> Result<()>
 fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let suite = TestSuite::build_integration_test("durability")?;
     run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_POWER_LOSS_RUNS", "36"))
+}
+
+fn test_replicated_faults(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+    let suite = TestSuite::build_integration_test("replicated")?;
+    run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_FAULTS", "1"))
 }
 
 fn check_replication_model() -> Result<()> {

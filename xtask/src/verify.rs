@@ -35,7 +35,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("clippy", |_| {
         cargo(&["check", "--workspace", "--all-targets", "--locked"], LINT_VARIABLES)?;
         // Those have `test = false`, and cargo ignores their names beside `--all-targets`.
-        let of_release_check = ["--test=compatibility", "--test=replicated_faults", "--test=user_data"];
+        let of_release_check = ["--test=compatibility", "--test=user_data"];
         cargo(&[&["check", "--workspace", "--locked"], &of_release_check[..]].concat(), LINT_VARIABLES)
     }),
 ];

@@ -1,5 +1,6 @@
 //! A replicated volume on real agents and the kernel's DRBD, in two emulated hosts. The release check has more faults.
 
+mod faults;
 mod ledger_volume;
 
 use std::process::ExitCode;
@@ -10,7 +11,13 @@ use xebec_tests::{suite, test_cases};
 
 use self::ledger_volume::LedgerVolume;
 
+/// If it is set, the tests of [`faults`] run instead.
+const FAULTS_VARIABLE: &str = "XEBEC_REPLICATED_FAULTS";
+
 fn main() -> ExitCode {
+    if std::env::var_os(FAULTS_VARIABLE).is_some() {
+        return suite::run(faults::boot, faults::TESTS);
+    }
     // Beside other suites, an emulated agent without optimization misses heartbeats.
     let boot = || GuestCluster::boot(2, "node_timeout_seconds = 30\neviction_timeout_seconds = 30");
     suite::run(boot, test_cases![a_stateful_set_survives_the_death_of_its_host])

@@ -196,7 +196,12 @@ fn to_json(folder: &VolumeFolder) -> Value {
         "state": format!("{:?}", folder.state()), "keptUntil": folder.kept_until, "movedTo": folder.moved_to,
         "usedBytes": folder.used_bytes, "capacityBytes": capacity_bytes(folder),
         "lastBackup": folder.last_backup, "replaced": folder.is_replaced,
-        "copy": folder.copy.map(|it| json!({"primary": it.is_primary, "current": it.is_current, "resyncPercent": it.resync_percent})),
+        "copy": folder.copy.map(copy_to_json),
         "node": folder.node, "volume": folder.volume, "path": folder.path,
     })
+}
+
+fn copy_to_json(copy: VolumeCopy) -> Value {
+    // Unchecked keys: the output of this command.
+    json!({"primary": copy.is_primary, "current": copy.is_current, "resyncPercent": copy.resync_percent})
 }

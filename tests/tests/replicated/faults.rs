@@ -1,32 +1,30 @@
 //! Part of the release check: a replicated volume through each fault and each operation, in three emulated hosts.
 
-#[path = "../replicated/ledger_volume.rs"]
-mod ledger_volume;
-
 use std::fs;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 
 use anyhow::ensure;
 use xebec_tests::child_process::{expect_success, run_command_line};
 use xebec_tests::guest_cluster::{GUEST_TIMEOUT, GuestCluster};
 use xebec_tests::suite::TestCase;
 use xebec_tests::waiting::eventually;
-use xebec_tests::{programs, suite, test_cases};
+use xebec_tests::{programs, test_cases};
 
-use self::ledger_volume::LedgerVolume;
+use crate::ledger_volume::LedgerVolume;
 
-fn main() -> ExitCode {
-    let tests: &[TestCase<GuestCluster>] = test_cases![
-        hosts_die_in_turn,
-        a_cut_off_primary_confirms_nothing,
-        writes_go_on_without_agents_and_masters,
-        a_drain_switches_over_and_spares_the_last_copy,
-        it_grows_and_comes_back_by_an_undo,
-        a_person_decides_if_only_one_of_two_hosts_returns,
-        a_recovered_master_makes_no_stale_copy_current,
-        a_copy_whose_node_stays_away_is_rebuilt,
-    ];
-    suite::run(|| GuestCluster::boot(3, "node_timeout_seconds = 15\neviction_timeout_seconds = 15"), tests)
+pub(crate) const TESTS: &[TestCase<GuestCluster>] = test_cases![
+    hosts_die_in_turn,
+    a_cut_off_primary_confirms_nothing,
+    writes_go_on_without_agents_and_masters,
+    a_drain_switches_over_and_spares_the_last_copy,
+    it_grows_and_comes_back_by_an_undo,
+    a_person_decides_if_only_one_of_two_hosts_returns,
+    a_recovered_master_makes_no_stale_copy_current,
+    a_copy_whose_node_stays_away_is_rebuilt,
+];
+
+pub(crate) fn boot() -> Option<GuestCluster> {
+    GuestCluster::boot(3, "node_timeout_seconds = 15\neviction_timeout_seconds = 15")
 }
 
 fn xctl(cluster: &GuestCluster, line: &str) -> String {
