@@ -5,6 +5,7 @@ mod ledger_volume;
 
 use std::process::ExitCode;
 
+use anyhow::ensure;
 use xebec_tests::guest_cluster::GuestCluster;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::{suite, test_cases};
@@ -25,13 +26,16 @@ fn main() -> ExitCode {
 
 fn a_stateful_set_survives_the_death_of_its_host(cluster: &mut GuestCluster) {
     let volume = LedgerVolume::create(cluster, "ledger", "StatefulSet", "replicated");
-    let first = volume.wait_for_writes(cluster);
-    let listing = cluster.xctl("volume list").expect("it lists");
-    assert!(
-        listing.contains("Bound, primary, current") && listing.contains("Bound, secondary, current"),
-        "{listing}"
-    );
+    // A slow node may miss a listing.
+    cluster.wait_for("both copies in the list", || {
+        let listing = cluster.xctl("volume list")?;
+        let rows = ["Bound, primary, current", "Bound, secondary, current"];
+        ensure!(rows.iter().all(|row| listing.contains(row)), "{listing}");
+        Ok(())
+    });
 
+    let first = volume.wait_for_writes(cluster);
+    volume.wait_for_two_copies(cluster);
     cluster.guest(&first).cut_power();
     let second = volume.wait_for_failover(cluster, &first);
     let metrics = Kubectl::new(&cluster.master.dir().join("admin.kubeconfig"))
