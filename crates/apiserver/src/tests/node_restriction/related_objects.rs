@@ -92,6 +92,8 @@ async fn a_node_deletes_its_volume_only_when_that_is_to_be_reclaimed() {
     api.patch(&volume.clone().subresource("status"), json!({"status": {"phase": "Released"}})).await;
     assert_eq!(allowed_nodes(&api, "delete persistentvolumes - folder"), "");
     api.patch(&volume, json!({"spec": {"persistentVolumeReclaimPolicy": "Delete"}})).await;
+    assert_eq!(allowed_nodes(&api, "delete persistentvolumes - folder"), "", "a user is binding it anew");
+    api.patch(&target("persistentvolumes", "folder"), json!({"spec": {"claimRef": {"uid": "1"}}})).await;
     assert_eq!(allowed_nodes(&api, "delete persistentvolumes - folder"), "n1");
 }
 
