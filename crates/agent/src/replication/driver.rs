@@ -54,7 +54,7 @@ enum AfterStep {
 }
 
 /// A volume, and this node's copy as it was just after that was read.
-struct Observation {
+struct ObservedCopy {
     volume: Arc<Object>,
     stored: ReplicatedVolume,
     side: CopySide,
@@ -63,7 +63,7 @@ struct Observation {
     attached: Option<(ReplicatedDevice, KernelDevice)>,
 }
 
-impl Observation {
+impl ObservedCopy {
     fn peer(&self) -> &CopyMember {
         self.stored.member(self.side.peer())
     }
@@ -182,7 +182,7 @@ impl CopyDriver {
         &mut self,
         step: CopyStep,
         copy: &NodeCopy<'_>,
-        seen: &Observation,
+        seen: &ObservedCopy,
     ) -> Result<AfterStep, CopyError> {
         let run = |command| Box::pin(copy.run(command, &seen.volume, seen.peer()));
         match step {
@@ -209,7 +209,7 @@ impl CopyDriver {
     async fn create_first_copy(
         &mut self,
         copy: &NodeCopy<'_>,
-        seen: &Observation,
+        seen: &ObservedCopy,
     ) -> Result<AfterStep, CopyError> {
         if !copy.folder().image().try_exists()? {
             if awaits_deletion(&seen.volume) {
@@ -235,7 +235,7 @@ impl CopyDriver {
         &mut self,
         wait: CopyWait,
         copy: &NodeCopy<'_>,
-        seen: &Observation,
+        seen: &ObservedCopy,
     ) -> Result<AfterStep, CopyError> {
         let now = Instant::now();
         let is_idle = wait == CopyWait::Nothing;
@@ -272,7 +272,7 @@ impl CopyDriver {
     /// Returns whether this very proposal was committed. An answer that is lost counts as a no.
     async fn commit(
         &mut self,
-        seen: &Observation,
+        seen: &ObservedCopy,
         record: VolumeRecord,
         report: CopyReport,
     ) -> Result<bool, CopyError> {
@@ -344,21 +344,21 @@ fn observe(
     copy: &NodeCopy<'_>,
     volume: Arc<Object>,
     stored: ReplicatedVolume,
-) -> Result<Observation, CopyError> {
+) -> Result<ObservedCopy, CopyError> {
     let side = stored.side_on(&copy.context.node_name).ok_or(CopyError::UnreadableRecord)?;
     if let Some(device) = copy.context.devices.get(copy.name).filter(|device| device.is_attached)
         && let Some(kernel) = KernelStatus::read_device(device.identity.number)?
     {
         let identity = Some(device.identity.clone());
-        return Ok(Observation { volume, stored, side, identity, attached: Some((device, kernel)) });
+        return Ok(ObservedCopy { volume, stored, side, identity, attached: Some((device, kernel)) });
     }
     let folder = copy.folder();
     let identity = if folder.image().try_exists()? { folder.read_identity(copy.name)? } else { None };
-    Ok(Observation { volume, stored, side, identity, attached: None })
+    Ok(ObservedCopy { volume, stored, side, identity, attached: None })
 }
 
 /// The peer has moved, or the traffic between the nodes is now encrypted. A disconnect is safe at any time.
-fn has_outdated_link(copy: &NodeCopy<'_>, seen: &Observation) -> bool {
+fn has_outdated_link(copy: &NodeCopy<'_>, seen: &ObservedCopy) -> bool {
     seen.attached.as_ref().is_some_and(|(device, kernel)| {
         kernel.status.link != LinkState::StandAlone
             && copy
@@ -368,7 +368,7 @@ fn has_outdated_link(copy: &NodeCopy<'_>, seen: &Observation) -> bool {
 }
 
 /// A primary gives up being alone by the commit before a connect, so that must not be bound to fail.
-fn check_peer(copy: &NodeCopy<'_>, seen: &Observation) -> Result<(), CopyError> {
+fn check_peer(copy: &NodeCopy<'_>, seen: &ObservedCopy) -> Result<(), CopyError> {
     let identity = copy.context.devices.get(copy.name).ok_or(CopyError::Gone)?.identity;
     if identity.peer_node != seen.peer().node {
         return Err(CopyError::OtherPeer(identity.peer_node));
@@ -376,7 +376,7 @@ fn check_peer(copy: &NodeCopy<'_>, seen: &Observation) -> Result<(), CopyError> 
     copy.plan_link(&identity, seen.peer()).map(drop)
 }
 
-fn must_grow(copy: &NodeCopy<'_>, seen: &Observation) -> Result<bool, CopyError> {
+fn must_grow(copy: &NodeCopy<'_>, seen: &ObservedCopy) -> Result<bool, CopyError> {
     let Some((device, _)) = &seen.attached else { return Ok(false) };
     Ok(copy.lacks_room(&seen.volume)? || seen.is_alone() && device.size_bytes()? < size_bytes(&seen.volume))
 }
