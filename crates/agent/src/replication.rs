@@ -3,18 +3,19 @@
 //! ```text
 //!   PersistentVolumes ──┐                                        ┌─► commits to the masters
 //!                       ├─► one driver for each copy: decide ────┤
-//!   DRBD's events ──────┘                                        └─► commands: copy_folder, drbd
+//!   DRBD's events ──────┘                                        └─► commands: node_copy
 //! ```
 //!
 //! The crate `xebec-replication` decides. A host without DRBD has no watch for copies, and one without a copy has
 //! neither the module nor a process.
 
-mod commands;
 mod copy_folder;
 mod drbd;
 mod driver;
 pub(crate) mod host_support;
 mod links;
+mod node_copy;
+mod observed_copy;
 mod pacing;
 
 use std::collections::{BTreeSet, HashMap};
@@ -22,6 +23,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -36,8 +38,8 @@ use crate::data_dir::DataDir;
 use crate::replicated_devices::ReplicatedDevices;
 use crate::volume_folders::VolumeFolders;
 
-/// How often a host without DRBD is asked again, and a driver that has panicked is replaced.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// After this time, a driver that has panicked is replaced.
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// What the drivers of a node share.
 pub(crate) struct ReplicationContext {
@@ -54,11 +56,16 @@ pub(crate) struct ReplicationContext {
 }
 
 impl ReplicationContext {
-    /// Never returns.
+    /// Runs until the agent stops.
     pub(crate) async fn run(self) {
+        // The node's reporter looks for DRBD's programs, and writes what it finds into the Node.
+        let mut reports = self.folders.own_node.changes();
         while host_support::find() == ReplicationSupport::NoTools && self.devices.list().is_empty() {
-            sleep(CHECK_INTERVAL).await;
+            if reports.recv().await.is_err_and(|error| error == RecvError::Closed) {
+                return;
+            }
         }
+        drop(reports);
         let label_selector = copy_selector(&self.node_name);
         let selection = CacheSelection { label_selector, ..CacheSelection::all(VOLUMES) };
         let (volumes, _) = Cache::start(self.client.clone(), selection);
@@ -100,7 +107,7 @@ impl ReplicationContext {
                 Some(ended) = drivers.join_next() => {
                     if let Err(error) = ended {
                         tracing::error!(%error, "the driver of a replicated volume has failed; starting it again");
-                        sleep(CHECK_INTERVAL).await;
+                        sleep(RESTART_DELAY).await;
                     }
                     None
                 }
@@ -115,7 +122,7 @@ impl ReplicationContext {
 pub(crate) async fn remove_devices(data_dir: &DataDir) -> io::Result<()> {
     let devices = ReplicatedDevices::load(&data_dir.local_path_root());
     for device in devices.list() {
-        commands::remove_device(&device).await?;
+        node_copy::remove_device(&device).await?;
         devices.remove(&device.identity.volume)?;
     }
     Ok(())

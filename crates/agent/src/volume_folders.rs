@@ -68,7 +68,7 @@ pub(crate) struct VolumeFolders {
     clock: Clock,
     events: EventRecorder,
     node_name: String,
-    own_node: Arc<Cache>,
+    pub(crate) own_node: Arc<Cache>,
     pub(crate) pod_volumes: Arc<ExternalVolumes>,
     /// The built-in volumes of this node.
     pub(crate) volumes: Arc<Cache>,

@@ -7,6 +7,7 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::host_port::host_ports;
 use xebec_model::pod::{device_claims, node_name};
+use xebec_model::replicated::is_replicated;
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb, resource_slice};
 
@@ -18,7 +19,7 @@ use crate::nodes::{node_health, node_lifecycle};
 use crate::owner::{controller_name, owner_selector};
 use crate::resources::{
     DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, ENDPOINT_SLICES, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
-    REPLICATION_CONTROLLERS, RESOURCE_SLICES, SERVICES, STATEFUL_SETS,
+    REPLICATION_CONTROLLERS, RESOURCE_SLICES, SERVICES, STATEFUL_SETS, VOLUMES,
 };
 use crate::storage::has_claim_templates;
 use crate::view::ClusterView;
@@ -65,6 +66,8 @@ pub enum ObjectLink {
     SlicesOfPool(String, String),
     /// The Services and EndpointSlices of this namespace whose routes round up to this power of two.
     RoutesOfNamespace(String, u32),
+    /// The PersistentVolumes that have two copies.
+    ReplicatedVolumes,
 }
 
 impl ObjectLink {
@@ -75,6 +78,7 @@ impl ObjectLink {
         match resource {
             PODS => pod_links(object),
             NODES => node_links(object),
+            VOLUMES if is_replicated(object) => vec![Self::ReplicatedVolumes],
             RESOURCE_SLICES => vec![pool_link(object)],
             SERVICES => {
                 let edge = is_edge_service(object).then_some(Self::EdgeServices);

@@ -10,9 +10,11 @@ use crate::pod::spec::affinity::node_affinity::{
     PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as PREFERRED,
     required_during_scheduling_ignored_during_execution as required,
 };
+use crate::storage_class::ALLOWED_TOPOLOGIES;
 use crate::{
-    NodeSelector, NodeSelectorOperator, node_selector, node_selector_requirement, node_selector_term, pod,
-    preferred_scheduling_term,
+    NodeSelector, NodeSelectorOperator, TopologySelectorTerm, node_selector, node_selector_requirement,
+    node_selector_term, pod, preferred_scheduling_term, topology_selector_label_requirement,
+    topology_selector_term,
 };
 
 /// The node selector and affinity of a pod, parsed once and matched against many nodes.
@@ -65,6 +67,13 @@ impl NodeAffinity {
         Self { terms: Some(terms.map(NodeSelectorTerm::parse).collect()), ..Self::default() }
     }
 
+    /// Parses the `allowedTopologies` of a StorageClass.
+    #[must_use]
+    pub fn from_storage_class(class: &Object) -> Self {
+        let terms = Vec::from_iter(ALLOWED_TOPOLOGIES.get(class).map(NodeSelectorTerm::from_topology));
+        Self { terms: (!terms.is_empty()).then_some(terms), ..Self::default() }
+    }
+
     /// The node names that the terms require. `None` if a term does not restrict the name.
     #[must_use]
     pub fn names(&self) -> Option<BTreeSet<&str>> {
@@ -102,6 +111,16 @@ impl NodeSelectorTerm {
         let [expressions, fields] = [node_selector_term::MATCH_EXPRESSIONS, node_selector_term::MATCH_FIELDS]
             .map(|list| list.get(term).map(NodeSelectorRequirement::parse).collect());
         Self { expressions, fields }
+    }
+
+    fn from_topology(term: &TopologySelectorTerm) -> Self {
+        let expressions =
+            topology_selector_term::MATCH_LABEL_EXPRESSIONS.get(term).map(|label| NodeSelectorRequirement {
+                key: topology_selector_label_requirement::KEY.get(label).to_owned(),
+                operator: Some(NodeSelectorOperator::In),
+                values: topology_selector_label_requirement::VALUES.get(label).map(str::to_owned).collect(),
+            });
+        Self { expressions: expressions.collect(), fields: Vec::new() }
     }
 
     fn names(&self) -> Option<BTreeSet<&str>> {

@@ -6,7 +6,7 @@ use crate::local_disk::{disk_bytes, has_disk_on, room_bytes};
 use crate::node_affinity::NodeAffinity;
 use crate::persistent_volume::spec::claim_ref;
 use crate::persistent_volume::status;
-use crate::replicated::is_replicated;
+use crate::replicated::{ReplicationSupport, is_replicated};
 use crate::storage::{KEEP_AFTER_DELETION, folder_node, uses_volume};
 use crate::taint::{placement_tolerations, taints};
 use crate::{TaintEffect, VolumePhase, condition, node};
@@ -50,18 +50,31 @@ impl<'a> VolumeGroup<'a> {
     /// free memory.
     #[must_use]
     pub fn find_obstacle(&self, node: &Object, all_volumes: &[Object]) -> Option<String> {
-        if !condition::is_true(node, "Ready") {
-            return Some("it is not ready".to_owned());
+        if let Some(obstacle) = find_node_obstacle(node) {
+            return Some(obstacle.to_owned());
         }
-        if node::spec::UNSCHEDULABLE.get(node) {
-            return Some("it is cordoned".to_owned());
+        if let Some(cure) = ReplicationSupport::from_node(node).cure()
+            && self.volumes.iter().any(|volume| is_replicated(volume))
+        {
+            return Some(cure.to_owned());
         }
-        let needed_bytes = disk_bytes(self.volumes.iter().copied());
-        let promised_bytes = disk_bytes(all_volumes.iter().filter(|it| has_disk_on(it, node.name())));
+        let is_there = |volume: &&Object| has_disk_on(volume, node.name());
+        let needed_bytes = disk_bytes(self.volumes.iter().copied().filter(|volume| !is_there(volume)));
+        let promised_bytes = disk_bytes(all_volumes.iter().filter(is_there));
         if needed_bytes > 0 && promised_bytes + needed_bytes > room_bytes(node).unwrap_or_default() {
             return Some("it has no room for the local disk".to_owned());
         }
         self.pods.iter().find_map(|pod| find_pod_obstacle(pod, node))
+    }
+}
+
+/// Why a node takes no further pod.
+#[must_use]
+pub fn find_node_obstacle(node: &Object) -> Option<&'static str> {
+    if condition::is_true(node, "Ready") {
+        node::spec::UNSCHEDULABLE.get(node).then_some("it is cordoned")
+    } else {
+        Some("it is not ready")
     }
 }
 

@@ -43,6 +43,7 @@
 //!   only a comparison of the copies finds what the disk has dropped.
 
 mod device;
+mod placement;
 mod record;
 mod step;
 mod stored_volume;
@@ -50,6 +51,7 @@ mod stored_volume;
 mod tests;
 
 pub use device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
+pub use placement::{CopyPlacement, PlacementError};
 pub use record::{CopySide, CopyStanding, NotCurrent, VolumeRecord};
 pub use step::{CopyCommand, CopyFacts, CopyStep, CopyWait, decide_step};
 pub use stored_volume::{CopyMember, CopyReport, CopyState, LossRefusal, REPLICATION, ReplicatedVolume};

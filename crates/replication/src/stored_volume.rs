@@ -11,6 +11,7 @@ use xebec_model::object::metadata::{ANNOTATIONS, LABELS};
 use xebec_model::replicated::{COPY_LABEL_PREFIX, HAS_COPY, REPLICATED_PROVISIONER, copy_label};
 use xebec_model::storage::PROVISIONED_BY;
 use xebec_model::volume_move::place_on_node;
+use xebec_model::well_known::LOCAL_PATH_ROOT;
 
 use crate::record::{CopySide, CopyStanding, VolumeRecord};
 use crate::step::CopyWait;
@@ -103,6 +104,12 @@ impl CopyMember {
     #[must_use]
     pub fn new(node: &str, root: &str) -> Self {
         Self { node: node.to_owned(), root: root.to_owned(), ..Self::default() }
+    }
+
+    /// The same, from its Node.
+    #[must_use]
+    pub fn from_node(node: &Object) -> Self {
+        Self::new(node.name(), node.annotation(LOCAL_PATH_ROOT).unwrap_or_default())
     }
 }
 

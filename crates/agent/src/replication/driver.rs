@@ -13,16 +13,15 @@ use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::awaits_deletion;
 use xebec_replication::{
-    CopyCommand, CopyFacts, CopyMember, CopyReport, CopySide, CopyStep, CopyWait, DeviceStatus, DiskState,
-    LinkState, LocalCopy, ReplicatedVolume, VolumeRecord, decide_step,
+    CopyCommand, CopyFacts, CopyReport, CopyStep, CopyWait, LinkState, ReplicatedVolume, VolumeRecord,
+    decide_step,
 };
 
-use super::commands::{CopyError, NodeCopy};
-use super::drbd::{KernelDevice, KernelStatus};
+use super::node_copy::{CopyError, NodeCopy};
+use super::observed_copy::ObservedCopy;
 use super::pacing::DriverPacing;
 use super::{ReplicationContext, links};
 use crate::pod::volumes::local_disk::size_bytes;
-use crate::replicated_devices::{CopyIdentity, ReplicatedDevice};
 
 /// A failed flush and a change of the network bring no event.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
@@ -51,59 +50,6 @@ enum AfterStep {
     /// Or until the volume or the device changes.
     WaitUntil(Instant),
     End,
-}
-
-/// A volume, and this node's copy as it was just after that was read.
-struct ObservedCopy {
-    volume: Arc<Object>,
-    stored: ReplicatedVolume,
-    side: CopySide,
-    /// `None` if the copy is missing.
-    identity: Option<CopyIdentity>,
-    attached: Option<(ReplicatedDevice, KernelDevice)>,
-}
-
-impl ObservedCopy {
-    fn peer(&self) -> &CopyMember {
-        self.stored.member(self.side.peer())
-    }
-
-    fn is_alone(&self) -> bool {
-        self.stored.record.primary() == self.side && self.stored.record.is_primary_alone()
-    }
-
-    fn local(&self) -> LocalCopy {
-        match (&self.attached, &self.identity) {
-            (Some((device, kernel)), _) => {
-                LocalCopy::Attached(DeviceStatus { is_open: device.is_open, ..kernel.status })
-            }
-            (None, Some(_)) => LocalCopy::Detached,
-            (None, None) => LocalCopy::Missing,
-        }
-    }
-
-    /// Whether an image without an identity is the volume's data: no copy has ever existed, or the first one is half made.
-    fn awaits_first_copy(&self) -> bool {
-        self.identity.is_none()
-            && self.stored.record.primary() == self.side
-            && self.stored.member(self.side).key.is_empty()
-            && (self.peer().key.is_empty() || self.is_alone())
-    }
-
-    fn report(&self, wait: CopyWait) -> CopyReport {
-        let kernel = self.attached.as_ref().map(|(_, kernel)| kernel);
-        let is_whole =
-            kernel.is_some_and(|it| matches!(it.status.disk, DiskState::Consistent | DiskState::UpToDate));
-        let missing_share = |bytes: u64| bytes.saturating_mul(100).div_ceil(size_bytes(&self.volume).max(1));
-        let missing_percent = kernel.and_then(|it| it.missing_bytes).map(missing_share);
-        CopyReport {
-            wait: (wait != CopyWait::Nothing).then_some(wait),
-            is_usable: is_whole && !self.stored.record.is_current(self.side),
-            resync_percent: missing_percent
-                .and_then(|missing| 100_u64.saturating_sub(missing).try_into().ok()),
-            error: String::new(),
-        }
-    }
 }
 
 impl CopyDriver {
@@ -151,7 +97,7 @@ impl CopyDriver {
         if is_released && stored.record.is_primary_alone() {
             return Ok(wait_for(if copy.retire().await? { IDLE_INTERVAL } else { BUSY_INTERVAL }));
         }
-        let seen = observe(&copy, volume, stored)?;
+        let seen = ObservedCopy::read(&copy, volume, stored)?;
         if seen.awaits_first_copy() {
             return Box::pin(self.create_first_copy(&copy, &seen)).await;
         }
@@ -338,23 +284,6 @@ impl CopyDriver {
 
 fn wait_for(time: Duration) -> AfterStep {
     AfterStep::WaitUntil(Instant::now() + time)
-}
-
-fn observe(
-    copy: &NodeCopy<'_>,
-    volume: Arc<Object>,
-    stored: ReplicatedVolume,
-) -> Result<ObservedCopy, CopyError> {
-    let side = stored.side_on(&copy.context.node_name).ok_or(CopyError::UnreadableRecord)?;
-    if let Some(device) = copy.context.devices.get(copy.name).filter(|device| device.is_attached)
-        && let Some(kernel) = KernelStatus::read_device(device.identity.number)?
-    {
-        let identity = Some(device.identity.clone());
-        return Ok(ObservedCopy { volume, stored, side, identity, attached: Some((device, kernel)) });
-    }
-    let folder = copy.folder();
-    let identity = if folder.image().try_exists()? { folder.read_identity(copy.name)? } else { None };
-    Ok(ObservedCopy { volume, stored, side, identity, attached: None })
 }
 
 /// The peer has moved, or the traffic between the nodes is now encrypted. A disconnect is safe at any time.

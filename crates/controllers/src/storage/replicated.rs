@@ -3,7 +3,6 @@
 //!
 //! Clocks decide only when that happens. Each of these writes is safe at any time.
 
-mod copy_placement;
 mod primary_choice;
 
 use std::time::Duration;
@@ -11,20 +10,21 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
+use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::replicated::{REBUILD_AFTER, is_replicated};
 use xebec_model::storage::{claim_names, class_name, local_path_node_label};
 use xebec_model::storage_class;
-use xebec_replication::ReplicatedVolume;
+use xebec_replication::{CopyMember, CopyPlacement, PlacementError, ReplicatedVolume};
 
-pub(super) use self::copy_placement::give_copies;
 use super::claim_events::{COMPONENT, warn};
 use super::storage_link::StorageLink;
 use super::{claim_of_volume, object_keys, pods_of_volume};
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::node_health::{is_lost, time_since_heartbeat};
-use crate::plan::Plan;
+use crate::object_link::ObjectLink;
+use crate::plan::{Action, Plan};
 use crate::pods;
 use crate::resources::{NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
 use crate::view::ClusterView;
@@ -32,6 +32,8 @@ use crate::view::ClusterView;
 const DEFAULT_REBUILD_AFTER: Duration = Duration::from_secs(600);
 /// How often a volume without a second current copy is looked at. A node that is heard again causes no event.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// The same, while only a rebuild can become due. The search for its node reads all nodes.
+const REBUILD_INTERVAL: Duration = Duration::from_secs(30);
 /// The same, while a node of the volume is not ready.
 const FAILOVER_INTERVAL: Duration = Duration::from_millis(500);
 /// A younger pod is left on the wrong node for now. Its template may name that node, and would replace it without end.
@@ -46,6 +48,11 @@ impl Controller for ReplicatedVolumes {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        if !matches!(resource, VOLUMES | PODS | NODES)
+            || view.count_related(&ObjectLink::ReplicatedVolumes) == 0
+        {
+            return Vec::new();
+        }
         let mut volumes = match resource {
             VOLUMES if is_replicated(object) => {
                 // The other volumes of its pods may have to follow it.
@@ -73,7 +80,9 @@ impl Controller for ReplicatedVolumes {
         }
         facts.remove_stranded_pods(&mut plan);
         facts.rebuild_if_due(&mut plan);
-        if !facts.stored.record.is_redundant() {
+        if facts.stored.record.is_primary_alone() && facts.are_pods_on_primary() {
+            plan.requeue(REBUILD_INTERVAL);
+        } else if !facts.stored.record.is_redundant() {
             plan.requeue(RETRY_INTERVAL);
         } else if !facts.are_nodes_ready() {
             plan.requeue(FAILOVER_INTERVAL);
@@ -82,9 +91,39 @@ impl Controller for ReplicatedVolumes {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let replicated = view.scan(VOLUMES, None).filter(is_replicated);
-        replicated.map(|volume| ObjectKey::from_object(VOLUMES, &volume)).collect()
+        object_keys(VOLUMES, &view.related(&ObjectLink::ReplicatedVolumes))
     }
+}
+
+/// Describes the copies in a new volume, and has the plan prepare the masters for it.
+pub(super) fn give_copies(
+    view: &dyn ClusterView,
+    volume: &mut Object,
+    primary: &Object,
+    class: &Object,
+    plan: &mut Plan,
+) -> Result<(), PlacementError> {
+    let peer = choose_peer(view, volume, primary, Some(class))?;
+    ReplicatedVolume::new(CopyMember::from_node(primary), peer).set(volume);
+    plan.push(Action::EnableReplication);
+    Ok(())
+}
+
+fn choose_peer(
+    view: &dyn ClusterView,
+    volume: &Object,
+    primary: &Object,
+    class: Option<&Object>,
+) -> Result<CopyMember, PlacementError> {
+    let namespace = claim_ref::NAMESPACE.get(volume);
+    let mut pods =
+        view.linked(&StorageLink::PodsOfClaim(namespace.into(), claim_ref::NAME.get(volume).into()));
+    pods.retain(|pod| !is_terminal(pod));
+    let companions = Vec::from_iter(pods.iter().flat_map(|pod| volumes_of_pod(view, pod)));
+    let list_disks = |node: &str| view.linked(&StorageLink::DisksOnNode(local_path_node_label(node)));
+    let placement =
+        CopyPlacement { volume, class, pods: &pods, companions: &companions, list_disks: &list_disks };
+    placement.choose_peer(primary, view.scan(NODES, None))
 }
 
 fn volumes_of_pod(view: &dyn ClusterView, pod: &Object) -> Vec<Object> {
@@ -108,6 +147,10 @@ impl VolumeFacts<'_> {
         members
             .iter()
             .all(|it| self.view.get(NODES, "", &it.node).is_some_and(|node| crate::is_node_ready(&node)))
+    }
+
+    fn are_pods_on_primary(&self) -> bool {
+        self.pods.iter().filter_map(node_name).all(|node| node == self.stored.primary().node)
     }
 
     /// Whether a Node is deleted, or has been silent for this long.
@@ -172,7 +215,7 @@ impl VolumeFacts<'_> {
             return;
         }
         let Some(primary) = self.view.get(NODES, "", &self.stored.primary().node) else { return };
-        match copy_placement::choose_peer(self.view, &self.volume, &primary, class.as_ref()) {
+        match choose_peer(self.view, &self.volume, &primary, class.as_ref()) {
             Ok(peer) if peer.node == *lost => {}
             Ok(peer) => {
                 let message = format!("Node {} gets a new copy, because node {lost} stays away", peer.node);

@@ -1,6 +1,5 @@
 //! Where the volumes of a StorageClass can be provisioned.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
@@ -9,11 +8,7 @@ use xebec_model::local_disk::{LOCAL_DISK_PROVISIONER, makes_local_disks};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::replicated::REPLICATED_PROVISIONER;
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
-use xebec_model::topology_selector_label_requirement::{KEY, VALUES};
-use xebec_model::topology_selector_term::MATCH_LABEL_EXPRESSIONS;
-use xebec_model::{
-    LabelSelectorSpec, NodeSelectorOperator, TopologySelectorTerm, VolumeBindingMode, storage_class,
-};
+use xebec_model::{LabelSelectorSpec, VolumeBindingMode, storage_class};
 
 use super::claim_info::ClaimInfo;
 use crate::node_info::NodeInfo;
@@ -28,14 +23,11 @@ pub(super) struct StorageClassInfo {
 
 impl StorageClassInfo {
     pub(super) fn from_object(class: &Object) -> Self {
-        let terms: Vec<Value> =
-            storage_class::ALLOWED_TOPOLOGIES.get(class).map(node_selector_term).collect();
-        let selector = (!terms.is_empty()).then(|| json!({"nodeSelectorTerms": terms}).into());
         Self {
             provisioner: storage_class::PROVISIONER.get(class).to_owned(),
             waits_for_pod: storage_class::VOLUME_BINDING_MODE
                 .is(class, VolumeBindingMode::WaitForFirstConsumer),
-            allowed_topologies: selector.as_ref().map(NodeAffinity::from_node_selector).unwrap_or_default(),
+            allowed_topologies: NodeAffinity::from_storage_class(class),
         }
     }
 
@@ -60,13 +52,6 @@ impl StorageClassInfo {
         };
         has_provisioner && self.allowed_topologies.matches(&node.name, &node.labels)
     }
-}
-
-fn node_selector_term(topology: &TopologySelectorTerm) -> Value {
-    let expressions = MATCH_LABEL_EXPRESSIONS.get(topology).map(|label| {
-        json!({"key": KEY.json(label), "operator": NodeSelectorOperator::In, "values": VALUES.json(label)})
-    });
-    json!({"matchExpressions": expressions.collect::<Vec<_>>()})
 }
 
 /// A CSIStorageCapacity: the largest volume that a driver can provision for some nodes.

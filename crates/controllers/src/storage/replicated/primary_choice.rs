@@ -4,17 +4,16 @@
 //! one. Otherwise the volume changes sides between two pods, as in a drain.
 
 use xebec_api::object::Object;
-use xebec_model::node::spec::UNSCHEDULABLE;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::spec::node_affinity::REQUIRED;
 use xebec_model::pod::node_name;
 use xebec_model::replicated::is_replicated;
 use xebec_model::storage::folder_node;
-use xebec_model::volume_group::find_pod_obstacle;
+use xebec_model::volume_group::{find_node_obstacle, find_pod_obstacle};
 use xebec_replication::{CopyStanding, ReplicatedVolume};
 
 use super::{VolumeFacts, volumes_of_pod};
-use crate::nodes::node_health::{is_heard, is_ready};
+use crate::nodes::node_health::is_heard;
 use crate::resources::NODES;
 
 /// A clause with the cause, if the other copy should take over now.
@@ -58,11 +57,9 @@ fn find_companions(facts: &VolumeFacts<'_>) -> Vec<Object> {
 
 /// Why the volume's pods cannot start on a node.
 fn find_obstacle(facts: &VolumeFacts<'_>, name: &str, companions: &[Object]) -> Option<String> {
-    let Some(node) = facts.view.get(NODES, "", name).filter(is_ready) else {
-        return Some("it is not ready".to_owned());
-    };
-    if UNSCHEDULABLE.get(&node) {
-        return Some("it is cordoned".to_owned());
+    let Some(node) = facts.view.get(NODES, "", name) else { return Some("it is deleted".to_owned()) };
+    if let Some(obstacle) = find_node_obstacle(&node) {
+        return Some(obstacle.to_owned());
     }
     if let Some(other) = companions.iter().find(|other| !can_serve_on(other, &node)) {
         return Some(format!("it lacks the volume {}", other.name()));

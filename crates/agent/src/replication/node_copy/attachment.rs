@@ -1,0 +1,102 @@
+//! Creates and removes the devices of a copy: a loop device on its image, and DRBD's on that.
+
+use std::path::Path;
+use std::{fs, io};
+
+use super::connection::disconnect;
+use super::{CopyError, NodeCopy, check_host};
+use crate::pod::volumes::local_disk::loop_device::LoopDevice;
+use crate::replicated_devices::ReplicatedDevice;
+use crate::replication::copy_folder::CopyFolder;
+use crate::replication::drbd::{self, DrbdResource, KernelStatus};
+
+impl NodeCopy<'_> {
+    pub(super) async fn attach(&self) -> Result<(), CopyError> {
+        check_host()?;
+        drbd::load_module().await?;
+        // An earlier attempt may have left some of it.
+        self.detach().await?;
+        let folder = self.folder();
+        let mut identity = folder.read_identity(self.name)?.ok_or(CopyError::Gone)?;
+        if let Some(earlier_bytes) = identity.earlier_bytes.take() {
+            folder.undo_unused_growth(earlier_bytes)?;
+            folder.write_identity(&identity).await?;
+        }
+        let numbering = self.context.numbering.lock().await;
+        // Another copy may have taken its number while its folder was set aside.
+        if self.context.devices.list().iter().any(|other| other.identity.number == identity.number) {
+            identity.number =
+                CopyFolder::new_identity(self.name, "", &[], &self.context.devices.list())?.number;
+            folder.write_identity(&identity).await?;
+        }
+        let resource = DrbdResource::new(&identity);
+        let device = ReplicatedDevice {
+            folder: folder.path.clone(),
+            identity,
+            is_attached: false,
+            is_open: false,
+            link: None,
+        };
+        self.context.devices.put(&device)?;
+        drop(numbering);
+        let disk = LoopDevice::attach(&folder.image()).await?;
+        disk.try_direct_io().await;
+        refuse_discards(&disk.path);
+        if folder.is_blank()? {
+            resource.write_blank_metadata(&disk.path).await?;
+        }
+        resource.attach(&disk.path).await?;
+        self.edit_device(|device| device.is_attached = true)
+    }
+
+    pub(super) async fn detach(&self) -> Result<(), CopyError> {
+        let Some(device) = self.context.devices.get(self.name) else { return Ok(()) };
+        remove_device(&device).await?;
+        Ok(self.context.devices.remove(self.name)?)
+    }
+
+    /// Removes the device of a volume that is gone, unless pods can go on with it. Returns whether it has.
+    pub(in crate::replication) async fn retire(&self) -> Result<bool, CopyError> {
+        let Some(device) = self.context.devices.get(self.name) else { return Ok(true) };
+        let is_stalled =
+            KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended);
+        if device.is_open && !is_stalled && !self.find_users()?.is_empty() {
+            return Ok(false);
+        }
+        tracing::info!(volume = self.name, "removing the device of a replicated volume");
+        self.close().await?;
+        end_stall(&device).await?;
+        self.unmount().await?;
+        self.detach().await.map(|()| true)
+    }
+}
+
+/// A discard would give the reserved space back to the host.
+fn refuse_discards(disk: &Path) {
+    let limit =
+        Path::new("/sys/block").join(disk.file_name().unwrap_or_default()).join("queue/discard_max_bytes");
+    if let Err(error) = fs::write(&limit, "0") {
+        tracing::debug!(file = %limit.display(), %error, "the loop device takes discards");
+    }
+}
+
+/// No pod may run with the device.
+async fn end_stall(device: &ReplicatedDevice) -> io::Result<()> {
+    disconnect(device).await?;
+    if KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended) {
+        DrbdResource::new(&device.identity).resume().await?;
+    }
+    Ok(())
+}
+
+/// Removes a device that is not mounted, and its loop device, as far as they exist.
+pub(in crate::replication) async fn remove_device(device: &ReplicatedDevice) -> io::Result<()> {
+    end_stall(device).await?;
+    if KernelStatus::read()?.is_some() {
+        DrbdResource::new(&device.identity).remove().await?;
+    }
+    match LoopDevice::find(&CopyFolder { path: device.folder.clone() }.image()).await? {
+        Some(disk) => disk.detach().await,
+        None => Ok(()),
+    }
+}
