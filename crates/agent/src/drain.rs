@@ -31,6 +31,7 @@ use crate::pod::container_run::{has_running_containers, is_running};
 use crate::pod::machine::deletion_grace_seconds;
 use crate::pod::priority::drain_stage;
 use crate::pod::static_pods::mirrored_uid;
+use crate::replication::departure::CopyDeparture;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a drain waits for a master: for the first list of pods, and to store their last status.
@@ -46,6 +47,7 @@ pub(crate) struct DrainLoop {
     pub(crate) clock: Clock,
     pub(crate) pods: Arc<Cache>,
     pub(crate) services: Arc<Cache>,
+    pub(crate) copies: CopyDeparture,
 }
 
 impl DrainLoop {
@@ -55,6 +57,9 @@ impl DrainLoop {
         loop {
             let state = states.borrow_and_update().clone();
             let order = state.first_order();
+            if state.shutdown.is_none() {
+                self.copies.cancel();
+            }
             if order.is_none() && self.orders.send_if_modified(|order| order.take().is_some()) {
                 tracing::info!("the drain is over: starting the pods again");
             }
@@ -85,6 +90,7 @@ impl DrainLoop {
         let left = left.map_err(|error| error.to_string())?;
         // After a timeout, the workers keep trying.
         let _ = timeout(MASTER_TIMEOUT, self.wait_for_statuses()).await;
+        self.copies.depart(window.map(|window| self.time_until_end(window, DrainStage::NodeCritical))).await;
         let Some(Sandbox { namespace, name, .. }) = left.first() else { return Ok(()) };
         Err(format!(
             "pod {namespace}/{name} still runs after SIGKILL: check the host for a disk or mount that hangs"
@@ -100,13 +106,15 @@ impl DrainLoop {
             self.signal(&running, libc::SIGTERM).await;
         }
         let grace = running.iter().map(|sandbox| self.grace_period(sandbox)).max().unwrap_or_default();
-        let time_left = order.window.map_or(Duration::MAX, |window| {
-            self.clock.now().duration_until(window.stage_end(order.stage)).try_into().unwrap_or_default()
-        });
+        let time_left = order.window.map_or(Duration::MAX, |window| self.time_until_end(window, order.stage));
         let left =
             self.wait_for_exits(order.stage, grace.saturating_add(EXIT_TIMEOUT).min(time_left)).await?;
         self.signal(&left, libc::SIGKILL).await;
         Ok(())
+    }
+
+    fn time_until_end(&self, window: ShutdownWindow, stage: DrainStage) -> Duration {
+        self.clock.now().duration_until(window.stage_end(stage)).try_into().unwrap_or_default()
     }
 
     /// Returns the pods that still run after `limit`.

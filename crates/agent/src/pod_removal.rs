@@ -1,10 +1,11 @@
 //! Removes the pods of a node whose agent has stopped, so that its data folder can be deleted.
 
-use std::fs;
 use std::path::Path;
+use std::{fs, io};
 
 use futures::future::BoxFuture;
 use xebec_files::if_found;
+use xebec_runtime::{kill_sandboxes, purge_sandboxes};
 
 use crate::data_dir::lock::DataDirLock;
 use crate::data_dir::{DataDir, KUBELET_DIR};
@@ -34,12 +35,15 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
         return Ok(());
     };
     let _lock = DataDirLock::acquire(&data_dir).await?;
+    let kill_pods =
+        || kill_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).map_err(io::Error::other);
+    replication::end_stalls(&DataDir::new(&data_dir), kill_pods).await.map_err(AgentError::at(&data_dir))?;
     // Mounts go first, so that no removal of files can descend into one.
     let folders = POD_FOLDERS.map(|name| data_dir.join(name));
     let is_of_pods = |path: &Path| folders.iter().any(|folder| path.starts_with(folder) && path != folder);
     host_mounts::unmount_all(|path| is_of_pods(path) || path.starts_with(data_dir.join(KUBELET_DIR)))
         .map_err(AgentError::at(&data_dir))?;
-    xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
+    purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
     local_disk::detach_raw_devices(&DataDir::new(&data_dir)).await.map_err(AgentError::at(&data_dir))?;
     replication::remove_devices(&DataDir::new(&data_dir)).await.map_err(AgentError::at(&data_dir))?;
     disarm_recorded_watchdog(&DataDir::new(&data_dir).lease_record());

@@ -10,6 +10,7 @@
 //! neither the module nor a process.
 
 mod copy_folder;
+pub(crate) mod departure;
 mod drbd;
 mod driver;
 pub(crate) mod host_support;
@@ -35,7 +36,7 @@ use xebec_runtime::{NodeNetwork, Runtime};
 use self::drbd::DrbdEvents;
 use self::driver::CopyDriver;
 use crate::data_dir::DataDir;
-use crate::replicated_devices::ReplicatedDevices;
+use crate::replicated_devices::{ReplicatedDevice, ReplicatedDevices};
 use crate::volume_folders::VolumeFolders;
 
 /// After this time, a driver that has panicked is replaced.
@@ -51,6 +52,8 @@ pub(crate) struct ReplicationContext {
     pub(crate) nodes: Arc<Cache>,
     /// What the host's routes and firewall have been set to last.
     pub(crate) network: watch::Receiver<Option<NodeNetwork>>,
+    /// See [`departure`].
+    pub(crate) is_leaving: watch::Receiver<bool>,
     /// Held while a new copy takes a number.
     pub(crate) numbering: Mutex<()>,
 }
@@ -79,6 +82,7 @@ impl ReplicationContext {
         let mut changes = volumes.changes();
         let mut events = DrbdEvents::default();
         let mut devices = self.devices.subscribe();
+        let mut is_leaving = self.is_leaving.clone();
         let mut drivers = JoinSet::new();
         let mut wakers = HashMap::<String, Arc<Notify>>::new();
         loop {
@@ -104,6 +108,7 @@ impl ReplicationContext {
                 change = changes.recv() => change.ok().map(|(Change::Applied(it) | Change::Deleted(it))| it.name().to_owned()),
                 resource = events.next(has_devices) => resource,
                 _ = devices.changed() => continue,
+                Ok(()) = is_leaving.changed() => None,
                 Some(ended) = drivers.join_next() => {
                     if let Err(error) = ended {
                         tracing::error!(%error, "the driver of a replicated volume has failed; starting it again");
@@ -118,7 +123,27 @@ impl ReplicationContext {
     }
 }
 
-/// Removes the devices of a node whose pods have been killed. For the other copies, that is like a power failure.
+/// For a node without its agent. A pod that writes to a stalled device cannot end, and an unmount hangs there.
+///
+/// `kill_pods` runs first, because the end of a stall confirms the pods' writes.
+pub(crate) async fn end_stalls(
+    data_dir: &DataDir,
+    kill_pods: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
+    let devices = ReplicatedDevices::load(&data_dir.local_path_root());
+    if devices.list().is_empty() {
+        return Ok(());
+    }
+    kill_pods()?;
+    for device in devices.list() {
+        // If this is interrupted, no agent takes it for a device that stalls without its peer.
+        devices.put(&ReplicatedDevice { is_attached: false, is_open: false, ..device.clone() })?;
+        node_copy::end_stall(&device).await?;
+    }
+    Ok(())
+}
+
+/// Removes the devices of a node whose pods are gone. For the other copies, that is like a power failure.
 pub(crate) async fn remove_devices(data_dir: &DataDir) -> io::Result<()> {
     let devices = ReplicatedDevices::load(&data_dir.local_path_root());
     for device in devices.list() {

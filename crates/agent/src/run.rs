@@ -64,6 +64,7 @@ use crate::pod::supervisor::PodSupervisor;
 use crate::pod::volumes::ExternalVolumes;
 use crate::pod::worker::factory::WorkerFactory;
 use crate::replication::ReplicationContext;
+use crate::replication::departure::CopyDeparture;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
@@ -108,8 +109,19 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
 
     let (policy_gate, gate_requests) = StartGate::new(&client);
     let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
-    let PodTasks { mut tasks, mut health, drains, volumes, folders, devices, fencing, metrics, pods, events } =
-        spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
+    let PodTasks {
+        mut tasks,
+        mut health,
+        drains,
+        is_leaving,
+        volumes,
+        folders,
+        devices,
+        fencing,
+        metrics,
+        pods,
+        events,
+    } = spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
     let (policies_found, has_policies) = watch::channel(None);
     let enforcer = PolicyEnforcer::new(gate_requests, runtime.clone(), pods.clone(), events.clone());
     tasks.spawn(until_stopped(&stop, enforcer.run(policies_found)));
@@ -186,6 +198,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         devices: volumes.replicated_devices().clone(),
         nodes: nodes.clone(),
         network,
+        is_leaving,
         numbering: Mutex::default(),
     };
     tasks.spawn(until_stopped(&stop, replication.run()));
@@ -230,6 +243,7 @@ pub(crate) struct PodTasks {
     pub(crate) tasks: JoinSet<()>,
     pub(crate) health: NodeHealth,
     pub(crate) drains: DrainRequests,
+    is_leaving: watch::Receiver<bool>,
     pub(crate) volumes: Arc<ExternalVolumes>,
     pub(crate) folders: Arc<VolumeFolders>,
     pub(crate) devices: Arc<DeviceClaims>,
@@ -268,14 +282,6 @@ pub(crate) fn spawn_pod_tasks(
     let event_sender = EventSender { node_name: config.name.clone(), client: client.clone() };
     let drains = DrainRequests::load(data_dir.drain_marker());
     let (orders, drain_orders) = watch::channel(drains.subscribe().borrow().first_order());
-    let drain_loop = DrainLoop {
-        requests: drains.clone(),
-        orders,
-        runtime: runtime.clone(),
-        clock: clock.clone(),
-        pods: pods.clone(),
-        services: services.clone(),
-    };
     let container_specs = container_spec_builder(config, client, runtime, clock, host, services, &pods);
     let devices = container_specs.devices.clone();
     let inventory = container_specs.plugin_devices.inventory.clone();
@@ -290,6 +296,21 @@ pub(crate) fn spawn_pod_tasks(
         node_addresses.own_node.clone(),
         volumes.clone(),
     ));
+    let (leaving_sender, is_leaving) = watch::channel(false);
+    let drain_loop = DrainLoop {
+        requests: drains.clone(),
+        orders,
+        runtime: runtime.clone(),
+        clock: clock.clone(),
+        pods: pods.clone(),
+        services: services.clone(),
+        copies: CopyDeparture {
+            node_name: config.name.clone(),
+            volumes: folders.replicated_volumes.subscribe(),
+            devices: volumes.replicated_devices().clone(),
+            is_leaving: leaving_sender,
+        },
+    };
     let eviction = EvictionLoop::new(
         &config.eviction,
         host.clone(),
@@ -379,6 +400,7 @@ pub(crate) fn spawn_pod_tasks(
             network: watch::Sender::default(),
         },
         drains,
+        is_leaving,
         volumes,
         folders,
         devices,

@@ -20,6 +20,8 @@ pub struct CopyFacts {
     pub is_peer_overdue: bool,
     /// The primary is to become the only current copy, and stay so. The data is safe whenever this is set.
     pub is_parting: bool,
+    /// The host shuts down, and its pods have ended. The data is safe whenever this is set.
+    pub is_leaving: bool,
 }
 
 /// What the agent of a copy does next.
@@ -104,6 +106,9 @@ pub fn decide_step(facts: &CopyFacts) -> CopyStep {
     // After a restore, the record learns the epochs from the copies' commits.
     let record = facts.record.with_epoch_at_least(side, facts.saved_epoch);
     let device = match facts.local {
+        LocalCopy::Missing | LocalCopy::Detached if facts.is_leaving => {
+            return CopyStep::Wait(CopyWait::Nothing);
+        }
         LocalCopy::Missing => return replace_missing(side, record),
         // Rule 4.
         LocalCopy::Detached => return commit_then(leave(side, record), CopyCommand::Attach),
@@ -111,6 +116,9 @@ pub fn decide_step(facts: &CopyFacts) -> CopyStep {
     };
     if device.disk == DiskState::Diskless {
         return give_up_disk(side, record, device);
+    }
+    if facts.is_leaving && !device.is_suspended {
+        return CopyStep::Run(choose_leaving_command(device));
     }
     // A primary that has crashed resyncs the blocks that it was writing, also to a current peer.
     if device.disk == DiskState::Inconsistent && record.standing(side) == CopyStanding::Current {
@@ -147,6 +155,20 @@ fn commit(record: VolumeRecord) -> CopyStep {
 
 fn commit_then(record: VolumeRecord, command: CopyCommand) -> CopyStep {
     CopyStep::Commit { first: None, record, then: Some(command) }
+}
+
+/// For the record, this is a power failure, so it needs no master. But the peer gets a clean file system, and does not
+/// stall until it notices the silence.
+fn choose_leaving_command(device: DeviceStatus) -> CopyCommand {
+    if device.is_open {
+        CopyCommand::Close
+    } else if device.role == DeviceRole::Primary {
+        CopyCommand::Demote
+    } else if device.link == LinkState::StandAlone {
+        CopyCommand::Detach
+    } else {
+        CopyCommand::Disconnect
+    }
 }
 
 /// A copy that is alone has missed nothing, so it keeps its standing.

@@ -43,7 +43,7 @@ pub use network::{
     check_cluster_networks, count_pod_addresses, find_obstacles, is_cluster_interface, remove_firewall_rules,
     remove_host_network,
 };
-pub use node::{NodeRuntime, RuntimeConfig, purge_sandboxes};
+pub use node::{NodeRuntime, RuntimeConfig, kill_sandboxes, purge_sandboxes};
 pub use pause::{PAUSE_COMMAND, PodPause, pause_main};
 pub use resolv_conf::host_resolv_conf;
 pub use runtime::{

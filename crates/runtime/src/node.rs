@@ -32,7 +32,7 @@ use tokio_util::task::TaskTracker;
 use xebec_api::ip::IpFamily;
 use xebec_shares::SharedLimit;
 
-pub use purge::purge_sandboxes;
+pub use purge::{kill_sandboxes, purge_sandboxes};
 
 use self::client::ShimConnection;
 use self::sandboxes::SandboxEntry;

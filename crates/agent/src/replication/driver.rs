@@ -115,6 +115,7 @@ impl CopyDriver {
                 saved_epoch: seen.identity.as_ref().map_or(0, |identity| identity.epoch),
                 is_peer_overdue: self.pacing.is_peer_overdue(seen.local(), now),
                 is_parting: is_released,
+                is_leaving: *context.is_leaving.borrow(),
             })
         };
         tracing::debug!(volume = name, record = ?seen.stored.record, local = ?seen.local(), ?step, "decided");

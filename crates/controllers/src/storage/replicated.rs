@@ -22,7 +22,7 @@ use super::claim_events::{COMPONENT, warn};
 use super::storage_link::StorageLink;
 use super::{claim_of_volume, object_keys, pods_of_volume};
 use crate::controller::{Controller, ObjectKey};
-use crate::nodes::node_health::{is_lost, time_since_heartbeat};
+use crate::nodes::node_health::{is_lost, is_shutting_down, time_since_heartbeat};
 use crate::object_link::ObjectLink;
 use crate::plan::{Action, Plan};
 use crate::pods;
@@ -153,6 +153,10 @@ impl VolumeFacts<'_> {
         self.pods.iter().filter_map(node_name).all(|node| node == self.stored.primary().node)
     }
 
+    fn is_shutting_down(&self, node: &str) -> bool {
+        self.view.get(NODES, "", node).is_some_and(|node| is_shutting_down(&node))
+    }
+
     /// Whether a Node is deleted, or has been silent for this long.
     fn is_away(&self, node: &str, time: Duration) -> bool {
         self.view.get(NODES, "", node).is_none_or(|node| {
@@ -184,7 +188,9 @@ impl VolumeFacts<'_> {
         {
             let Some(node) = node_name(pod).filter(|node| node != primary) else { continue };
             let due = CREATION_TIMESTAMP.find(pod).and_then(|time| time.checked_add(MIN_POD_AGE).ok());
-            if let Some(due) = due.filter(|due| *due > self.now) {
+            if let Some(due) = due.filter(|due| *due > self.now)
+                && !self.is_shutting_down(node)
+            {
                 plan.requeue_at(due, self.now);
                 continue;
             }

@@ -14,6 +14,8 @@ pub(super) enum InjectedFault {
     LostAnswer,
     /// The agent runs a command that needs no commit, by facts of any age.
     LateCommand(CopyCommand),
+    /// The agent takes one step for a shutdown of its host, which may then be canceled.
+    LeavingStep,
     CutLink,
     /// It drops what the host has not flushed.
     PowerCut,
@@ -25,11 +27,12 @@ pub(super) enum InjectedFault {
 }
 
 impl InjectedFault {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::LostAnswer,
         Self::LateCommand(CopyCommand::Disconnect),
         Self::LateCommand(CopyCommand::Close),
         Self::LateCommand(CopyCommand::Demote),
+        Self::LeavingStep,
         Self::CutLink,
         Self::PowerCut,
         Self::FailedDisk,
@@ -104,6 +107,7 @@ impl ModelCluster {
             is_peer_overdue,
             // It only disconnects, as a late command does, and leaves out steps.
             is_parting: false,
+            is_leaving: false,
         }
     }
 
@@ -203,6 +207,11 @@ impl ModelCluster {
                     self.try_command(side, command);
                 }
             }
+            InjectedFault::LeavingStep if self.is_idle(side) => {
+                let facts = CopyFacts { is_leaving: true, ..self.facts(side, false) };
+                self.begin(side, decide_without(broken, &facts))?;
+            }
+            InjectedFault::LeavingStep => return None,
             InjectedFault::CutLink => self.pair.cut_link(),
             InjectedFault::FailedDisk => self.pair.fail_disk(side)?,
             InjectedFault::PowerCut | InjectedFault::Reinstall => {

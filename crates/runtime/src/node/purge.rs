@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use super::image_leases::lease_owner;
 use super::run_blocking;
 use super::sandboxes::{folder_names, sandbox_uids};
-use super::teardown::{first_error, remove_cgroups, remove_dir, shut_down_shim};
+use super::teardown::{first_error, kill_processes, remove_cgroups, remove_dir, shut_down_shim};
 use crate::RuntimeError;
 use crate::cgroup::{CgroupHierarchies, SHIMS};
 use crate::image::ImageStore;
@@ -27,6 +27,19 @@ pub fn purge_sandboxes<'a>(
     cgroup_parent: &'a str,
 ) -> BoxFuture<'a, Result<(), RuntimeError>> {
     Box::pin(purge(data_dir, run_dir, cgroup_parent))
+}
+
+/// Sends SIGKILL to all processes of those pods, and does not wait for their end.
+///
+/// # Errors
+/// If the directories cannot be read.
+pub fn kill_sandboxes(data_dir: &Path, run_dir: &Path, cgroup_parent: &str) -> Result<(), RuntimeError> {
+    let hierarchies = CgroupHierarchies::detect();
+    let nodes = child_cgroups(&hierarchies, cgroup_parent);
+    for uid in sandbox_uids(data_dir, run_dir)? {
+        nodes.iter().for_each(|node| kill_processes(&hierarchies, node, &uid, &run_dir.join(&uid)));
+    }
+    Ok(())
 }
 
 async fn purge(data_dir: &Path, run_dir: &Path, cgroup_parent: &str) -> Result<(), RuntimeError> {

@@ -51,19 +51,12 @@ impl NodeRuntime {
         Ok(())
     }
 
-    /// The shim goes first, so that it starts nothing after the kill.
     pub(super) async fn kill_processes(&self, uid: &str) -> Result<(), RuntimeError> {
         let shared = self.shared.clone();
-        let shim = shim_cgroup(&shared.config.cgroup_root, uid);
-        let pod = pod_cgroup(&shared.config.cgroup_root, uid);
-        let identity = live_identity(&self.run_dir(uid));
+        let dir = self.run_dir(uid);
+        let uid = uid.to_owned();
         run_blocking(move || {
-            if let Some(identity) = identity {
-                // The process may have exited already.
-                let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
-            }
-            shared.hierarchies.kill(&shim);
-            shared.hierarchies.kill(&pod);
+            kill_processes(&shared.hierarchies, &shared.config.cgroup_root, &uid, &dir);
             Ok(())
         })
         .await
@@ -95,6 +88,16 @@ impl NodeRuntime {
         errors.extend(cleared.await.err());
         errors
     }
+}
+
+/// The shim goes first, so that it starts nothing after the kill.
+pub(super) fn kill_processes(hierarchies: &CgroupHierarchies, node_cgroup: &str, uid: &str, dir: &Path) {
+    if let Some(identity) = live_identity(dir) {
+        // The process may have exited already.
+        let _ = kill(Pid::from_raw(identity.pid), Signal::SIGKILL);
+    }
+    hierarchies.kill(&shim_cgroup(node_cgroup, uid));
+    hierarchies.kill(&pod_cgroup(node_cgroup, uid));
 }
 
 /// Asks the shim to shut down, and kills it if it does not.

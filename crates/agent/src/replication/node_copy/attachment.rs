@@ -81,7 +81,7 @@ fn refuse_discards(disk: &Path) {
 }
 
 /// No pod may run with the device.
-async fn end_stall(device: &ReplicatedDevice) -> io::Result<()> {
+pub(in crate::replication) async fn end_stall(device: &ReplicatedDevice) -> io::Result<()> {
     disconnect(device).await?;
     if KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended) {
         DrbdResource::new(&device.identity).resume().await?;

@@ -1,12 +1,13 @@
 //! Decides when the other copy of a volume becomes the primary.
 //!
 //! Pods that run are disturbed only if their copy has failed, or if their node is lost and they can start on the other
-//! one. Otherwise the volume changes sides between two pods, as in a drain.
+//! one. Otherwise the volume changes sides between two pods, as in a drain or a reboot.
 
 use xebec_api::object::Object;
+use xebec_model::container_status;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::spec::node_affinity::REQUIRED;
-use xebec_model::pod::node_name;
+use xebec_model::pod::{all_container_statuses, node_name};
 use xebec_model::replicated::is_replicated;
 use xebec_model::storage::folder_node;
 use xebec_model::volume_group::{find_node_obstacle, find_pod_obstacle};
@@ -33,12 +34,22 @@ pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<String>
         return None;
     }
     let running = Vec::from_iter(facts.pods.iter().filter(|pod| node_name(pod) == Some(primary)));
+    let are_replaced = running.iter().all(|pod| pod.controller_uid().is_some() || pod.is_terminating());
     if facts.is_away(primary, facts.view.settings().eviction_timeout) {
-        let are_replaced = running.iter().all(|pod| pod.controller_uid().is_some() || pod.is_terminating());
         return are_replaced.then(|| format!("node {primary} is lost"));
+    }
+    if facts.is_shutting_down(primary) {
+        let have_stopped = running.iter().all(|pod| has_stopped(pod));
+        return (are_replaced && have_stopped).then(|| format!("node {primary} shuts down"));
     }
     if !running.is_empty() {
         return None;
+    }
+    // Nothing would start it on the other node.
+    if let Some(pod) =
+        facts.pods.iter().find(|pod| node_name(pod) == Some(peer) && pod.controller_uid().is_none())
+    {
+        return Some(format!("pod {} waits there", pod.name()));
     }
     if let Some(obstacle) = find_obstacle(facts, primary, &companions) {
         return Some(format!("node {primary} takes no pod: {obstacle}"));
@@ -47,6 +58,10 @@ pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<String>
     let leader = companions.iter().filter(|it| is_replicated(it)).min_by_key(|it| it.name())?;
     let must_follow = leader.name() < facts.volume.name() && folder_node(leader) == Some(peer);
     must_follow.then(|| format!("its pod has the volume {} there", leader.name()))
+}
+
+fn has_stopped(pod: &Object) -> bool {
+    all_container_statuses(pod).all(|status| !container_status::state::RUNNING.is_set(status))
 }
 
 /// The other volumes of the pods.

@@ -141,3 +141,41 @@ fn a_copy_is_rebuilt_after_ten_minutes_and_only_from_a_primary_that_is_alone() {
     pass_time(&mut cluster, 0, &["n2"]);
     assert_eq!(nodes(&cluster), "n1 n3");
 }
+
+#[test]
+fn a_shutdown_hands_over_once_the_pod_has_stopped_and_the_other_copy_is_current() {
+    let set_state = |cluster: &mut TestCluster, state: Value| {
+        cluster.edit_unchecked(PODS, "default", "db", |pod| {
+            pod.set(&["status", "containerStatuses"], json!([{"name": "main", "state": state}]));
+        });
+    };
+    let mut cluster = cluster_with_pod(&["a", "b"]);
+    commit(&mut cluster, ["Current", "Current"]);
+    set_state(&mut cluster, json!({"running": {"startedAt": "2026-01-01T00:00:00Z"}}));
+    let shutdown = json!([{"type": "Ready", "status": "False", "reason": "NodeShutdown"}]);
+    cluster.edit_unchecked(NODES, "", "n1", |node| node.set(&["status", "conditions"], shutdown));
+    assert_eq!(pass_time(&mut cluster, 1, &[]), "");
+    commit(&mut cluster, ["Current", "Joined"]);
+    set_state(&mut cluster, json!({"waiting": {"reason": "NodeShutdown"}}));
+    assert_eq!(pass_time(&mut cluster, 1, &[]), "");
+    commit(&mut cluster, ["Current", "Current"]);
+    expect![[r#"
+        update PersistentVolume v
+          Normal PersistentVolumeClaim/data: PrimaryChanged
+        delete Pod db
+          Normal Pod/db: VolumeFailedOver
+    "#]]
+    .assert_eq(&pass_time(&mut cluster, 1, &[]));
+}
+
+#[test]
+fn a_volume_returns_to_a_pod_that_has_no_controller() {
+    let mut cluster = cluster_with_pod(&["a", "b"]);
+    cluster.edit(PODS, "default", "db", |pod| pod.set(&["metadata", "ownerReferences"], json!([])));
+    commit(&mut cluster, ["Out", "Current"]);
+    pass_time(&mut cluster, 60, &[]);
+    assert_eq!(nodes(&cluster), "n2 n1");
+    commit(&mut cluster, ["Current", "Current"]);
+    pass_time(&mut cluster, 1, &[]);
+    assert_eq!(nodes(&cluster), "n1 n2");
+}
