@@ -48,7 +48,7 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
         return unmet("the volumeBindingMode Immediate", "class", "with WaitForFirstConsumer");
     }
     let mut of_claim = vec![spec::SELECTOR.untyped()];
-    if source_backup(claim).is_none() || is_replicated {
+    if source_backup(claim).is_none() {
         of_claim.extend([spec::DATA_SOURCE.untyped(), spec::DATA_SOURCE_REF.untyped()]);
     }
     of_claim.push(spec::VOLUME_ATTRIBUTES_CLASS_NAME.untyped());

@@ -20,13 +20,11 @@ pub struct VolumeGroup<'a> {
 }
 
 impl<'a> VolumeGroup<'a> {
-    /// Divides the volumes that can leave a node into groups. That of an ephemeral volume ends with its pod instead,
-    /// and a replicated one leaves by itself.
+    /// Divides the volumes that can leave a node into groups. That of an ephemeral volume ends with its pod instead.
     #[must_use]
     pub fn divide(node: &str, volumes: &'a [Object], pods: &'a [Object]) -> Vec<Self> {
         let can_move = |volume: &&Object| {
             folder_node(volume) == Some(node)
-                && !is_replicated(volume)
                 && status::PHASE.is(volume, VolumePhase::Bound)
                 && !pods.iter().any(|pod| uses_volume(pod, volume) && is_scratch_of(pod, volume))
         };

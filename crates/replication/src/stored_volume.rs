@@ -231,6 +231,21 @@ impl ReplicatedVolume {
         self
     }
 
+    /// Gives up both copies, for a volume that gets the data of a backup on this node.
+    #[must_use]
+    pub fn with_lost_data(mut self, primary: CopyMember) -> Self {
+        let side = self.side_on(&primary.node).unwrap_or(self.record.primary());
+        self.members[side.index()] = primary;
+        self.record = self.record.with_only_copy(side);
+        self
+    }
+
+    /// Whether this node has the primary, and that is disconnected and the only current copy.
+    #[must_use]
+    pub fn is_alone_on(&self, node: &str) -> bool {
+        self.primary().node == node && self.record.is_primary_alone()
+    }
+
     /// Whether the volume serves again by itself, with all its data, for as long as the node of this copy is up.
     #[must_use]
     pub fn can_recover_from(&self, side: CopySide) -> bool {
@@ -325,6 +340,15 @@ mod tests {
         accepted.with_new_peer(CopyMember::new("n3", "/c")).set(&mut volume);
         assert_eq!(folder_node(&volume), Some("n2"));
         assert_eq!(disk_node_labels(&volume), ["n2", "n3"]);
+    }
+
+    #[test]
+    fn a_volume_without_data_begins_anew_on_one_of_its_nodes_or_on_another() {
+        for (node, peer) in [("n1", "n2"), ("n2", "n1"), ("n3", "n2")] {
+            let stored = redundant().with_lost_data(CopyMember::new(node, "/c"));
+            assert!(stored.is_alone_on(node) && stored.record.is_damaged(stored.record.primary().peer()));
+            assert_eq!(stored.peer().node, peer);
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@ use xebec_model::local_disk::{FORMATTED, awaits_format};
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::awaits_deletion;
+use xebec_model::volume_restore::RestoreOrder;
 use xebec_replication::{
     CopyCommand, CopyFacts, CopyReport, CopyStep, CopyWait, LinkState, ReplicatedVolume, VolumeRecord,
     decide_step,
@@ -92,13 +93,19 @@ impl CopyDriver {
             return Ok(if copy.retire().await? { AfterStep::End } else { wait_for(BUSY_INTERVAL) });
         };
         let stored = ReplicatedVolume::from_volume(&volume).ok_or(CopyError::UnreadableRecord)?;
+        // A restore replaces the primary's image. A budget may hold the pods for days before that.
+        let is_replaced =
+            RestoreOrder::find_active(&volume).is_some_and(|it| it.closes_volume()) && !copy.serves_pods()?;
         // Only a copy that was alone at the end is sure to have all data, and can come back by an undo.
-        let is_released = awaits_deletion(&volume);
-        if is_released && stored.record.is_primary_alone() {
+        let is_ending = is_replaced || awaits_deletion(&volume);
+        if is_ending && stored.record.is_primary_alone() {
             return Ok(wait_for(if copy.retire().await? { IDLE_INTERVAL } else { BUSY_INTERVAL }));
         }
         let seen = ObservedCopy::read(&copy, volume, stored)?;
         if seen.awaits_first_copy() {
+            if is_replaced && !awaits_deletion(&seen.volume) {
+                return Ok(wait_for(IDLE_INTERVAL));
+            }
             return Box::pin(self.create_first_copy(&copy, &seen)).await;
         }
         if seen.is_alone() && seen.attached.is_some() {
@@ -114,7 +121,7 @@ impl CopyDriver {
                 local: seen.local(),
                 saved_epoch: seen.identity.as_ref().map_or(0, |identity| identity.epoch),
                 is_peer_overdue: self.pacing.is_peer_overdue(seen.local(), now),
-                is_parting: is_released,
+                is_parting: is_ending,
                 is_leaving: *context.is_leaving.borrow(),
             })
         };

@@ -58,12 +58,11 @@ impl ObservedCopy {
         }
     }
 
-    /// Whether an image without an identity is the volume's data: no copy has ever existed, or the first one is half made.
+    /// Whether an image without an identity is the volume's data: no copy has ever existed, the first one is half made, or
+    /// a restore has put it there.
     pub(super) fn awaits_first_copy(&self) -> bool {
-        self.identity.is_none()
-            && self.stored.record.primary() == self.side
-            && self.stored.member(self.side).key.is_empty()
-            && (self.peer().key.is_empty() || self.is_alone())
+        let is_new = self.stored.member(self.side).key.is_empty() && self.peer().key.is_empty();
+        self.identity.is_none() && self.stored.record.primary() == self.side && (is_new || self.is_alone())
     }
 
     pub(super) fn report(&self, wait: CopyWait) -> CopyReport {

@@ -4,10 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
-use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
 use xebec_file_tree::TreeReceiver;
-use xebec_files::rename_durably;
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::node::v1::{JobStep, RestoreTask, WorkerJob};
@@ -15,8 +13,7 @@ use xebec_volume_backup::WorkerChannel;
 
 use super::BackupJobs;
 use super::leader_link::{LeaderLink, WorkerEvent};
-use crate::host_mounts;
-use crate::pod::volumes::local_disk::{self, DATA_FOLDER};
+use crate::pod::volumes::local_disk::{self, NewImage};
 
 impl BackupJobs {
     pub(super) async fn restore(
@@ -57,7 +54,7 @@ impl BackupJobs {
     ) -> Result<PathBuf> {
         let eviction = &self.folders.eviction;
         let content = FolderContent::from_volume(volume).unwrap_or_default();
-        if content != FolderContent::Ext4Image {
+        if matches!(content, FolderContent::Files | FolderContent::RawImage) {
             job.min_free_bytes = eviction.min_free_bytes(scratch)?;
             let copy = copy_files(leader, job, scratch).await?;
             if content == FolderContent::RawImage {
@@ -70,17 +67,9 @@ impl BackupJobs {
             }
             return Ok(copy);
         }
-        let folder = scratch.join("folder");
-        let mount_point = scratch.join("mount");
-        fs::create_dir(&folder)?;
-        Box::pin(local_disk::mount_new_image(volume, &folder, &mount_point, eviction)).await?;
-        let copy = copy_files(leader, job, &mount_point).await?;
-        spawn_blocking(move || {
-            rename_durably(&copy, &mount_point.join(DATA_FOLDER))?;
-            host_mounts::unmount_all(|path| path == mount_point)
-        })
-        .await??;
-        Ok(folder)
+        let image = Box::pin(NewImage::mount(volume, scratch, eviction)).await?;
+        let copy = copy_files(leader, job, &image.mount_point).await?;
+        Ok(image.finish(copy).await?)
     }
 }
 

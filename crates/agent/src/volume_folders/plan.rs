@@ -38,7 +38,7 @@ pub(super) struct LocalVolume {
     is_terminating: bool,
     is_never_kept: bool,
     /// It is replicated, and another node has its primary copy.
-    is_secondary: bool,
+    pub(super) is_secondary: bool,
     /// The name of the folder that a restore sets aside. Until the restore has ended, that shows how far it has got.
     pub(super) replaced_name: Option<String>,
 }

@@ -7,10 +7,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::replicated::is_replicated;
 use xebec_model::volume_restore::RestoreOrder;
+use xebec_replication::ReplicatedVolume;
 
 use super::VolumeFolders;
 use super::plan::{FolderInventory, LocalVolume};
@@ -19,6 +21,7 @@ use crate::pod::volumes::VolumeError;
 
 /// All other work on the folders waits meanwhile.
 const PERMISSION_TIMEOUT: Duration = Duration::from_secs(15);
+const COPY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A volume that asks for a certain restore, and this node's folders.
 struct OrderedRestore {
@@ -87,8 +90,30 @@ impl VolumeFolders {
 
     /// Waits until no pod has the volume, which must be closed.
     pub(crate) async fn wait_for_closed(&self, name: &str, order_id: &str) -> Result<(), VolumeError> {
-        let closed = self.read_closed_order(name, order_id).await?;
-        self.pod_volumes.wait_until_unused(&closed.volume).await
+        let mut closed = self.read_closed_order(name, order_id).await?;
+        if !is_replicated(&closed.volume) {
+            return self.pod_volumes.wait_until_unused(&closed.volume).await;
+        }
+        while self.is_still_used(&closed) {
+            sleep(COPY_POLL_INTERVAL).await;
+            closed = self.read_closed_order(name, order_id).await?;
+        }
+        Ok(())
+    }
+
+    /// The driver of a replicated volume parts from the peer after the last pod, and then removes its device.
+    fn is_still_used(&self, restore: &OrderedRestore) -> bool {
+        let name = restore.volume.name();
+        match ReplicatedVolume::from_volume(&restore.volume) {
+            Some(stored) => {
+                !stored.is_alone_on(&self.node_name)
+                    || self.pod_volumes.replicated_devices().get(name).is_some()
+            }
+            None => restore
+                .inventory
+                .find_in_place(name)
+                .is_some_and(|folder| restore.inventory.is_in_use(folder)),
+        }
     }
 
     /// `permission` is awaited in this turn at the folders, so that [`Self::is_restored`] never misses a replacement
@@ -103,7 +128,7 @@ impl VolumeFolders {
         let _turn = self.turn.lock().await;
         let restore = self.read_closed_order(name, order_id).await?;
         let earlier = restore.inventory.find_in_place(name).cloned();
-        if earlier.as_ref().is_some_and(|folder| restore.inventory.is_in_use(folder)) {
+        if self.is_still_used(&restore) {
             return Err(VolumeError::InUse(name.to_owned()).into());
         }
         timeout(PERMISSION_TIMEOUT, permission).await.context("the leader does not answer")??;
@@ -139,7 +164,8 @@ impl VolumeFolders {
         let volume = self.client.get(VOLUMES, "", name).await?;
         let order = RestoreOrder::find_active(&volume).filter(|order| order.id == order_id);
         let order = order.ok_or_else(|| VolumeError::OutdatedRestore(name.to_owned()))?;
-        let local = self.read_volume(&volume).ok_or_else(|| VolumeError::ForeignFolder(name.to_owned()))?;
+        let local = self.read_volume(&volume).filter(|local| !local.is_secondary);
+        let local = local.ok_or_else(|| VolumeError::ForeignFolder(name.to_owned()))?;
         self.pod_volumes.check_disks(&volume)?;
         let replaced_name = local.replaced_name.clone().expect("the volume has an order");
         if !is_volume_name(&replaced_name) {

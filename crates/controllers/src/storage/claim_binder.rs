@@ -223,6 +223,7 @@ fn follow_volume(
         metadata::ANNOTATIONS.remove_key(&mut unpinned, SELECTED_NODE);
         plan.update(claim, unpinned);
     } else if count_moves(&volume) > 0
+        && !is_replicated(&volume)
         && let Some(node) = folder_node(&volume)
         && claim.annotation(SELECTED_NODE) != Some(node)
     {

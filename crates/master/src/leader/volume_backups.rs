@@ -18,7 +18,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::replicated::is_replicated;
 use xebec_model::storage::folder_node;
 use xebec_model::volume_move::MOVE_TO;
 use xebec_model::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
@@ -173,7 +172,6 @@ impl BackupLoop {
         let status = bound.current_status(settings, now);
         if let Some(last) = &status.last
             && last.cluster_id != self.context.master.cluster_id
-            && !is_replicated(&changed)
             && RestoreOrder::find_active(&changed).is_none()
         {
             let order = RestoreOrder::new(new_order_id(), BackupChoice::Since(last.time));

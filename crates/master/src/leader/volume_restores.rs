@@ -15,11 +15,10 @@ use xebec_controllers::EventType;
 use xebec_model::local_disk::FolderContent;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_backup::BackupStatus;
-use xebec_model::volume_move::after_move;
 use xebec_model::volume_restore::{RESTORE, RestoreOrder, RestorePhase};
+use xebec_replication::ReplicatedVolume;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::node::v1::{FindDataRequest, JobStep, RestoreTask, StepOutcome};
@@ -49,10 +48,6 @@ pub(crate) fn new_order_id() -> String {
 
 /// Fails for a backup that a volume cannot hold.
 pub(crate) fn check_fit(backup: &VolumeBackup, volume: &Object) -> Result<()> {
-    ensure!(
-        !is_replicated(volume),
-        "a replicated claim cannot be restored: restore into a claim of another class"
-    );
     let is_block = FolderContent::from_volume(volume) == Some(FolderContent::RawImage);
     let mode = if backup.is_block { "Block" } else { "Filesystem" };
     ensure!(backup.is_block == is_block, "the backup needs a claim with the volumeMode {mode}");
@@ -149,7 +144,7 @@ impl VolumeRestore {
             return self.settle_replacement(&volume, &order).await;
         }
         if order.phase == RestorePhase::Checking {
-            if self.ask_node(&volume, &order).await? == Some(true) {
+            if self.has_any_node_data(&volume, &order).await? {
                 return self.commit().await;
             }
             self.edit_order(|order| {
@@ -192,7 +187,7 @@ impl VolumeRestore {
 
     /// After an attempt that has ended while the node replaced the folder. Fails unless the copy is in place.
     async fn settle_replacement(&self, volume: &Object, order: &RestoreOrder) -> Result<()> {
-        let is_restored = self.ask_node(volume, order).await?;
+        let is_restored = self.ask_node(folder_node(volume).unwrap_or_default(), volume, order).await?;
         if is_restored == Some(true) {
             let message = "The claim has the data of its backup".to_owned();
             self.record(volume, EventType::Normal, "Restored", message).await;
@@ -207,10 +202,21 @@ impl VolumeRestore {
         bail!("the copy was not put in place: {cause}")
     }
 
-    /// Asks the node what an order is unsure of. A Node that exists may come back with newer data than any backup has.
+    /// One copy is enough for a replicated volume. A person then decides whether it is recent enough.
+    async fn has_any_node_data(&self, volume: &Object, order: &RestoreOrder) -> Result<bool> {
+        let first = self.ask_node(folder_node(volume).unwrap_or_default(), volume, order).await;
+        if let Some(stored) = ReplicatedVolume::from_volume(volume)
+            && !matches!(first, Ok(Some(true)))
+            && self.ask_node(&stored.peer().node, volume, order).await? == Some(true)
+        {
+            return Ok(true);
+        }
+        Ok(first? == Some(true))
+    }
+
+    /// Asks a node what an order is unsure of. A Node that exists may come back with newer data than any backup has.
     /// `None` if the Node is gone.
-    async fn ask_node(&self, volume: &Object, order: &RestoreOrder) -> Result<Option<bool>> {
-        let node = folder_node(volume).unwrap_or_default();
+    async fn ask_node(&self, node: &str, volume: &Object, order: &RestoreOrder) -> Result<Option<bool>> {
         if find_node(&self.writer.api().state(), node).is_none() {
             return Ok(None);
         }
@@ -236,7 +242,7 @@ impl VolumeRestore {
         };
         // Only an order that names the node lets the API take the change.
         let ordered = self.edit_order(|order| order.node = Some(place.node.clone())).await?;
-        let placed = self.writer.update(after_move(&ordered, &place.node, &place.root)).await?;
+        let placed = self.writer.update(place.apply_to(&ordered)).await?;
         let earlier_node = folder_node(&volume).unwrap_or_default();
         tracing::info!(volume = volume.name(), earlier_node, place.node, "placed a lost volume anew");
         if earlier_node != place.node {

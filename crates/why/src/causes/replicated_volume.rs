@@ -93,7 +93,7 @@ impl<'a> ReplicatedClaim<'a> {
         } else if !member.report.error.is_empty() {
             format!("Correct that on node {node}.")
         } else if self.has_lost_data(side) {
-            "Restore a backup into a new claim.".to_owned()
+            "Restore a backup with `xctl volume restore`.".to_owned()
         } else if member.report.wait == Some(CopyWait::PeerToReturn) {
             let peer = self.node(side.peer());
             format!(

@@ -60,7 +60,7 @@ impl NodeCopy<'_> {
         let Some(device) = self.context.devices.get(self.name) else { return Ok(true) };
         let is_stalled =
             KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended);
-        if device.is_open && !is_stalled && !self.find_users()?.is_empty() {
+        if !is_stalled && self.serves_pods()? {
             return Ok(false);
         }
         tracing::info!(volume = self.name, "removing the device of a replicated volume");

@@ -51,7 +51,12 @@ impl NodeCopy<'_> {
         Ok(())
     }
 
-    pub(super) fn find_users(&self) -> Result<Vec<String>, VolumeError> {
+    pub(in crate::replication) fn serves_pods(&self) -> Result<bool, VolumeError> {
+        Ok(self.context.devices.get(self.name).is_some_and(|device| device.is_open)
+            && !self.find_users()?.is_empty())
+    }
+
+    fn find_users(&self) -> Result<Vec<String>, VolumeError> {
         self.context.folders.pod_volumes.records.find_users(&self.folder().path)
     }
 

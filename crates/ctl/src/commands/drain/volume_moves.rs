@@ -8,6 +8,7 @@ use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::pod::node_name;
+use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{capacity_bytes, folder_node};
 use xebec_model::volume_group::VolumeGroup;
 use xebec_model::volume_move::{MOVE_TO, place_on_node};
@@ -39,7 +40,10 @@ pub(super) async fn run(
     // All targets are chosen first, so that a drain that cannot end stops no pod.
     let mut placed = volumes.clone();
     let mut moves = Vec::new();
-    for group in join_unused(VolumeGroup::divide(source, &volumes, &pods)) {
+    let mut groups = VolumeGroup::divide(source, &volumes, &pods);
+    // Those change sides by themselves.
+    groups.retain(|group| !group.volumes.iter().all(|volume| is_replicated(volume)));
+    for group in join_unused(groups) {
         let claim = format!(
             "{}/{}",
             claim_ref::NAMESPACE.get(group.volumes[0]),

@@ -12,8 +12,10 @@ use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::{claim_ref, local};
 use xebec_model::storage::folder_node;
 use xebec_model::volume_group::VolumeGroup;
+use xebec_model::volume_move::after_move;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{node, pod};
+use xebec_replication::{CopyMember, ReplicatedVolume};
 use xebec_state::State;
 
 use crate::backups::survey::find_node;
@@ -24,7 +26,18 @@ pub(super) struct VolumePlace {
     pub(super) root: String,
 }
 
-/// `None` if the volume stays where it is: its node exists, has the same data folder, and no other one is `wanted`.
+impl VolumePlace {
+    pub(super) fn apply_to(&self, volume: &Object) -> Object {
+        let mut placed = after_move(volume, &self.node, &self.root);
+        if let Some(stored) = ReplicatedVolume::from_volume(volume) {
+            stored.with_lost_data(CopyMember::new(&self.node, &self.root)).set(&mut placed);
+        }
+        placed
+    }
+}
+
+/// `None` if the volume stays as it is: its node exists, has the same data folder, and no other one is `wanted`. A
+/// replicated one must also have given up its other copy.
 pub(super) fn find_new_place(
     state: &State,
     volume: &Object,
@@ -38,7 +51,8 @@ pub(super) fn find_new_place(
     let root = node.annotation(LOCAL_PATH_ROOT).filter(|root| !root.is_empty());
     let Some(root) = root else { bail!("node {} is too old for backups: upgrade it", node.name()) };
     let is_there = node.name() == current
-        && Path::new(local::PATH.get(volume)).starts_with(Path::new(root).join(volume.name()));
+        && Path::new(local::PATH.get(volume)).starts_with(Path::new(root).join(volume.name()))
+        && ReplicatedVolume::from_volume(volume).is_none_or(|stored| stored.is_alone_on(current));
     Ok((!is_there).then(|| VolumePlace { node: node.name().to_owned(), root: root.to_owned() }))
 }
 

@@ -5,11 +5,13 @@ use xebec_api::object::Object;
 use xebec_apiserver::{AccessRequest, RequestContext, Target};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
+use xebec_model::replicated::ReplicationSupport;
 use xebec_model::storage::folder_node;
 use xebec_model::volume_backup::BackupStatus;
 use xebec_model::volume_move::MOVE_TO;
 use xebec_model::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
 use xebec_model::{condition, pod};
+use xebec_replication::{CopySide, ReplicatedVolume};
 use xebec_rpc::v1::{
     ClaimBackupState, ClaimName, ListBackupsRequest, ListBackupsResponse, RestoreVolumeRequest, VolumeBackup,
 };
@@ -95,7 +97,9 @@ impl UserRequest<'_> {
             }
             let mut order = RestoreOrder::new(new_order_id(), BackupChoice::Named(backup.id.clone()));
             order.node = Some(node.clone()).filter(|node| !node.is_empty());
-            order.is_empty = order.node.is_some() || earlier.is_some_and(|it| it.is_empty);
+            let has_no_copy =
+                ReplicatedVolume::from_volume(volume).is_some_and(|it| list_current_nodes(&it).is_empty());
+            order.is_empty = order.node.is_some() || has_no_copy || earlier.is_some_and(|it| it.is_empty);
             order.set(volume);
             Ok(())
         };
@@ -161,14 +165,22 @@ impl UserRequest<'_> {
 
     fn check_new_node(&self, volume: &Object, node: &str) -> Result<(), ApiError> {
         let state = self.master.node.state();
-        let current = folder_node(volume).unwrap_or_default();
-        if find_node(&state, current).is_some_and(|node| condition::is_true(&node, "Ready")) {
+        let is_ready =
+            |name: &str| find_node(&state, name).is_some_and(|node| condition::is_true(&node, "Ready"));
+        let stored = ReplicatedVolume::from_volume(volume);
+        let with_data =
+            stored.as_ref().map_or_else(|| Vec::from_iter(folder_node(volume)), list_current_nodes);
+        if let Some(current) = with_data.into_iter().find(|name| is_ready(name)) {
             return Err(refusal(format!(
                 "node: the claim's node {current} is ready: restore it there, and then move it"
             )));
         }
-        if !find_node(&state, node).is_some_and(|node| condition::is_true(&node, "Ready")) {
+        if !is_ready(node) {
             return Err(refusal(format!("node: {node:?} does not exist, or is not ready")));
+        }
+        let support = find_node(&state, node).as_ref().map(ReplicationSupport::from_node).unwrap_or_default();
+        if let (Some(_), Some(cure)) = (stored, support.cure()) {
+            return Err(refusal(format!("node: {node} cannot have replicated volumes: {cure}")));
         }
         Ok(())
     }
@@ -192,6 +204,11 @@ impl UserRequest<'_> {
             self.master.node.barrier().await.map_err(api_error)?;
         }
     }
+}
+
+fn list_current_nodes(stored: &ReplicatedVolume) -> Vec<&str> {
+    let current = CopySide::BOTH.into_iter().filter(|side| stored.record.is_current(*side));
+    current.map(|side| stored.member(side).node.as_str()).collect()
 }
 
 fn check_not_moving(volume: &Object) -> Result<(), ApiError> {

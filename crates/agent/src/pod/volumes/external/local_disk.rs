@@ -13,6 +13,7 @@
 pub(crate) mod disk_image;
 mod growth;
 pub(crate) mod loop_device;
+mod new_image;
 mod replicated_mount;
 
 use std::path::Path;
@@ -34,6 +35,7 @@ use xebec_shares::KeyedLocks;
 pub(crate) use self::disk_image::{DATA_FOLDER, reserve, reserved_bytes};
 pub(super) use self::growth::SettledSizes;
 use self::loop_device::LoopDevice;
+pub(crate) use self::new_image::NewImage;
 use super::host_program;
 use super::mount_program::{self, HostMount};
 use super::records::{VolumeBackend, VolumeRecord, VolumeRecords};
@@ -62,21 +64,6 @@ pub(crate) async fn detach_raw_devices(data_dir: &DataDir) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Creates an empty ext4 for a volume in another folder than its own, and mounts it.
-pub(crate) async fn mount_new_image(
-    volume: &Object,
-    folder: &Path,
-    mount_point: &Path,
-    eviction: &EvictionConfig,
-) -> Result<(), VolumeError> {
-    let image = folder.join(IMAGE_FILE);
-    disk_image::create(&image, size_bytes(volume), FolderContent::Ext4Image, eviction).await?;
-    let source = image.display().to_string();
-    HostMount { fs_type: "ext4".to_owned(), source, options: vec!["loop".to_owned()] }
-        .mount_at(mount_point)
-        .await
 }
 
 /// Whether the kernel may still write to the image in a folder, as for a container with a copy of the host's mounts.
