@@ -165,15 +165,16 @@ impl VolumeFolders {
     }
 
     /// Gives `work` an empty folder on the disk of the volumes, and removes it with all its files and mounts.
-    pub(crate) async fn with_scratch<T, F>(&self, work: impl FnOnce(PathBuf) -> F) -> anyhow::Result<T>
+    pub(crate) async fn with_scratch<T, E, F>(&self, work: impl FnOnce(PathBuf) -> F) -> Result<T, E>
     where
-        F: Future<Output = anyhow::Result<T>>,
+        E: From<VolumeError>,
+        F: Future<Output = Result<T, E>>,
     {
         self.sweep_once().await;
         let scratch = self.on_disk(|store| create_scratch(&store.root)).await?.keep();
         let outcome = Box::pin(work(scratch.clone())).await;
         if let Err(error) = blocking(move || host_mounts::unmount_and_remove(&scratch)).await {
-            tracing::warn!(%error, "failed to remove the copies of a backup or a restore");
+            tracing::warn!(%error, "failed to remove the copies of a backup, a restore or a move");
         }
         outcome
     }

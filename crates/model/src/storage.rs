@@ -48,7 +48,8 @@ pub const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 /// How the name of a CSI volume starts in a Node's status.
 pub const CSI_VOLUME_PREFIX: &str = "kubernetes.io/csi/";
 
-const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+/// The annotation that named the class before the field did. It still wins.
+pub const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const BETA_IS_DEFAULT_CLASS: &str = "storageclass.beta.kubernetes.io/is-default-class";
 const MAX_LABEL_BYTES: usize = 63;
 

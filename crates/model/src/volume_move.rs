@@ -19,6 +19,9 @@ use crate::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
 /// The annotation by which a user asks for a move, with the name of the node. Removing it cancels the move.
 pub const MOVE_TO: &str = "xebec.io/move-to";
+/// The annotation beside [`MOVE_TO`] with the name of a replicated class. The data then moves into a new volume of that
+/// class, which may be on the same node.
+pub const MOVE_TO_CLASS: &str = "xebec.io/move-to-class";
 /// The leader's annotation with a [`MoveStatus`].
 pub const MOVE_STATUS: &str = "xebec.io/move-status";
 /// The annotation with the number of finished moves. It tells the present copy from those that were left behind.
@@ -27,6 +30,8 @@ pub const MOVES: &str = "xebec.io/moves";
 /// How far a move has got.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MovePhase {
+    /// The pods run, and a replicated volume gives up its secondary, because the new node is to have that.
+    Parting,
     /// The pods run.
     #[default]
     Copying,
@@ -71,7 +76,7 @@ impl MoveStatus {
 #[must_use]
 pub fn closed_for(volume: &Object) -> Option<&str> {
     let target = volume.annotation(MOVE_TO)?;
-    let is_stopping = MoveStatus::from_volume(volume)?.phase == MovePhase::Stopping;
+    let is_stopping = move_phase(volume) == Some(MovePhase::Stopping);
     (is_stopping && FolderContent::from_volume(volume).is_some()).then_some(target)
 }
 
@@ -98,7 +103,20 @@ pub fn after_move(volume: &Object, node: &str, root: &str) -> Object {
     let mut moved = volume.clone();
     place_on_node(&mut moved, node, root);
     ANNOTATIONS.insert(&mut moved, MOVES, count_moves(volume).saturating_add(1).to_string());
-    ANNOTATIONS.remove_key(&mut moved, MOVE_TO);
-    ANNOTATIONS.remove_key(&mut moved, MOVE_STATUS);
+    end_move(&mut moved);
     moved
+}
+
+/// Removes the request for a move, and its status.
+pub fn end_move(volume: &mut Object) {
+    for key in [MOVE_TO, MOVE_TO_CLASS, MOVE_STATUS] {
+        ANNOTATIONS.remove_key(volume, key);
+    }
+}
+
+/// The phase of the move that a volume asks for, once the leader has begun.
+#[must_use]
+pub fn move_phase(volume: &Object) -> Option<MovePhase> {
+    volume.annotation(MOVE_TO)?;
+    Some(MoveStatus::from_volume(volume)?.phase)
 }

@@ -12,6 +12,7 @@ use xebec_model::local_disk::{FORMATTED, awaits_format};
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::awaits_deletion;
+use xebec_model::volume_move::{MovePhase, move_phase};
 use xebec_model::volume_restore::RestoreOrder;
 use xebec_replication::{
     CopyCommand, CopyFacts, CopyReport, CopyStep, CopyWait, LinkState, ReplicatedVolume, VolumeRecord,
@@ -121,7 +122,7 @@ impl CopyDriver {
                 local: seen.local(),
                 saved_epoch: seen.identity.as_ref().map_or(0, |identity| identity.epoch),
                 is_peer_overdue: self.pacing.is_peer_overdue(seen.local(), now),
-                is_parting: is_ending,
+                is_parting: is_ending || move_phase(&seen.volume) == Some(MovePhase::Parting),
                 is_leaving: *context.is_leaving.borrow(),
             })
         };

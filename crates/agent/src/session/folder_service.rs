@@ -141,11 +141,12 @@ impl Folders for FolderService {
         request: Request<Streaming<ReceiveFolderRequest>>,
     ) -> Result<Response<Self::ReceiveStream>, Status> {
         let mut parts = request.into_inner();
-        let volume = Object::from_json(&parts.message().await?.unwrap_or_default().volume);
-        let volume = volume.map_err(|error| Status::invalid_argument(format!("volume: {error}")))?;
+        let first = parts.message().await?.unwrap_or_default();
+        let volume = Object::from_json(&first.volume)
+            .map_err(|error| Status::invalid_argument(format!("volume: {error}")))?;
         let folders = self.folders.clone();
         Ok(answer_with(|answers| async move {
-            folders.receive_folder(&volume, until_error(parts), &answers).await
+            folders.receive_folder(&volume, first.needs_new_image, until_error(parts), &answers).await
         }))
     }
 

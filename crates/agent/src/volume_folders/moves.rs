@@ -11,7 +11,6 @@ use std::time::Duration;
 use std::{fs, io};
 
 use futures::{Stream, StreamExt as _};
-use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -26,9 +25,10 @@ use xebec_runtime::disk_usage;
 
 use super::plan::{FolderInventory, FolderStep, LocalVolume};
 use super::store::{FolderOwner, VolumeFolder};
-use super::{VolumeFolders, blocking, create_scratch};
+use super::{VolumeFolders, blocking};
 use crate::node::eviction_thresholds::EvictionConfig;
-use crate::pod::volumes::{VolumeError, local_disk};
+use crate::pod::volumes::VolumeError;
+use crate::pod::volumes::local_disk::{self, NewImage};
 
 /// The parts that wait for the target's disk.
 const QUEUED_PARTS: usize = 4;
@@ -136,6 +136,7 @@ impl VolumeFolders {
     pub(crate) async fn receive_folder(
         &self,
         volume: &Object,
+        needs_new_image: bool,
         parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
         answers: &mpsc::Sender<ReceiveFolderResponse>,
     ) -> Result<(), VolumeError> {
@@ -144,14 +145,48 @@ impl VolumeFolders {
             self.read_volume(volume).ok_or_else(|| VolumeError::ForeignFolder(volume.name().to_owned()))?;
         let arrival = FolderArrival { newest: &self.arrivals, volume: local, number: rand::random() };
         self.arrivals.all().insert(volume.name().to_owned(), arrival.number);
-        self.sweep_once().await;
         let mut parts = parts.peekable();
         let total_bytes = Pin::new(&mut parts).peek().await.ok_or_else(outdated)?.total_bytes;
+        if needs_new_image && total_bytes > local_disk::size_bytes(volume) {
+            return Err(VolumeError::FilesDoNotFit(total_bytes.div_ceil(1 << 20)));
+        }
+        self.sweep_once().await;
         Box::pin(self.prepare_arrival(&arrival, total_bytes)).await?;
+        let receive = async |scratch: PathBuf| {
+            let copy = if needs_new_image {
+                let image = Box::pin(NewImage::mount(volume, &scratch, &self.eviction)).await?;
+                let files = match self.write_parts(parts, &image.mount_point, answers).await {
+                    Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+                        return Err(VolumeError::FilesDoNotFit(total_bytes.div_ceil(1 << 20)));
+                    }
+                    written => written?.ok_or_else(outdated)?,
+                };
+                image.finish(files).await?
+            } else {
+                self.write_parts(parts, &scratch, answers).await?.ok_or_else(outdated)?
+            };
+            Box::pin(self.put_in_place(&copy, &arrival)).await
+        };
+        self.with_scratch(receive).await?;
+        answers.send(ReceiveFolderResponse {}).await.map_err(|_| outdated())
+    }
+
+    /// Returns the folder with the copy, or `None` if the parts end before the last pass does.
+    async fn write_parts(
+        &self,
+        mut parts: impl Stream<Item = ReceiveFolderRequest> + Unpin,
+        place: &Path,
+        answers: &mpsc::Sender<ReceiveFolderResponse>,
+    ) -> io::Result<Option<PathBuf>> {
         let (queue, queued) = mpsc::channel(QUEUED_PARTS);
-        let writer = CopyWriter { eviction: self.eviction.clone(), parts: queued, answers: answers.clone() };
-        let root = self.root().to_owned();
-        let copy = spawn_blocking(move || writer.write(&root));
+        let writer = CopyWriter {
+            eviction: self.eviction.clone(),
+            root: self.root().to_owned(),
+            parts: queued,
+            answers: answers.clone(),
+        };
+        let place = place.to_owned();
+        let copy = spawn_blocking(move || writer.write(&place));
         while let Some(part) = parts.next().await {
             let is_end = part.is_last && part.changes.as_ref().is_some_and(|changes| changes.ends_pass);
             if queue.send(part).await.is_err() || is_end {
@@ -159,12 +194,7 @@ impl VolumeFolders {
             }
         }
         drop(queue);
-        let copy = copy.await.map_err(io::Error::other)??.ok_or_else(outdated)?;
-        let placed = Box::pin(self.put_in_place(&copy.files, &arrival)).await;
-        // After a refusal, it still has all the files.
-        blocking(move || copy.scratch.close()).await?;
-        placed?;
-        answers.send(ReceiveFolderResponse {}).await.map_err(|_| outdated())
+        copy.await?
     }
 
     /// Refuses what would otherwise fail only after the pods have stopped.
@@ -201,30 +231,25 @@ impl VolumeFolders {
     }
 }
 
-/// Writes the parts of a move on a thread of its own, where an unfinished copy is removed too.
+/// Writes the parts of a move on a thread of its own.
 struct CopyWriter {
     eviction: EvictionConfig,
+    /// The folder of the volumes, whose disk must not fill up.
+    root: PathBuf,
     parts: mpsc::Receiver<ReceiveFolderRequest>,
     answers: mpsc::Sender<ReceiveFolderResponse>,
 }
 
-struct FinishedCopy {
-    scratch: TempDir,
-    files: PathBuf,
-}
-
 impl CopyWriter {
-    /// `None` if the parts end before the last pass does.
-    fn write(mut self, root: &Path) -> io::Result<Option<FinishedCopy>> {
-        let scratch = create_scratch(root)?;
-        let mut receiver = TreeReceiver::new(scratch.path())?;
+    fn write(mut self, place: &Path) -> io::Result<Option<PathBuf>> {
+        let mut receiver = TreeReceiver::new(place)?;
         while let Some(ReceiveFolderRequest { changes, is_last, .. }) = self.parts.blocking_recv() {
             let changes = changes.unwrap_or_default();
             let ends_pass = changes.ends_pass;
-            self.eviction.check_disk_room(root, 0)?;
+            self.eviction.check_disk_room(&self.root, 0)?;
             receiver.apply(changes)?;
             if ends_pass && is_last {
-                return Ok(Some(FinishedCopy { files: receiver.finish()?, scratch }));
+                return receiver.finish().map(Some);
             }
             if ends_pass && self.answers.blocking_send(ReceiveFolderResponse {}).is_err() {
                 break;

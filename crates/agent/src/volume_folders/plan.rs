@@ -16,7 +16,7 @@ use xebec_api::object::Object;
 use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, awaits_deletion, capacity_bytes};
-use xebec_model::volume_move::{closed_for, count_moves};
+use xebec_model::volume_move::{MovePhase, closed_for, count_moves, move_phase};
 use xebec_model::volume_restore::RestoreOrder;
 use xebec_replication::ReplicatedVolume;
 
@@ -73,16 +73,18 @@ impl LocalVolume {
         }
     }
 
-    /// For a node with a copy of a replicated volume. While the primary is alone, the other folder counts as one that a
-    /// move has left: it is set aside once the node loses the volume, and no undo takes it.
+    /// For a node with a copy of a replicated volume. While the primary is alone or parts for a move, the other folder counts as one that
+    /// a move has left: it is set aside once the node loses the volume, and no undo takes it.
     pub(super) fn from_copy(volume: &Object, stored: &ReplicatedVolume, node: &str) -> Self {
         let mut local = Self::new(volume);
         let is_primary_alone = stored.record.is_primary_alone();
         // Until then, the primary may still need its peer.
         local.is_to_be_deleted &= is_primary_alone;
+        local.owner.moved_to = None;
         if stored.primary().node != node {
+            let is_given_up = is_primary_alone || move_phase(volume) == Some(MovePhase::Parting);
             local.is_secondary = true;
-            local.owner.moved_to = is_primary_alone.then(|| stored.primary().node.clone());
+            local.owner.moved_to = is_given_up.then(|| stored.primary().node.clone());
             local.awaits_format = true;
             local.earlier_claim = None;
         }

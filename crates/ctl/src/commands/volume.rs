@@ -5,6 +5,7 @@ mod accept_loss;
 mod archive;
 mod backup;
 pub(crate) mod move_to_node;
+mod replicate;
 mod restore;
 
 use anyhow::{Result, bail, ensure};
@@ -40,6 +41,8 @@ pub(crate) enum VolumeCommand {
     Backups(backup::ListBackupsArgs),
     /// Give a claim the data of a backup; a claim that does not exist is created
     Restore(restore::RestoreVolumeArgs),
+    /// Give a claim a second copy on another node, with a short stop of its pods
+    Replicate(replicate::ReplicateVolumeArgs),
     /// Go on with a stale copy of a replicated claim, and give up the writes that only the other one has
     AcceptLoss(accept_loss::AcceptLossArgs),
 }
@@ -71,6 +74,7 @@ pub(crate) async fn run(session: &Session, command: &VolumeCommand, out: &mut Ou
         VolumeCommand::Backup(args) => Box::pin(backup::back_up(session, args, out)).await,
         VolumeCommand::Backups(args) => Box::pin(backup::list(session, args, out)).await,
         VolumeCommand::Restore(args) => Box::pin(restore::run(session, args, out)).await,
+        VolumeCommand::Replicate(args) => Box::pin(replicate::run(session, args, out)).await,
         VolumeCommand::AcceptLoss(args) => Box::pin(accept_loss::run(session, args, out)).await,
         VolumeCommand::Import(args) => Box::pin(archive::import(session, args, out)).await,
     }

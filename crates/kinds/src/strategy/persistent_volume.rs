@@ -143,7 +143,7 @@ impl Strategy for PersistentVolume {
 /// Only a new object's record is distrusted.
 fn refuse_new_record(new: &Object, old: &Object) -> Option<FieldError> {
     let has_record = |volume: &Object| volume.annotation(REPLICATION).is_some() || is_replicated(volume);
-    let why = "Forbidden: a volume cannot become replicated: create a claim of the class replicated";
+    let why = "Forbidden: a volume cannot become replicated: use `xctl volume replicate`";
     (has_record(new) && !has_record(old))
         .then(|| FieldError::forbidden(format!("metadata.annotations[{REPLICATION}]"), why))
 }

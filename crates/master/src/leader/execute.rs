@@ -122,13 +122,16 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
             term.events.record(context, &event).await;
             Ok(())
         }
-        Action::EnableReplication => {
-            // Without one, this process is only an API server for tests.
-            let Some(master) = term.context.master.upgrade() else { return Ok(()) };
-            let raised = master.node.raise_feature_level(FeatureLevel::REPLICATION, AGREEMENT_TIMEOUT).await;
-            raised.map_err(|error| ApiError::new(Reason::Forbidden, error.to_string()))
-        }
+        Action::EnableReplication => enable_replication(term).await,
     }
+}
+
+/// Has the masters agree on the feature level that a replicated volume needs.
+pub(super) async fn enable_replication(term: &LeaderTerm) -> Result<(), ApiError> {
+    // Without one, this process is only an API server for tests.
+    let Some(master) = term.context.master.upgrade() else { return Ok(()) };
+    let raised = master.node.raise_feature_level(FeatureLevel::REPLICATION, AGREEMENT_TIMEOUT).await;
+    raised.map_err(|error| ApiError::new(Reason::Forbidden, error.to_string()))
 }
 
 /// The target of an object, and the object in the target's version. Controllers see a custom object as

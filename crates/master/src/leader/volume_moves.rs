@@ -4,7 +4,9 @@
 //! connection between the nodes. The leader stores no progress: its successor begins anew.
 
 mod attempt;
+mod conversion;
 mod move_plan;
+mod switch_over;
 mod transfer;
 
 use std::sync::Arc;
@@ -17,7 +19,8 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_controllers::EventType;
 use xebec_model::object::metadata::ANNOTATIONS;
-use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus};
+use xebec_model::volume_move::{MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
+use xebec_replication::PlacementError;
 
 use crate::leader::LeaderTerm;
 use crate::leader::volume_tasks::{VolumeWriter, run_for_each};
@@ -51,6 +54,12 @@ impl MoveError {
     }
 }
 
+impl From<PlacementError> for MoveError {
+    fn from(error: PlacementError) -> Self {
+        Self::Refused(error.to_string())
+    }
+}
+
 impl From<ApiError> for MoveError {
     fn from(error: ApiError) -> Self {
         Self::Interrupted(error.message)
@@ -63,12 +72,15 @@ struct MoveRequest {
     volume: String,
     uid: String,
     target: String,
+    /// The replicated class of the volume that takes its place.
+    class: Option<String>,
 }
 
 impl MoveRequest {
     fn from_volume(volume: &Object) -> Option<Self> {
         let target = volume.annotation(MOVE_TO)?.to_owned();
-        Some(Self { volume: volume.name().to_owned(), uid: volume.uid().to_owned(), target })
+        let class = volume.annotation(MOVE_TO_CLASS).map(str::to_owned);
+        Some(Self { volume: volume.name().to_owned(), uid: volume.uid().to_owned(), target, class })
     }
 }
 
@@ -109,8 +121,10 @@ impl VolumeMove {
             match (delay, reported) {
                 (Some(seconds), _) => sleep(Duration::from_secs(seconds)).await,
                 (None, Ok(volume)) => {
-                    let message =
-                        format!("The volume does not move to node {}: {error}", self.request.target);
+                    let message = match &self.request.class {
+                        Some(class) => format!("The volume does not get the class {class}: {error}"),
+                        None => format!("The volume does not move to node {}: {error}", self.request.target),
+                    };
                     return self
                         .writer
                         .record(&volume, EventType::Warning, "VolumeMoveFailed", message)
@@ -133,6 +147,7 @@ impl VolumeMove {
         status.set(&mut volume);
         if status.phase == MovePhase::Failed {
             ANNOTATIONS.remove_key(&mut volume, MOVE_TO);
+            ANNOTATIONS.remove_key(&mut volume, MOVE_TO_CLASS);
         }
         Ok(self.writer.update(volume).await?)
     }

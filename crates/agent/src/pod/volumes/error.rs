@@ -107,6 +107,10 @@ pub(crate) enum VolumeError {
     NotEmpty(String),
     #[error("the move of PersistentVolume {0:?} was canceled, or has begun anew")]
     OutdatedMove(String),
+    #[error(
+        "its files take {0} MiB, and do not fit into a disk of its size: raise the claim's request first"
+    )]
+    FilesDoNotFit(u64),
     #[error("a backup, an import or an export uses PersistentVolume {0:?}: wait for its end")]
     Held(String),
     #[error(transparent)]

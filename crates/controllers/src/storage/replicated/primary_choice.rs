@@ -11,6 +11,7 @@ use xebec_model::pod::{all_container_statuses, node_name};
 use xebec_model::replicated::is_replicated;
 use xebec_model::storage::folder_node;
 use xebec_model::volume_group::{find_node_obstacle, find_pod_obstacle};
+use xebec_model::volume_move::MOVE_TO;
 use xebec_replication::{CopyStanding, ReplicatedVolume};
 
 use super::{VolumeFacts, volumes_of_pod};
@@ -42,7 +43,9 @@ pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<String>
         let have_stopped = running.iter().all(|pod| has_stopped(pod));
         return (are_replaced && have_stopped).then(|| format!("node {primary} shuts down"));
     }
-    if !running.is_empty() {
+    // The volumes of a pod that moves arrive one after the other.
+    let is_moving = companions.iter().chain([&facts.volume]).any(|it| it.annotation(MOVE_TO).is_some());
+    if !running.is_empty() || is_moving {
         return None;
     }
     // Nothing would start it on the other node.

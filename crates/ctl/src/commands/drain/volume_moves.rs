@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 use xebec_api::object::Object;
 use xebec_client::ListParams;
+use xebec_model::local_disk::has_disk_on;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::pod::node_name;
 use xebec_model::replicated::is_replicated;
@@ -87,7 +88,7 @@ fn join_unused(groups: Vec<VolumeGroup<'_>>) -> Vec<VolumeGroup<'_>> {
     joined
 }
 
-/// The node of a move that is under way, or else the suitable one whose volumes are the smallest.
+/// The node of a move that is under way, or else that of a replicated volume's other copy, or else the suitable one whose volumes are the smallest.
 fn choose_target<'a>(
     group: &VolumeGroup<'_>,
     claim: &str,
@@ -97,7 +98,8 @@ fn choose_target<'a>(
     let rank = |node: &&Object| {
         let is_under_way = group.volumes.iter().any(|volume| volume.annotation(MOVE_TO) == Some(node.name()));
         let on_node = volumes.iter().filter(|volume| folder_node(volume) == Some(node.name()));
-        (!is_under_way, on_node.map(capacity_bytes).sum::<i128>())
+        let has_copy = group.volumes.iter().any(|volume| has_disk_on(volume, node.name()));
+        (!is_under_way, !has_copy, on_node.map(capacity_bytes).sum::<i128>())
     };
     let suitable = nodes.iter().filter(|node| group.find_obstacle(node, volumes).is_none());
     if let Some(node) = suitable.min_by_key(rank) {

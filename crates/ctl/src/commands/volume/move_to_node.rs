@@ -12,10 +12,9 @@ use xebec_client::{ListParams, Patch};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{LOCAL_PATH_NODE, folder_node};
 use xebec_model::volume_group::VolumeGroup;
-use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MovePhase, MoveStatus};
+use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
 use xebec_model::{node, pod};
 
 use super::parse_claim_name;
@@ -42,24 +41,9 @@ pub(crate) struct MoveVolumeArgs {
 
 pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Output) -> Result<()> {
     let name = &args.claim;
-    let claim = session.client.get(CLAIMS, &session.namespace, name).await?;
-    let volume = spec::VOLUME_NAME.non_empty(&claim);
-    let volume = volume.with_context(|| {
-        format!("claim {name:?} has no volume yet: it gets one on the node of its first pod")
-    })?;
-    let volumes = list_built_in_volumes(session).await?;
-    let stored = volumes.iter().find(|it| it.name() == volume);
-    ensure!(
-        !stored.is_some_and(is_replicated),
-        "claim {name:?} is replicated: drain its node, and its pods start on that of its other copy"
-    );
-    let source = stored.and_then(folder_node);
-    let source =
-        source.with_context(|| format!("claim {name:?} is not of a built-in class, so it is on no node"))?;
-    let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
-    let mut groups = VolumeGroup::divide(source, &volumes, &pods).into_iter();
-    let group = groups.find(|group| group.volumes.iter().any(|it| it.name() == volume));
-    let group = group.with_context(|| format!("claim {name:?} is not bound, or ends with its pod"))?;
+    let surroundings = ClaimSurroundings::fetch(session, name).await?;
+    let source = surroundings.node.as_str();
+    let group = surroundings.find_group()?;
     let Some(target) = &args.node else { return cancel(session, &group, out).await };
     if source == target {
         if group.volumes.iter().any(|volume| volume.annotation(MOVE_TO).is_some()) {
@@ -69,17 +53,53 @@ pub(super) async fn run(session: &Session, args: &MoveVolumeArgs, out: &mut Outp
     }
     let node = session.client.get(node::KIND, "", target).await?;
     if !args.force {
-        if let Some(obstacle) = group.find_obstacle(&node, &volumes) {
+        if let Some(obstacle) = group.find_obstacle(&node, &surroundings.volumes) {
             bail!("node {target} cannot take claim {name:?}: {obstacle} (use --force to override)");
         }
-        if let Some(pod) = group.pods.iter().find(|pod| pod.controller_uid().is_none()) {
-            bail!(
-                "pod {} has no controller, so nothing would start it again (use --force to override)",
-                pod.name()
-            );
-        }
+        check_controllers(&group)?;
     }
     move_group(session, &group, target, out).await
+}
+
+/// A claim of a built-in class, and what else a move of it concerns.
+pub(super) struct ClaimSurroundings {
+    claim: Object,
+    pub(super) node: String,
+    volumes: Vec<Object>,
+    pods: Vec<Object>,
+}
+
+impl ClaimSurroundings {
+    pub(super) async fn fetch(session: &Session, name: &str) -> Result<Self> {
+        let claim = session.client.get(CLAIMS, &session.namespace, name).await?;
+        let volume = spec::VOLUME_NAME.non_empty(&claim);
+        let volume = volume.with_context(|| {
+            format!("claim {name:?} has no volume yet: it gets one on the node of its first pod")
+        })?;
+        let volumes = list_built_in_volumes(session).await?;
+        let node = volumes.iter().find(|it| it.name() == volume).and_then(folder_node).map(str::to_owned);
+        let node =
+            node.with_context(|| format!("claim {name:?} is not of a built-in class, so it is on no node"))?;
+        let pods = session.client.list(pod::KIND, &session.namespace, &ListParams::default()).await?.items;
+        Ok(Self { claim, node, volumes, pods })
+    }
+
+    pub(super) fn find_group(&self) -> Result<VolumeGroup<'_>> {
+        let volume = spec::VOLUME_NAME.get(&self.claim);
+        let mut groups = VolumeGroup::divide(&self.node, &self.volumes, &self.pods).into_iter();
+        let group = groups.find(|group| group.volumes.iter().any(|it| it.name() == volume));
+        group.with_context(|| format!("claim {:?} is not bound, or ends with its pod", self.claim.name()))
+    }
+}
+
+pub(super) fn check_controllers(group: &VolumeGroup<'_>) -> Result<()> {
+    match group.pods.iter().find(|pod| pod.controller_uid().is_none()) {
+        Some(pod) => bail!(
+            "pod {} has no controller, so nothing would start it again (use --force to override)",
+            pod.name()
+        ),
+        None => Ok(()),
+    }
 }
 
 pub(crate) async fn list_built_in_volumes(session: &Session) -> Result<Vec<Object>> {
@@ -91,7 +111,7 @@ async fn cancel(session: &Session, group: &VolumeGroup<'_>, out: &mut Output) ->
     let moving = Vec::from_iter(group.volumes.iter().filter(|volume| volume.annotation(MOVE_TO).is_some()));
     ensure!(!moving.is_empty(), "the claim is not moving");
     for volume in moving {
-        let patch = Patch::annotations(&json!({MOVE_TO: null, MOVE_STATUS: null}));
+        let patch = Patch::annotations(&json!({MOVE_TO: null, MOVE_TO_CLASS: null, MOVE_STATUS: null}));
         let volume = session.client.patch(VOLUMES, "", volume.name(), &patch).await?;
         out.line(format!(
             "{} stays on node {}",
@@ -111,7 +131,7 @@ pub(crate) async fn move_group(
 ) -> Result<()> {
     // A move that is under way goes on.
     for volume in group.volumes.iter().filter(|volume| volume.annotation(MOVE_TO) != Some(target)) {
-        let patch = Patch::annotations(&json!({MOVE_TO: target, MOVE_STATUS: null}));
+        let patch = Patch::annotations(&json!({MOVE_TO: target, MOVE_TO_CLASS: null, MOVE_STATUS: null}));
         session.client.patch(VOLUMES, "", volume.name(), &patch).await?;
     }
     for volume in &group.volumes {
@@ -123,21 +143,36 @@ pub(crate) async fn move_group(
 
 async fn wait_for_arrival(session: &Session, volume: &Object, target: &str, out: &mut Output) -> Result<()> {
     let title = claim_title(volume);
+    let volume =
+        wait_for_end(session, volume, target, out).await?.with_context(|| format!("{title} is deleted"))?;
+    let node = folder_node(&volume).unwrap_or_default();
+    ensure!(node == target, "{title} stays on node {node}: {}", describe_failure(&volume));
+    Ok(())
+}
+
+/// Shows the progress of a move. Returns the volume as it is afterwards, unless it is gone.
+pub(super) async fn wait_for_end(
+    session: &Session,
+    volume: &Object,
+    target: &str,
+    out: &mut Output,
+) -> Result<Option<Object>> {
     let mut progress = out.progress();
     loop {
-        let volume = session.client.get(VOLUMES, "", volume.name()).await?;
-        let status = MoveStatus::from_volume(&volume);
-        if volume.annotation(MOVE_TO) != Some(target) {
+        let found = session.client.find(VOLUMES, "", volume.name()).await?;
+        let Some(moving) = found.as_ref().filter(|it| it.annotation(MOVE_TO) == Some(target)) else {
             progress.finish();
-            let cause = status.filter(|it| it.phase == MovePhase::Failed).map(|it| it.error);
-            let cause = cause.as_deref().unwrap_or("the move was canceled");
-            let node = folder_node(&volume).unwrap_or_default();
-            ensure!(node == target, "{title} stays on node {node}: {cause}");
-            return Ok(());
-        }
-        progress.update(out, format!("{title}: {}", describe(status)))?;
+            return Ok(found);
+        };
+        progress
+            .update(out, format!("{}: {}", claim_title(volume), describe(MoveStatus::from_volume(moving))))?;
         sleep(POLL_INTERVAL).await;
     }
+}
+
+pub(super) fn describe_failure(volume: &Object) -> String {
+    let failed = MoveStatus::from_volume(volume).filter(|status| status.phase == MovePhase::Failed);
+    failed.map_or_else(|| "the move was canceled".to_owned(), |status| status.error)
 }
 
 fn describe(status: Option<MoveStatus>) -> String {
@@ -145,6 +180,7 @@ fn describe(status: Option<MoveStatus>) -> String {
         return "waiting for the leader".to_owned();
     };
     match phase {
+        MovePhase::Parting => "giving up its secondary copy".to_owned(),
         MovePhase::Copied => "waiting for the other claims of its pods".to_owned(),
         MovePhase::Stopping => "stopping its pods, and copying the rest".to_owned(),
         _ if total_bytes > 0 => format!("copied {} of {}", HumanBytes(copied_bytes), HumanBytes(total_bytes)),
@@ -153,6 +189,6 @@ fn describe(status: Option<MoveStatus>) -> String {
     }
 }
 
-fn claim_title(volume: &Object) -> String {
+pub(super) fn claim_title(volume: &Object) -> String {
     format!("claim {}/{}", claim_ref::NAMESPACE.get(volume), claim_ref::NAME.get(volume))
 }

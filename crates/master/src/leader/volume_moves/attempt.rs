@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use xebec_api::object::Object;
 use xebec_controllers::EventType;
+use xebec_model::replicated::is_replicated;
 use xebec_model::volume_move::{MovePhase, MoveStatus, after_move};
 
 use super::move_plan::MovePlan;
@@ -22,11 +23,17 @@ impl VolumeMove {
     pub(super) async fn attempt(&self, status: &mut MoveStatus) -> Result<(), MoveError> {
         let api = self.writer.api();
         let target = self.request.target.as_str();
+        if is_replicated(&self.read_volume()?) {
+            return Box::pin(self.switch_over(status)).await;
+        }
         let slot = self.slots.acquire().await;
-        let plan = MovePlan::new(&api.state(), &self.read_volume()?, target)?;
+        let plan = MovePlan::new(&api.state(), &self.read_volume()?, &self.request)?;
         let volume = self.write_status(status).await?;
-        let planned = after_move(&volume, target, &plan.root);
-        let mut transfer = FolderTransfer::open(api.outbound(), &plan.source, target, &planned).await?;
+        let planned = match &self.request.class {
+            Some(class) => Box::pin(self.prepare_conversion(&volume, class)).await?,
+            None => after_move(&volume, target, &plan.root),
+        };
+        let mut transfer = FolderTransfer::open(api.outbound(), &volume, &planned).await?;
 
         self.copy_while_pods_run(&mut transfer, status).await?;
         // Its companions may be waiting for a slot.
@@ -56,6 +63,9 @@ impl VolumeMove {
 
     async fn commit(self, plan: MovePlan, closed: Object) -> Result<(), MoveError> {
         let target = self.request.target.as_str();
+        if let Some(class) = &self.request.class {
+            return Box::pin(self.commit_conversion(&closed, class)).await;
+        }
         // It has the version of `closed`, so it fails if the volume was open for a moment.
         let moved = self.writer.update(after_move(&closed, target, &plan.root)).await?;
         // A pod that was scheduled just before the volume was closed would wait there for ever.

@@ -7,15 +7,18 @@ use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::replicated::is_replicated;
-use xebec_model::storage::{capacity_bytes, folder_node};
+use xebec_model::storage::{capacity_bytes, class_name, folder_node};
 use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
 use xebec_model::volume_restore::RestoreOrder;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{VolumePhase, node, pod, volume};
+use xebec_replication::CopyPlacement;
 use xebec_state::{Key, State};
 
-use super::MoveError;
+use super::{MoveError, MoveRequest};
 use crate::leader::volume_tasks::pods_using;
+
+const STORAGE_CLASSES: &str = "storage.k8s.io/storageclasses";
 
 pub(super) struct MovePlan {
     pub(super) source: String,
@@ -26,14 +29,15 @@ pub(super) struct MovePlan {
 }
 
 impl MovePlan {
-    pub(super) fn new(state: &State, volume: &Object, target: &str) -> Result<Self, MoveError> {
+    pub(super) fn new(state: &State, volume: &Object, request: &MoveRequest) -> Result<Self, MoveError> {
+        let target = request.target.as_str();
         let refused = |cause: String| MoveError::Refused(cause);
         let source = folder_node(volume);
         let source = source.ok_or_else(|| refused("only volumes of the built-in classes move".to_owned()))?;
-        if is_replicated(volume) {
-            return Err(refused("a replicated volume changes sides when its node is drained".to_owned()));
+        if is_replicated(volume) && request.class.is_some() {
+            return Err(refused("it is replicated already".to_owned()));
         }
-        if source == target {
+        if source == target && request.class.is_none() {
             return Err(refused("it is there already".to_owned()));
         }
         if !status::PHASE.is(volume, VolumePhase::Bound) {
@@ -55,7 +59,8 @@ impl MovePlan {
 
     /// Other disks count from the moment that they are closed for the target.
     pub(super) fn check_room(&self, state: &State, volume: &Object, target: &str) -> Result<(), MoveError> {
-        if !is_local_disk(volume) {
+        // The placement of its copies checks a replicated one.
+        if !is_local_disk(volume) || is_replicated(volume) {
             return Ok(());
         }
         let volumes = state.list(VOLUMES.plural, None).filter_map(|(.., entry)| decode_entry(entry));
@@ -84,6 +89,9 @@ impl MovePlan {
         for pod in self.pods(state, volume) {
             for other in lasting_volumes(state, &pod).filter(|it| folder_node(it) == Some(&self.source)) {
                 if other.annotation(MOVE_TO) != volume.annotation(MOVE_TO) {
+                    if volume.annotation(MOVE_TO) == Some(&self.source) {
+                        continue;
+                    }
                     let claim = claim_ref::NAME.get(&other);
                     let cause =
                         format!("pod {} also has the claim {claim}, which does not move with it", pod.name());
@@ -96,6 +104,31 @@ impl MovePlan {
         }
         Ok(is_unfinished)
     }
+}
+
+pub(super) fn find_class(state: &State, name: &str) -> Option<Object> {
+    state.get(&Key::new(STORAGE_CLASSES, "", name)).and_then(decode_entry)
+}
+
+/// Lets `decide` choose or check the node of a replicated volume's second copy.
+pub(super) fn with_placement<T>(
+    state: &State,
+    volume: &Object,
+    decide: impl FnOnce(&CopyPlacement<'_>) -> T,
+) -> T {
+    let class = class_name(volume).and_then(|name| find_class(state, name));
+    let pods = pods_using(state, folder_node(volume).unwrap_or_default(), volume);
+    let companions = Vec::from_iter(pods.iter().flat_map(|pod| lasting_volumes(state, pod)));
+    let volumes = state.list(VOLUMES.plural, None).filter_map(|(.., entry)| decode_entry(entry));
+    let disks = Vec::from_iter(volumes.filter(is_local_disk));
+    let list_disks = |node: &str| disks.iter().filter(|disk| has_disk_on(disk, node)).cloned().collect();
+    decide(&CopyPlacement {
+        volume,
+        class: class.as_ref(),
+        pods: &pods,
+        companions: &companions,
+        list_disks: &list_disks,
+    })
 }
 
 /// The PersistentVolumes of a pod, without those that end with it.

@@ -5,6 +5,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use xebec_api::object::Object;
 use xebec_apiserver::Outbound;
+use xebec_model::local_disk::is_local_disk;
+use xebec_model::storage::folder_node;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::node::v1::{
     ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
@@ -65,18 +67,22 @@ impl FolderTransfer {
     /// `planned` is the volume as it will be after the move.
     pub(super) async fn open(
         outbound: &Outbound,
-        source: &str,
-        target: &str,
+        volume: &Object,
         planned: &Object,
     ) -> Result<Self, MoveError> {
-        let volume = planned.name().to_owned();
-        let (parts, stream) =
-            start_with(ReceiveFolderRequest { volume: planned.to_json().into(), ..Default::default() });
+        let source = folder_node(volume).unwrap_or_default();
+        let target = folder_node(planned).unwrap_or_default();
+        let (parts, stream) = start_with(ReceiveFolderRequest {
+            volume: planned.to_json().into(),
+            needs_new_image: is_local_disk(planned) && !is_local_disk(volume),
+            ..Default::default()
+        });
         let answers = FoldersClient::new(outbound.node_channel(target).await?).receive(stream).await;
         let answers = answers.map_err(|status| MoveError::on_node(target, &status))?.into_inner();
         let target = NodeCall { node: target.to_owned(), requests: parts, answers };
 
-        let (passes, stream) = start_with(SendFolderRequest { volume, is_last: false });
+        let (passes, stream) =
+            start_with(SendFolderRequest { volume: volume.name().to_owned(), is_last: false });
         let answers = FoldersClient::new(outbound.node_channel(source).await?).send(stream).await;
         let answers = answers.map_err(|status| MoveError::on_node(source, &status))?.into_inner();
         let source = NodeCall { node: source.to_owned(), requests: passes, answers };
