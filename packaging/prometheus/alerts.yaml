@@ -72,6 +72,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The replicated claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} lacks a current copy. `xctl why` says why."
+      - alert: XebecVolumeCopiesDiffer
+        expr: max by (job, namespace, persistentvolumeclaim) (xebec_volume_differing_bytes) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The copies of the replicated claim {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} differ. `xctl why` says what to do."
       - alert: XebecCAExpires
         expr: min by (job) (xebec_certificate_expiration_timestamp_seconds{certificate=~"ca|server-ca"}) - time() < 90 * 86400
         labels: {severity: warning}

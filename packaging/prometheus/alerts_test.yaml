@@ -1,4 +1,4 @@
-# Run with `promtool test rules`. One of three masters goes away, the store fills up, a backup fails, and a copy of a volume is stale.
+# Run with `promtool test rules`. One of three masters goes away, the store fills up, a backup fails, and the copies of volumes are stale or differ.
 rule_files: [alerts.yaml]
 tests:
   - interval: 1m
@@ -11,6 +11,7 @@ tests:
       - {series: 'xebec_store_limit_bytes{job="a", instance="m1"}', values: 100x20}
       - {series: 'xebec_backup_problems{job="a", instance="m1"}', values: 0x9 1x10}
       - {series: 'xebec_volume_copy_synced_ratio{job="a", namespace="b", persistentvolumeclaim="c", node="n1"}', values: 1x9 0x10}
+      - {series: 'xebec_volume_differing_bytes{job="a", namespace="b", persistentvolumeclaim="d"}', values: 0x9 4096x10}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
       - expr: count by (alertname, alertstate) (ALERTS)
@@ -20,4 +21,5 @@ tests:
           - {labels: '{alertname="XebecStoreFull", alertstate="firing"}', value: 1}
           - {labels: '{alertname="XebecStoreNearlyFull", alertstate="pending"}', value: 1}
           - {labels: '{alertname="XebecBackupFails", alertstate="pending"}', value: 1}
+          - {labels: '{alertname="XebecVolumeCopiesDiffer", alertstate="firing"}', value: 1}
           - {labels: '{alertname="XebecVolumeCopyStale", alertstate="pending"}', value: 1}

@@ -17,6 +17,7 @@ mod replica;
 mod store_adapter;
 mod store_metrics;
 mod virtual_ip;
+mod volume_metrics;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -11,6 +11,7 @@ mod search;
 mod summary;
 mod timeline;
 mod usage;
+mod volume_copies;
 mod widgets;
 
 use maud::{Markup, html};

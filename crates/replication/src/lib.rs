@@ -42,6 +42,7 @@
 //! - Rule 14 needs the record. If the host goes down before it has reported its disk, or the record is set back,
 //!   only a comparison of the copies finds what the disk has dropped.
 
+mod comparison;
 mod device;
 mod placement;
 mod record;
@@ -50,6 +51,7 @@ mod stored_volume;
 #[cfg(test)]
 mod tests;
 
+pub use comparison::{ComparisonTask, CopyComparison};
 pub use device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
 pub use placement::{CopyPlacement, PlacementError};
 pub use record::{CopySide, CopyStanding, NotCurrent, VolumeRecord};

@@ -13,6 +13,7 @@ use xebec_model::storage::PROVISIONED_BY;
 use xebec_model::volume_move::place_on_node;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 
+use crate::comparison::CopyComparison;
 use crate::record::{CopySide, CopyStanding, VolumeRecord};
 use crate::step::CopyWait;
 
@@ -27,6 +28,9 @@ pub struct ReplicatedVolume {
     /// What the decisions depend on.
     pub record: VolumeRecord,
     members: [CopyMember; 2],
+    /// Whether the copies are equal, as they should be.
+    #[serde(default)]
+    pub comparison: CopyComparison,
 }
 
 /// Where a copy is. The leader writes the node and its root, and that node the rest.
@@ -117,7 +121,12 @@ impl ReplicatedVolume {
     /// For a volume that has no copy yet.
     #[must_use]
     pub fn new(primary: CopyMember, peer: CopyMember) -> Self {
-        Self { replaces: String::new(), record: VolumeRecord::new_volume(), members: [primary, peer] }
+        Self {
+            replaces: String::new(),
+            record: VolumeRecord::new_volume(),
+            members: [primary, peer],
+            comparison: CopyComparison::default(),
+        }
     }
 
     /// `None` for a volume of another class, and for a value that no master or node would write.

@@ -121,7 +121,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("ingress", &["client", "ingress-routes", "metrics", "rpc", "service-routes", "shares", "tls"]),
     ("dns", &["client", "datagram", "metrics", "service-routes", "shares"]),
     ("session", &["client", "history", "kinds", "rpc", "schema", "why"]),
-    ("page", &["client", "history", "kinds", "rpc", "session", "why"]),
+    ("page", &["client", "history", "kinds", "replication", "rpc", "session", "why"]),
     (
         "ctl",
         &[

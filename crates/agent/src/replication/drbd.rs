@@ -14,7 +14,7 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::{Instant, sleep_until, timeout};
 use xebec_runtime::VolumeLink;
 
-pub(super) use self::kernel_status::{KernelDevice, KernelStatus};
+pub(super) use self::kernel_status::{BlockTransfer, KernelDevice, KernelStatus};
 use crate::pod::volumes::host_program;
 use crate::replicated_devices::CopyIdentity;
 
@@ -173,6 +173,11 @@ impl DrbdResource {
 
     pub(super) async fn resume(&self) -> io::Result<()> {
         run_setup(&["resume-io", &self.minor]).await
+    }
+
+    /// Runs in the background, at the pace of a resync. DRBD would go on where an earlier one was interrupted.
+    pub(super) async fn start_comparison(&self) -> io::Result<()> {
+        run_setup(&["verify", &self.minor, "--start=0"]).await
     }
 
     /// Fails while the device is open.

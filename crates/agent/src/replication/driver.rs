@@ -1,5 +1,7 @@
 //! The loop of one copy: read the record and then the device, decide, and take that one step.
 
+mod upkeep;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +25,6 @@ use super::node_copy::{CopyError, NodeCopy};
 use super::observed_copy::ObservedCopy;
 use super::pacing::DriverPacing;
 use super::{ReplicationContext, links};
-use crate::pod::volumes::local_disk::size_bytes;
 
 /// A failed flush and a change of the network bring no event.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
@@ -45,6 +46,8 @@ pub(super) struct CopyDriver {
     pacing: DriverPacing,
     /// How many steps have failed since the copy last had nothing to do.
     failures: u32,
+    /// A comparison has begun, and nothing has happened since that would interrupt it.
+    is_comparing: bool,
 }
 
 enum AfterStep {
@@ -56,7 +59,15 @@ enum AfterStep {
 
 impl CopyDriver {
     pub(super) fn new(context: Arc<ReplicationContext>, volumes: Arc<Cache>, name: String) -> Self {
-        Self { context, volumes, name, answer: None, pacing: DriverPacing::new(Instant::now()), failures: 0 }
+        Self {
+            context,
+            volumes,
+            name,
+            answer: None,
+            pacing: DriverPacing::new(Instant::now()),
+            failures: 0,
+            is_comparing: false,
+        }
     }
 
     /// Returns when the node has neither the volume nor its device.
@@ -127,6 +138,7 @@ impl CopyDriver {
             })
         };
         tracing::debug!(volume = name, record = ?seen.stored.record, local = ?seen.local(), ?step, "decided");
+        self.is_comparing &= step == CopyStep::Wait(CopyWait::Nothing);
         match self.pacing.admit(step, now) {
             Some(time) => Ok(AfterStep::WaitUntil(time)),
             None => Box::pin(self.execute(step, &copy, &seen)).await,
@@ -183,45 +195,6 @@ impl CopyDriver {
             copy.adopt_image(&seen.volume, seen.peer()).await?;
         }
         Ok(AfterStep::Continue)
-    }
-
-    /// Does what is not urgent.
-    async fn wait(
-        &mut self,
-        wait: CopyWait,
-        copy: &NodeCopy<'_>,
-        seen: &ObservedCopy,
-    ) -> Result<AfterStep, CopyError> {
-        let now = Instant::now();
-        let is_idle = wait == CopyWait::Nothing;
-        if is_idle && seen.stored.record.is_redundant() {
-            self.pacing.forget_setbacks(now);
-        }
-        if is_idle && must_grow(copy, seen)? {
-            if let Some(time) = self.pacing.admit_growth(now) {
-                return Ok(AfterStep::WaitUntil(time));
-            }
-            copy.reserve_growth(&seen.volume).await?;
-            if seen.is_alone() {
-                copy.finish_growth(true).await?;
-            } else {
-                // The next connect finishes it.
-                Box::pin(copy.run(CopyCommand::Disconnect, &seen.volume, seen.peer())).await?;
-            }
-            return Ok(AfterStep::Continue);
-        }
-        self.failures = 0;
-        let mut until = now + if is_idle { IDLE_INTERVAL } else { BUSY_INTERVAL };
-        let report = seen.report(wait);
-        if report != seen.stored.member(seen.side).report {
-            match self.pacing.admit_report(now) {
-                Some(time) => until = until.min(time),
-                None => {
-                    return self.commit(seen, seen.stored.record, report).await.map(|_| AfterStep::Continue);
-                }
-            }
-        }
-        Ok(AfterStep::WaitUntil(until))
     }
 
     /// Returns whether this very proposal was committed. An answer that is lost counts as a no.
@@ -312,9 +285,4 @@ fn check_peer(copy: &NodeCopy<'_>, seen: &ObservedCopy) -> Result<(), CopyError>
         return Err(CopyError::OtherPeer(identity.peer_node));
     }
     copy.plan_link(&identity, seen.peer()).map(drop)
-}
-
-fn must_grow(copy: &NodeCopy<'_>, seen: &ObservedCopy) -> Result<bool, CopyError> {
-    let Some((device, _)) = &seen.attached else { return Ok(false) };
-    Ok(copy.lacks_room(&seen.volume)? || seen.is_alone() && device.size_bytes()? < size_bytes(&seen.volume))
 }

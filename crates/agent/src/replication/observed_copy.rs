@@ -7,7 +7,7 @@ use xebec_replication::{
     CopyMember, CopyReport, CopySide, CopyWait, DeviceStatus, DiskState, LocalCopy, ReplicatedVolume,
 };
 
-use super::drbd::{KernelDevice, KernelStatus};
+use super::drbd::{BlockTransfer, KernelDevice, KernelStatus};
 use super::node_copy::{CopyError, NodeCopy};
 use crate::pod::volumes::local_disk::size_bytes;
 use crate::replicated_devices::{CopyIdentity, ReplicatedDevice};
@@ -70,7 +70,8 @@ impl ObservedCopy {
         let is_whole =
             kernel.is_some_and(|it| matches!(it.status.disk, DiskState::Consistent | DiskState::UpToDate));
         let missing_share = |bytes: u64| bytes.saturating_mul(100).div_ceil(size_bytes(&self.volume).max(1));
-        let missing_percent = kernel.and_then(|it| it.missing_bytes).map(missing_share);
+        let resyncing = kernel.filter(|it| it.transfer == Some(BlockTransfer::ResyncIntoThisCopy));
+        let missing_percent = resyncing.map(|it| missing_share(it.marked_bytes));
         CopyReport {
             wait: (wait != CopyWait::Nothing).then_some(wait),
             is_usable: is_whole && !self.stored.record.is_current(self.side),

@@ -4,16 +4,21 @@
 mod accept_loss;
 mod archive;
 mod backup;
+mod compare;
 pub(crate) mod move_to_node;
 mod replicate;
 mod restore;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use serde_json::{Value, json};
+use xebec_api::object::Object;
 use xebec_client::call_error;
-use xebec_replication::CopyState;
+use xebec_model::persistent_volume::KIND as VOLUMES;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
+use xebec_replication::{CopyState, ReplicatedVolume};
 use xebec_rpc::v1::volume_folder::State;
 use xebec_rpc::v1::volumes_client::VolumesClient;
 use xebec_rpc::v1::{ListVolumesRequest, PurgeVolumeRequest, VolumeCopy, VolumeFolder};
@@ -43,6 +48,8 @@ pub(crate) enum VolumeCommand {
     Restore(restore::RestoreVolumeArgs),
     /// Give a claim a second copy on another node, with a short stop of its pods
     Replicate(replicate::ReplicateVolumeArgs),
+    /// Compare the two copies of a replicated claim now, and fail if they differ
+    Compare(compare::CompareCopiesArgs),
     /// Go on with a stale copy of a replicated claim, and give up the writes that only the other one has
     AcceptLoss(accept_loss::AcceptLossArgs),
 }
@@ -75,6 +82,7 @@ pub(crate) async fn run(session: &Session, command: &VolumeCommand, out: &mut Ou
         VolumeCommand::Backups(args) => Box::pin(backup::list(session, args, out)).await,
         VolumeCommand::Restore(args) => Box::pin(restore::run(session, args, out)).await,
         VolumeCommand::Replicate(args) => Box::pin(replicate::run(session, args, out)).await,
+        VolumeCommand::Compare(args) => Box::pin(compare::run(session, args, out)).await,
         VolumeCommand::AcceptLoss(args) => Box::pin(accept_loss::run(session, args, out)).await,
         VolumeCommand::Import(args) => Box::pin(archive::import(session, args, out)).await,
     }
@@ -91,6 +99,17 @@ fn parse_claim_name(text: &str) -> Result<String> {
         "give the name of a claim, as `xctl get pvc` shows it"
     );
     Ok(name.to_owned())
+}
+
+/// The PersistentVolume of a claim, and its record.
+async fn fetch_replicated_volume(session: &Session, name: &str) -> Result<(Object, ReplicatedVolume)> {
+    let claim = session.client.get(CLAIMS, &session.namespace, name).await?;
+    let not_replicated = || format!("claim {name:?} has no replicated volume");
+    let volume = spec::VOLUME_NAME.non_empty(&claim).with_context(not_replicated)?;
+    let volume = session.client.get(VOLUMES, "", volume).await?;
+    ensure!(claim_ref::UID.get(&volume) == claim.uid(), not_replicated());
+    let stored = ReplicatedVolume::from_volume(&volume).with_context(not_replicated)?;
+    Ok((volume, stored))
 }
 
 async fn fetch_folders(session: &Session, namespace: &str, out: &mut Output) -> Result<Vec<VolumeFolder>> {

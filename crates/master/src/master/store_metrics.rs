@@ -8,17 +8,9 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
-use xebec_api::name::dns_subdomain;
-use xebec_apiserver::store::decode_entry;
-use xebec_model::VolumePhase;
-use xebec_model::object::metadata::ANNOTATIONS;
-use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_raft::StoreStatistics;
-use xebec_replication::{CopySide, CopyState, REPLICATION, ReplicatedVolume};
-use xebec_state::{State, json_scan};
 
-use super::MasterContext;
+use super::{MasterContext, volume_metrics};
 use crate::admin::kubeconfig_expires_at;
 use crate::backups::survey::overview;
 use crate::pki::expires_at;
@@ -100,38 +92,9 @@ impl Collector for StoreMetrics {
             "The time that those took",
             &ConstCounter::new(sync_time.as_secs_f64()),
         )?;
-        encode_volume_copies(&state, &mut encoder)?;
+        volume_metrics::encode(&state, &mut encoder)?;
         encode_certificate_ends(&master, &mut encoder)
     }
-}
-
-fn encode_volume_copies(state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-    let name = "xebec_volume_copy_synced_ratio";
-    let help = "1 for a current copy of a replicated volume, 0 for a stale one, and between for a resync";
-    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-    let entries = state.list(VOLUMES.plural, None).map(|(.., entry)| entry);
-    let record_path = [ANNOTATIONS.path(), &[REPLICATION]].concat();
-    let replicated = entries.filter(|entry| json_scan::find_rare(&entry.value, &record_path).is_some());
-    for volume in replicated.filter_map(decode_entry).filter(|it| status::PHASE.is(it, VolumePhase::Bound)) {
-        let Some(stored) = ReplicatedVolume::from_volume(&volume) else { continue };
-        for side in CopySide::BOTH {
-            let ratio = match stored.state(side) {
-                CopyState::Current => 1.0,
-                CopyState::Resyncing(percent) => f64::from(percent.min(99)) / 100.0,
-                CopyState::Stale => 0.0,
-            };
-            let labels = [
-                ("namespace", claim_ref::NAMESPACE.get(&volume)),
-                ("persistentvolumeclaim", claim_ref::NAME.get(&volume)),
-                ("node", stored.member(side).node.as_str()),
-            ];
-            // An administrator can write any text there, and the encoder does not escape it.
-            if labels.iter().all(|(_, value)| dns_subdomain(value).is_ok()) {
-                ConstGauge::new(ratio).encode(family.encode_family(&labels)?)?;
-            }
-        }
-    }
-    Ok(())
 }
 
 fn encode_certificate_ends(master: &MasterContext, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {

@@ -9,7 +9,7 @@ use xebec_model::{config_map, owner_reference, pod};
 
 use super::lanes::{KindObject, NamespaceObjects, pod_spec};
 use super::widgets::{Tone, or_reason, sentence};
-use super::{list, map, usage};
+use super::{list, map, usage, volume_copies};
 use crate::cluster_data::Loaded;
 use crate::frame::{Kind, PageFrame, built_in};
 use crate::problems;
@@ -59,6 +59,8 @@ fn details(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Loaded<Markup>
             let own = pods.iter().map(AsRef::as_ref).filter(|pod| pod::node_name(pod) == Some(object.name()));
             html! { (or_reason(usage::of_nodes(frame).map(|series| series.plots(object.name())))) (table(own.collect())) }
         }
+        "PersistentVolume" => volume_copies::of_volume(object),
+        "PersistentVolumeClaim" => volume_copies::of_claim(frame, object),
         "ConfigMap" => html! { @for (key, value) in config_map::DATA.get(object) {
             h2 { (key) } pre.card { (shorten(value.to_owned(), MAX_VALUE_BYTES)) }
         } },

@@ -37,10 +37,13 @@ pub(crate) fn find_successor_node(facts: &ClusterFacts, pod: &Object) -> Option<
     successor
 }
 
-/// `None` if the claim is of another class, or has two current copies.
+/// `None` if the claim is of another class, or has two current and equal copies.
 pub(crate) fn explain_claim(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
     let replicated = ReplicatedClaim::find(facts, claim)?;
-    replicated.explain_outage().or_else(|| replicated.explain_single_copy())
+    replicated
+        .explain_outage()
+        .or_else(|| replicated.explain_single_copy())
+        .or_else(|| replicated.explain_difference())
 }
 
 impl<'a> ReplicatedClaim<'a> {
@@ -132,6 +135,24 @@ impl<'a> ReplicatedClaim<'a> {
             }
         }
         Some(outage)
+    }
+
+    fn explain_difference(&self) -> Option<Explanation> {
+        let differing_kibibytes = self.stored.comparison.differing_bytes >> 10;
+        if differing_kibibytes == 0 {
+            return None;
+        }
+        let primary = &self.stored.primary().node;
+        let peer = &self.stored.peer().node;
+        let summary = format!(
+            "has copies that differ in {differing_kibibytes} KiB, so a disk of node {primary} or {peer} may be failing."
+        );
+        Some(Explanation::unhealthy(self.claim, summary).fix(format!(
+            "Check the application's data. If it is sound, `xctl volume compare -n {} {} --repair` overwrites those blocks on \
+             node {peer}.",
+            self.claim.namespace(),
+            self.claim.name(),
+        )))
     }
 
     fn explain_single_copy(&self) -> Option<Explanation> {

@@ -13,8 +13,16 @@ pub(in crate::replication) struct KernelDevice {
     /// DRBD does not know `is_open`, so that is false.
     pub(in crate::replication) status: DeviceStatus,
     pub(in crate::replication) is_outdated: bool,
-    /// What a resync into this copy has left, while it runs.
-    pub(in crate::replication) missing_bytes: Option<u64>,
+    pub(in crate::replication) transfer: Option<BlockTransfer>,
+    /// What a resync has left, or what comparisons have found.
+    pub(in crate::replication) marked_bytes: u64,
+}
+
+/// What runs beside the writes of pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::replication) enum BlockTransfer {
+    ResyncIntoThisCopy,
+    Comparison,
 }
 
 impl KernelStatus {
@@ -34,6 +42,10 @@ impl KernelStatus {
 
     pub(in crate::replication) fn minors(&self) -> impl Iterator<Item = u32> {
         self.0.lines().filter_map(parse_minor)
+    }
+
+    pub(in crate::replication) fn has_comparison(&self) -> bool {
+        self.0.contains(": cs:Verify")
     }
 
     /// A state that is not known is an error. So are those that last a moment, such as `Attaching`.
@@ -75,10 +87,18 @@ fn parse_device(states: &str, counters: &str) -> Option<KernelDevice> {
         is_suspended: states.split_whitespace().next_back()?.starts_with('s'),
         is_open: false,
     };
-    let missing_kibibytes = find_field(counters, "oos:").and_then(|text| text.parse::<u64>().ok());
-    let is_target = matches!(connection, "SyncTarget" | "PausedSyncT");
-    let missing_bytes = if is_target { missing_kibibytes.map(|it| it << 10) } else { None };
-    Some(KernelDevice { status, is_outdated: disk == "Outdated", missing_bytes })
+    let marked_kibibytes = find_field(counters, "oos:").and_then(|text| text.parse::<u64>().ok());
+    let transfer = match connection {
+        "SyncTarget" | "PausedSyncT" => Some(BlockTransfer::ResyncIntoThisCopy),
+        "VerifyS" | "VerifyT" => Some(BlockTransfer::Comparison),
+        _ => None,
+    };
+    Some(KernelDevice {
+        status,
+        is_outdated: disk == "Outdated",
+        transfer,
+        marked_bytes: marked_kibibytes.unwrap_or(0) << 10,
+    })
 }
 
 fn parse_role(word: &str) -> Option<DeviceRole> {
@@ -128,18 +148,21 @@ srcversion: 0
         let status = KernelStatus(TEXT.to_owned());
         assert!(status.is_version_84() && status.minors().eq(1..=6));
         let describe = |minor| match status.find_device(minor) {
-            Ok(Some(KernelDevice { status: it, missing_bytes, .. })) => {
-                format!("{:?} {:?} {:?} {} {missing_bytes:?}\n", it.role, it.disk, it.link, it.is_suspended)
+            Ok(Some(KernelDevice { status: it, transfer, marked_bytes, .. })) => {
+                format!(
+                    "{:?} {:?} {:?} {} {transfer:?} {marked_bytes}\n",
+                    it.role, it.disk, it.link, it.is_suspended
+                )
             }
             Ok(None) => "none\n".to_owned(),
             Err(error) => format!("{error}\n"),
         };
         expect![[r#"
-            Primary UpToDate Connected { peer_role: Secondary, peer_disk: UpToDate } false None
-            Primary UpToDate Connecting true None
-            Secondary Inconsistent Connected { peer_role: Primary, peer_disk: UpToDate } false Some(2048)
-            Secondary Diskless StandAlone false None
-            Secondary Diskless StandAlone false None
+            Primary UpToDate Connected { peer_role: Secondary, peer_disk: UpToDate } false None 0
+            Primary UpToDate Connecting true None 4096
+            Secondary Inconsistent Connected { peer_role: Primary, peer_disk: UpToDate } false Some(ResyncIntoThisCopy) 2048
+            Secondary Diskless StandAlone false None 0
+            Secondary Diskless StandAlone false None 0
             DRBD has not settled: 6: cs:StandAlone ro:Secondary/Unknown ds:Attaching/DUnknown   r-----
             none
         "#]]

@@ -3,12 +3,9 @@
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::{condition, node};
-use xebec_replication::ReplicatedVolume;
 
-use super::parse_claim_name;
+use super::{fetch_replicated_volume, parse_claim_name};
 use crate::output::Output;
 use crate::session::Session;
 
@@ -23,12 +20,7 @@ pub(crate) struct AcceptLossArgs {
 
 pub(super) async fn run(session: &Session, args: &AcceptLossArgs, out: &mut Output) -> Result<()> {
     let AcceptLossArgs { claim: name, node } = args;
-    let claim = session.client.get(CLAIMS, &session.namespace, name).await?;
-    let not_replicated = || format!("claim {name:?} has no replicated volume");
-    let volume = spec::VOLUME_NAME.non_empty(&claim).with_context(not_replicated)?;
-    let mut volume = session.client.get(VOLUMES, "", volume).await?;
-    ensure!(claim_ref::UID.get(&volume) == claim.uid(), not_replicated());
-    let stored = ReplicatedVolume::from_volume(&volume).with_context(not_replicated)?;
+    let (mut volume, stored) = fetch_replicated_volume(session, name).await?;
     let accepted =
         stored.clone().accept_loss(node).with_context(|| format!("cannot go on with node {node:?}"))?;
 
