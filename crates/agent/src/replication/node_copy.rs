@@ -32,6 +32,8 @@ pub(super) enum CopyError {
     Unsupported(&'static str),
     #[error("the copy or its device has just gone")]
     Gone,
+    #[error("this node has not set up its routes and its firewall yet")]
+    NoNetwork,
     #[error("node {0} has no address that this node can reach")]
     NoRoute(String),
     #[error(

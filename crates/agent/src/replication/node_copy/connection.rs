@@ -24,10 +24,8 @@ impl NodeCopy<'_> {
     ) -> Result<VolumeLink, CopyError> {
         let node = self.context.nodes.get("", &peer.node);
         let network = self.context.network.borrow();
-        let link = network
-            .as_ref()
-            .zip(node)
-            .and_then(|(network, node)| links::plan_link(network, identity.number, &node, peer.port));
+        let network = network.as_ref().ok_or(CopyError::NoNetwork)?;
+        let link = node.and_then(|node| links::plan_link(network, identity.number, &node, peer.port));
         link.ok_or_else(|| CopyError::NoRoute(peer.node.clone()))
     }
 
