@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Makes the files of a guest that boots in seconds and has DRBD, once for each user. Prints their folder, which has
 # vmlinuz, initrd and root/. The guest takes its address from the kernel's parameter `address`, and serves a shell on port 23.
+# It mounts its second disk as the folder of a node's volumes.
 #
 #   minimal-guest.sh [KERNEL]
 #
-# KERNEL is a Debian package, by default the one that linux-image-cloud-amd64 depends on.
+# KERNEL is a series that Debian has, such as 6.12. By default, it is that of linux-image-cloud-amd64.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -17,6 +18,15 @@ unpack_package() {
     dpkg --extract "$WORK/$1"_*.deb "$2"
 }
 
+# find_kernel [SERIES]: prints the name of its newest package.
+find_kernel() {
+    if [ -z "$1" ]; then
+        apt-cache depends linux-image-cloud-amd64 | awk '/Depends/ { print $2; exit }'
+    else
+        apt-cache pkgnames "linux-image-$1." | grep 'cloud-amd64$' | sort -V | tail -n 1 || die "Debian has no Linux $1"
+    fi
+}
+
 # Its /init loads the driver of the disk, which has everything else.
 make_initrd() {
     local folder=$WORK/initrd module
@@ -26,8 +36,9 @@ make_initrd() {
         printf '%s\n' '#!/bin/busybox sh' '/bin/busybox mount -t devtmpfs none /dev'
         for module in $(modprobe -d "$WORK/root" -S "$VERSION" --show-depends -a virtio_pci virtio_blk |
             awk '$1 == "insmod" && !seen[$2]++ { print $2 }'); do
-            cp "$module" "$folder"
-            echo "/bin/busybox insmod /${module##*/}"
+            # Newer kernels compress them.
+            case $module in *.xz) xz -dc "$module" ;; *) cat "$module" ;; esac >"$folder/$(basename "$module" .xz)"
+            echo "/bin/busybox insmod /$(basename "$module" .xz)"
         done
         printf '%s\n' '/bin/busybox mount -t ext4 /dev/vda /root' 'exec /bin/busybox switch_root /root /init'
     } >"$folder/init"
@@ -63,6 +74,8 @@ mount -t devtmpfs none /dev
 mount -t cgroup2 none /sys/fs/cgroup
 mount -t tmpfs none /run
 mount --make-rshared /
+mkdir -p /node/local-path
+mount -t ext4 /dev/vdb /node/local-path
 modprobe -a virtio_net virtio_rng loop
 ip link set lo up
 ip link set eth0 up
@@ -85,7 +98,8 @@ if [ ! -e "$GUEST" ]; then
     WORK=$(mktemp -d "$GUEST.XXXXXX")
     trap 'rm -rf "$WORK"' EXIT
     apt-get update -qq >&2
-    unpack_package "${1:-$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends/ { print $2; exit }')}" "$WORK/kernel"
+    KERNEL=$(find_kernel "${1:-}")
+    unpack_package "$KERNEL" "$WORK/kernel"
     unpack_package drbd-utils "$WORK/tools"
     mkdir -p "$WORK/guest" "$WORK/root/lib"
     mv "$WORK"/kernel/boot/vmlinuz-* "$WORK/guest/vmlinuz"

@@ -1,8 +1,7 @@
-//! A cluster whose nodes are [minimal guests](crate::minimal_guest), each with a kernel of its own. The master runs beside
+//! A cluster whose nodes are [minimal guests](crate::minimal_guest), each with a kernel of its own. The masters run beside
 //! them. It needs a sandbox.
 
-use std::fs::{self, File};
-use std::io::Write as _;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -13,50 +12,74 @@ use xebec_model::node;
 
 use crate::api_reader::ApiReader;
 use crate::child_process::{expect_success, run_command_line};
+use crate::masters::Masters;
 use crate::minimal_guest::{MinimalGuest, provide_system};
 use crate::objects::is_ready;
 use crate::skips::root_or_skip;
-use crate::standalone_master::StandaloneMaster;
 use crate::suite::SharedCluster;
 use crate::waiting::eventually;
-use crate::{program_image, programs};
+use crate::{postgres, program_image, programs};
 
-/// The address of the master, and of the test.
+/// The address of the first master, and of the test.
 pub const HOST_ADDRESS: &str = "10.0.2.1";
 /// For any step. An emulated host is some ten times slower than this one.
 pub const GUEST_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The master, and the nodes `n1`, `n2` and so on. Each has the image `xebec.local/busybox:1`.
+/// What a cluster has.
+#[derive(Clone, Copy)]
+pub struct GuestLayout<'a> {
+    /// They are `m1`, `m2` and so on.
+    pub masters: u8,
+    /// They are `n1`, `n2` and so on.
+    pub nodes: u8,
+    /// Lines of the masters' table `cluster`.
+    pub settings: &'a str,
+    /// See [`provide_system`].
+    pub kernel: Option<&'a str>,
+    /// Whether the nodes have [`postgres::IMAGE`]. They always have `xebec.local/busybox:1`.
+    pub has_postgres: bool,
+}
+
+impl GuestLayout<'_> {
+    /// The least that a replicated volume needs.
+    pub const PAIR: Self = Self { masters: 1, nodes: 2, settings: "", kernel: None, has_postgres: false };
+}
+
+/// A running cluster.
 pub struct GuestCluster {
     guests: Vec<MinimalGuest>,
-    /// The only master.
-    pub master: StandaloneMaster,
+    /// They run on this host.
+    pub masters: Masters,
     /// For waits.
     pub api: ApiReader,
     dir: TempDir,
 }
 
 impl GuestCluster {
-    /// Returns when the nodes are ready. `settings` are lines of the master's table `cluster`.
+    /// Returns when the nodes are ready.
     ///
     /// # Panics
     /// If they do not get ready.
     #[must_use]
-    pub fn boot(node_count: u8, settings: &str) -> Option<Self> {
+    pub fn boot(layout: GuestLayout<'_>) -> Option<Self> {
         if !root_or_skip("guests") {
             return None;
         }
-        let system = provide_system();
+        let system = provide_system(layout.kernel);
         let dir = tempfile::tempdir_in("/var/tmp").expect("a folder");
+        let addresses = Vec::from_iter((1..=layout.masters).map(|number| format!("10.0.2.{number}")));
         run_command_line("ip link add lan address 52:54:00:00:00:00 type bridge");
-        run_command_line(&format!("ip address add {HOST_ADDRESS}/24 dev lan"));
+        addresses
+            .iter()
+            .for_each(|address| run_command_line(&format!("ip address add {address}/24 dev lan")));
         run_command_line("ip link set lan up");
-        let master = start_master(settings);
-        let mut cluster = Self { guests: Vec::new(), api: master.xctl().reader(), master, dir };
+        let settings = format!("[cluster]\ndisable = ['ingress', 'dns', 'metrics']\n{}\n", layout.settings);
+        let masters = Masters::at_addresses(&addresses, &settings);
+        let mut cluster = Self { guests: Vec::new(), api: masters.xctl().reader(), masters, dir };
 
         let root = cluster.dir.path().join("root");
-        fill_root(&system, &root);
-        for number in 1..=node_count {
+        fill_root(&system, &root, layout.has_postgres);
+        for number in 1..=layout.nodes {
             let token = eventually("a token", GUEST_TIMEOUT, || cluster.xctl("token create"));
             let config = format!(
                 "name = 'n{number}'\ndata_dir = '/node'\naddress = '10.0.2.1{number}'\n\
@@ -67,8 +90,20 @@ impl GuestCluster {
             cluster.guests.push(MinimalGuest::new(number, &system, &root, cluster.dir.path()));
             cluster.start_node(&format!("n{number}"));
         }
-        (1..=node_count).for_each(|number| cluster.wait_for_node(&format!("n{number}")));
+        (1..=layout.nodes).for_each(|number| cluster.wait_for_node(&format!("n{number}")));
         Some(cluster)
+    }
+
+    /// The names of the nodes.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<String> {
+        (1..=self.guests.len()).map(|number| format!("n{number}")).collect()
+    }
+
+    /// A folder that ends with the cluster.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     /// The host of a node.
@@ -112,7 +147,15 @@ impl GuestCluster {
     /// # Errors
     /// With its stderr, if it fails.
     pub fn xctl(&self, line: &str) -> Result<String> {
-        self.master.xctl().run(&Vec::from_iter(line.split(' ')))
+        self.masters.xctl().run(&Vec::from_iter(line.split(' ')))
+    }
+
+    /// As [`Self::xctl`].
+    ///
+    /// # Panics
+    /// If it fails.
+    pub fn expect_xctl(&self, line: &str) -> String {
+        self.xctl(line).unwrap_or_else(|error| panic!("`xctl {line}` has failed: {error:#}"))
     }
 
     /// Applies a manifest.
@@ -134,7 +177,7 @@ impl SharedCluster for GuestCluster {
         });
         let objects =
             ["get pods,pv -A -o yaml", "get events -A"].map(|line| self.xctl(line).unwrap_or_default());
-        String::from_iter([self.master.log()].into_iter().chain(objects).chain(hosts))
+        String::from_iter([self.masters.logs()].into_iter().chain(objects).chain(hosts))
     }
 }
 
@@ -148,19 +191,18 @@ impl Drop for GuestCluster {
     }
 }
 
-fn start_master(settings: &str) -> StandaloneMaster {
-    let mut master = StandaloneMaster::new(&programs::xebec(), HOST_ADDRESS);
-    let mut config = File::options().append(true).open(master.dir().join("master.toml")).expect("it exists");
-    writeln!(config, "[cluster]\ndisable = ['ingress', 'dns', 'metrics']\n{settings}")
-        .expect("it is written");
-    master.start(&[]);
-    master
-}
-
 /// Under emulation, unpacking an image would take long.
-fn fill_root(system: &Path, root: &Path) {
+fn fill_root(system: &Path, root: &Path, has_postgres: bool) {
     expect_success(Command::new("cp").arg("-a").arg(system.join("root")).arg(root));
     expect_success(Command::new("strip").arg("-o").arg(root.join("xebec")).arg(programs::xebec()));
     program_image::import("busybox", Path::new("/bin/busybox"), &root.join("node"))
         .expect("the image is imported");
+    if has_postgres {
+        let archive = root.with_file_name("postgres.tar");
+        postgres::pack_image(&programs::xebec(), &archive);
+        let mut import = Command::new(programs::xebec());
+        expect_success(
+            import.args(["image", "import"]).arg(&archive).arg("--data-dir").arg(root.join("node")),
+        );
+    }
 }

@@ -72,6 +72,19 @@ impl Masters {
         Self::boot(3, None, settings)
     }
 
+    /// One master on each of these addresses of this host. The configuration of the first one ends with `settings`.
+    ///
+    /// # Panics
+    /// With their logs, if they do not come up.
+    #[must_use]
+    pub fn at_addresses(addresses: &[String], settings: &str) -> Self {
+        let mut cluster = Self::plan(addresses.len().try_into().expect("they are few"), None);
+        for (master, address) in cluster.masters.iter_mut().zip(addresses) {
+            master.address.clone_from(address);
+        }
+        cluster.add_all(settings)
+    }
+
     /// Three masters on three hosts. Without root, skips the test and returns `None`.
     ///
     /// # Panics

@@ -1,9 +1,10 @@
-//! An emulated host from `scripts/minimal-guest.sh`, on the bridge `lan` of a sandbox. Its disk outlasts a power cut, and
+//! An emulated host from `scripts/minimal-guest.sh`, on the bridge `lan` of a sandbox. Its disks outlast a power cut, and
 //! its cache does not.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -15,23 +16,25 @@ use crate::sandbox::downloading_command;
 use crate::waiting::eventually;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/minimal-guest.sh");
-/// The environment variable that names a Debian package with another kernel.
-const KERNEL_VARIABLE: &str = "XEBEC_GUEST_KERNEL";
 const SHELL_PORT: u16 = 23;
 const TIMEOUT: Duration = Duration::from_secs(120);
 const STATUS_MARK: &str = "exit status ";
 
 /// Returns the folder with the kernel and the files of a guest. The first call of a user downloads them.
+///
+/// `kernel` is a series, such as `6.12`.
 #[must_use]
-pub fn provide_system() -> PathBuf {
-    expect_success(downloading_command(SCRIPT).args(std::env::var_os(KERNEL_VARIABLE))).trim_end().into()
+pub fn provide_system(kernel: Option<&str>) -> PathBuf {
+    expect_success(downloading_command(SCRIPT).args(kernel)).trim_end().into()
 }
 
 /// One guest. Dropping it cuts its power.
 pub struct MinimalGuest {
     number: u8,
     system: PathBuf,
-    disk: PathBuf,
+    system_disk: PathBuf,
+    volume_disk: PathBuf,
+    monitor: PathBuf,
     console: PathBuf,
     emulator: Option<KillOnDrop>,
 }
@@ -40,14 +43,24 @@ impl MinimalGuest {
     /// Makes guest 1 to 9 from the files in `root`. It is off.
     #[must_use]
     pub fn new(number: u8, system: &Path, root: &Path, dir: &Path) -> Self {
-        let disk = dir.join(format!("disk{number}"));
-        expect_success(Command::new("mkfs.ext4").args(["-q", "-d"]).arg(root).arg(&disk).arg("4G"));
+        let system_disk = dir.join(format!("system{number}"));
+        let volume_disk = dir.join(format!("volumes{number}"));
+        // Otherwise the guest would fill its tables while it is measured.
+        let format = || {
+            let mut command = Command::new("mkfs.ext4");
+            command.args(["-q", "-b", "4096", "-E", "lazy_itable_init=0", "-T", "huge"]);
+            command
+        };
+        expect_success(format().arg("-d").arg(root).arg(&system_disk).arg("4G"));
+        expect_success(format().arg(&volume_disk).arg("4G"));
         run_command_line(&format!("ip tuntap add guest{number} mode tap"));
         run_command_line(&format!("ip link set guest{number} master lan up"));
         Self {
             number,
             system: system.to_owned(),
-            disk,
+            system_disk,
+            volume_disk,
+            monitor: dir.join(format!("monitor{number}")),
             console: dir.join(format!("console{number}")),
             emulator: None,
         }
@@ -70,8 +83,12 @@ impl MinimalGuest {
         qemu.args("-cpu Westmere -accel tcg -m 1024 -nodefaults -display none -serial stdio".split(' '));
         qemu.arg("-kernel").arg(self.system.join("vmlinuz")).arg("-initrd").arg(self.system.join("initrd"));
         qemu.arg("-append").arg(format!("console=ttyS0 quiet mitigations=off address={}/24", self.address()));
-        // The host stays up, so it need not flush.
-        qemu.arg("-drive").arg(format!("file={},if=virtio,format=raw,cache=unsafe", self.disk.display()));
+        for (id, disk) in [("system", &self.system_disk), ("volumes", &self.volume_disk)] {
+            // The host stays up, so it need not flush.
+            qemu.arg("-drive")
+                .arg(format!("id={id},file={},if=virtio,format=raw,cache=unsafe", disk.display()));
+        }
+        qemu.arg("-monitor").arg(format!("unix:{},server,nowait", self.monitor.display()));
         qemu.arg("-netdev").arg(format!("tap,id=lan,ifname=guest{number},script=no,downscript=no"));
         qemu.arg("-device").arg(format!("virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:00:00:0{number}"));
         qemu.args(["-device", "virtio-rng-pci"]).stdin(Stdio::null()).stdout(console);
@@ -82,6 +99,24 @@ impl MinimalGuest {
     /// Ends it at once.
     pub fn cut_power(&mut self) {
         self.emulator = None;
+    }
+
+    /// Has the disk of the volumes answer each request with an error, until the next boot.
+    ///
+    /// # Panics
+    /// If it is off.
+    pub fn fail_volume_disk(&self) {
+        let mut monitor = UnixStream::connect(&self.monitor).expect("the emulator runs");
+        writeln!(monitor, "drive_del volumes").expect("the emulator listens");
+        eventually("the disk to fail", TIMEOUT, || {
+            self.run("! dd if=/dev/vdb of=/dev/null count=1 iflag=direct")
+        });
+    }
+
+    /// Two isolated guests reach the masters, but not each other.
+    pub fn set_isolated(&self, is_isolated: bool) {
+        let state = if is_isolated { "on" } else { "off" };
+        run_command_line(&format!("ip link set guest{} type bridge_slave isolated {state}", self.number));
     }
 
     /// Plugs its cable in, or pulls it.

@@ -3,8 +3,10 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::net::{TcpListener, TcpStream};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -17,6 +19,8 @@ pub struct WriterRun {
     pub found: u64,
     /// The last one that it has reported, or else the one that it found.
     pub synced: u64,
+    /// When its first and its last number have arrived.
+    pub active: Option<RangeInclusive<Instant>>,
 }
 
 /// The server that writers report to. Its threads end with the test program.
@@ -108,13 +112,15 @@ fn record_run(connection: TcpStream, runs: &Mutex<Vec<WriterRun>>) -> Option<()>
     let found = found.parse().ok()?;
     let index = {
         let mut all = lock(runs);
-        all.push(WriterRun { node: node.to_owned(), found, synced: found });
+        all.push(WriterRun { node: node.to_owned(), found, synced: found, active: None });
         all.len() - 1
     };
     // A power cut can leave the start of a number.
     for number in lines.filter_map(|line| line.parse::<u64>().ok()) {
         let run = &mut lock(runs)[index];
         run.synced = run.synced.max(number);
+        let now = Instant::now();
+        run.active = Some(run.active.as_ref().map_or(now, |times| *times.start())..=now);
     }
     Some(())
 }

@@ -118,7 +118,7 @@ fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
 
 fn test_replicated_faults(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let suite = TestSuite::build_integration_test("replicated")?;
-    run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_FAULTS", "1"))
+    run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_PART", "scenarios"))
 }
 
 fn check_replication_model() -> Result<()> {

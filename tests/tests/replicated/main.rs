@@ -1,27 +1,36 @@
 //! A replicated volume on real agents and the kernel's DRBD, in two emulated hosts. The release check has more faults.
 
 mod faults;
-mod ledger_volume;
+mod operations;
 
+use std::env;
 use std::process::ExitCode;
 
 use anyhow::ensure;
-use xebec_tests::guest_cluster::GuestCluster;
-use xebec_tests::kubectl::Kubectl;
+use xebec_tests::guest_cluster::{GuestCluster, GuestLayout};
+use xebec_tests::ledger_volume::LedgerVolume;
 use xebec_tests::{suite, test_cases};
 
-use self::ledger_volume::LedgerVolume;
-
-/// If it is set, the tests of [`faults`] run instead.
-const FAULTS_VARIABLE: &str = "XEBEC_REPLICATED_FAULTS";
+/// It names a part of the release check, which then runs instead.
+const PART_VARIABLE: &str = "XEBEC_REPLICATED_PART";
 
 fn main() -> ExitCode {
-    if std::env::var_os(FAULTS_VARIABLE).is_some() {
-        return suite::run(faults::boot, faults::TESTS);
+    match env::var(PART_VARIABLE).as_deref() {
+        Ok("scenarios") => suite::run(boot_three_nodes, &[operations::TESTS, faults::TESTS].concat()),
+        Ok(other) => panic!("{PART_VARIABLE} has the unknown value {other:?}"),
+        Err(_) => suite::run(boot_slow_pair, test_cases![a_stateful_set_survives_the_death_of_its_host]),
     }
-    // Beside other suites, an emulated agent without optimization misses heartbeats.
-    let boot = || GuestCluster::boot(2, "node_timeout_seconds = 30\neviction_timeout_seconds = 30");
-    suite::run(boot, test_cases![a_stateful_set_survives_the_death_of_its_host])
+}
+
+/// Beside other suites, an emulated agent without optimization misses heartbeats.
+fn boot_slow_pair() -> Option<GuestCluster> {
+    let settings = "node_timeout_seconds = 30\neviction_timeout_seconds = 30";
+    GuestCluster::boot(GuestLayout { settings, ..GuestLayout::PAIR })
+}
+
+fn boot_three_nodes() -> Option<GuestCluster> {
+    let settings = "node_timeout_seconds = 15\neviction_timeout_seconds = 15";
+    GuestCluster::boot(GuestLayout { nodes: 3, settings, ..GuestLayout::PAIR })
 }
 
 fn a_stateful_set_survives_the_death_of_its_host(cluster: &mut GuestCluster) {
@@ -38,9 +47,7 @@ fn a_stateful_set_survives_the_death_of_its_host(cluster: &mut GuestCluster) {
     volume.wait_for_two_copies(cluster);
     cluster.guest(&first).cut_power();
     let second = volume.wait_for_failover(cluster, &first);
-    let metrics = Kubectl::new(&cluster.master.dir().join("admin.kubeconfig"))
-        .run(&["get", "--raw=/metrics"])
-        .expect("served");
+    let metrics = cluster.masters.kubectl().run(&["get", "--raw=/metrics"]).expect("served");
     assert!(metrics.contains(&format!(r#"persistentvolumeclaim="ledger",node="{first}"}} 0"#)), "{metrics}");
     volume.wait_for_explanation(
         cluster,

@@ -30,6 +30,7 @@ fn main() -> ExitCode {
             every_view_keeps_text_as_text_and_fits_a_phone,
             the_map_has_routes_and_the_claims_of_a_stateful_set,
             a_failed_backup_is_among_the_problems,
+            a_replicated_claim_shows_its_copies,
             a_log_follows_the_next_container,
             a_reader_is_offered_no_write,
             the_map_shows_pods_leave_a_lost_node
@@ -205,6 +206,27 @@ fn a_failed_backup_is_among_the_problems(demo: &mut Demo) {
     );
     xctl(demo, "backups disable");
     xctl(demo, "delete pvc/cargo");
+}
+
+/// The demo's hosts have no DRBD, so this volume comes from a manifest.
+fn a_replicated_claim_shows_its_copies(demo: &mut Demo) {
+    let copy = json!({"standing": "Out", "epoch": 1, "isDamaged": false});
+    let record = json!({"replaces": "", "record": {"primary": "Second", "copies": [copy, copy]},
+        "members": [{"node": "east", "root": "/v"}, {"node": "west", "root": "/v"}],
+        "comparison": {"finishedAt": "2027-01-01T00:00:00Z", "differingBytes": 8192}});
+    let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume",
+        "metadata": {"name": "twin", "annotations": {"xebec.io/replication": record.to_string()}},
+        "spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "16Mi"}}});
+    demo.apply(&volume.to_string());
+    demo.apply(
+        "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: twin},
+        spec: {storageClassName: '', volumeName: twin, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}",
+    );
+    let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
+    browser.visit("/object?kind=persistentvolumeclaims&ns=default&name=twin");
+    browser.expect("//div[dt = 'PRIMARY']/dd[a = 'west' and span = 'stale']");
+    browser.expect("//dd[. = '8 KiB differed at 2027-01-01T00:00:00Z']");
+    xctl(demo, "delete pvc/twin pv/twin");
 }
 
 fn a_log_follows_the_next_container(demo: &mut Demo) {

@@ -1,0 +1,186 @@
+//! Part of the release check: what users do with a replicated volume, in three emulated hosts.
+
+use std::fs;
+
+use anyhow::{Result, ensure};
+use xebec_tests::guest_cluster::GuestCluster;
+use xebec_tests::ledger_volume::LedgerVolume;
+use xebec_tests::replicated_claim::wait_for_current_copies;
+use xebec_tests::suite::TestCase;
+use xebec_tests::test_cases;
+
+pub(crate) const TESTS: &[TestCase<GuestCluster>] = test_cases![
+    a_drain_switches_over_and_spares_the_last_copy,
+    a_host_that_drains_itself_hands_over,
+    it_grows_and_comes_back_by_an_undo,
+    it_moves_to_its_secondary_and_to_a_third_node,
+    claims_of_the_other_classes_become_replicated,
+    a_spoiled_block_is_reported_and_repaired,
+    it_is_restored_in_place_and_into_a_new_claim,
+];
+
+fn run_in_pod(cluster: &GuestCluster, pod: &str, commands: &str) -> Result<String> {
+    cluster.masters.xctl().run(&["exec", pod, "--", "sh", "-c", commands])
+}
+
+fn wait_for_listing(cluster: &GuestCluster, part: &str) {
+    cluster.wait_for(part, || {
+        let listing = cluster.xctl("volume list")?;
+        ensure!(listing.contains(part), "{listing}");
+        Ok(())
+    });
+}
+
+fn a_drain_switches_over_and_spares_the_last_copy(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "drained", "StatefulSet", "replicated");
+    let first = volume.wait_for_writes(cluster);
+    cluster.expect_xctl(&format!("drain {first} --ignore-daemonsets"));
+    let second = volume.wait_for_failover(cluster, &first);
+    cluster.guest(&first).cut_power();
+    volume.wait_for_writes(cluster);
+    let refusal =
+        cluster.xctl(&format!("drain {second} --ignore-daemonsets --timeout 2s")).expect_err("it waits");
+    assert!(refusal.to_string().contains(&format!("whose copy on node {first} is stale")), "{refusal}");
+    cluster.expect_xctl(&format!("uncordon {first} {second}"));
+    cluster.start_node(&first);
+    volume.wait_for_two_copies(cluster);
+    volume.remove(cluster);
+}
+
+fn it_grows_and_comes_back_by_an_undo(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "grown", "StatefulSet", "replicated");
+    cluster.expect_xctl(r#"patch pvc grown -p {"spec":{"resources":{"requests":{"storage":"48Mi"}}}}"#);
+    cluster.expect_xctl("wait pvc/grown --for jsonpath={.status.capacity.storage}=48Mi --timeout 5m");
+    let fill =
+        ["exec", "grown-0", "--", "sh", "-c", "dd if=/dev/zero of=/data/large bs=1M count=24 conv=fsync"];
+    cluster.masters.xctl().run(&fill).expect("it fits");
+    volume.wait_for_two_copies(cluster);
+
+    volume.remove(cluster);
+    cluster.expect_xctl("undo pvc/grown");
+    volume.start_writer(cluster, "StatefulSet");
+    let primary = volume.wait_for_writes(cluster);
+    volume.wait_for_two_copies(cluster);
+    cluster.guest(&primary).cut_power();
+    volume.wait_for_failover(cluster, &primary);
+    cluster.start_node(&primary);
+    volume.wait_for_two_copies(cluster);
+    volume.remove(cluster);
+}
+
+fn a_host_that_drains_itself_hands_over(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "rebooted", "StatefulSet", "replicated");
+    let first = volume.wait_for_writes(cluster);
+    cluster.guest(&first).run("/xebec drain --config /node.toml").expect("its pods stop");
+    volume.wait_for_failover(cluster, &first);
+    cluster.guest(&first).run("/xebec drain --resume --config /node.toml").expect("it takes pods again");
+    cluster.wait_for_node(&first);
+    assert_eq!(volume.wait_for_two_copies(cluster), first);
+    volume.remove(cluster);
+}
+
+fn it_moves_to_its_secondary_and_to_a_third_node(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "moved", "StatefulSet", "replicated");
+    let nodes = [volume.wait_for_writes(cluster), volume.wait_for_two_copies(cluster)];
+    let third = cluster.nodes().into_iter().find(|node| !nodes.contains(node)).expect("three nodes");
+    for (from, to) in [(&nodes[0], &nodes[1]), (&nodes[1], &third)] {
+        cluster.expect_xctl(&format!("volume move moved {to}"));
+        assert_eq!(volume.wait_for_failover(cluster, from), *to);
+        assert_eq!(volume.wait_for_two_copies(cluster), *from);
+    }
+    wait_for_listing(cluster, &format!("Moved to {}, kept until", nodes[1]));
+    volume.remove(cluster);
+}
+
+fn claims_of_the_other_classes_become_replicated(cluster: &mut GuestCluster) {
+    for class in ["local-disk", "local-path"] {
+        let volume = LedgerVolume::with_size(cluster, class, "StatefulSet", class, "16Mi");
+        let pod = format!("{class}-0");
+        if class == "local-path" {
+            run_in_pod(cluster, &pod, "dd if=/dev/urandom of=/data/large bs=1M count=15")
+                .expect("a folder has no limit");
+            let refusal = cluster.xctl("volume replicate local-path").expect_err("ext4 needs room too");
+            assert!(refusal.to_string().contains("raise the claim's request"), "{refusal}");
+            run_in_pod(cluster, &pod, "rm /data/large").expect("its pod has not stopped");
+        }
+        cluster.expect_xctl(&format!("volume replicate {class}"));
+        assert_eq!(
+            cluster.expect_xctl(&format!("get pvc {class} -o jsonpath={{.spec.storageClassName}}")),
+            "replicated"
+        );
+        let first = volume.wait_for_writes(cluster);
+        volume.wait_for_two_copies(cluster);
+        cluster.expect_xctl(&format!("drain {first} --ignore-daemonsets"));
+        volume.wait_for_failover(cluster, &first);
+        cluster.expect_xctl(&format!("uncordon {first}"));
+
+        volume.remove(cluster);
+        cluster.expect_xctl(&format!("undo pvc/{class}"));
+        volume.start_writer(cluster, "StatefulSet");
+        volume.wait_for_writes(cluster);
+        volume.remove(cluster);
+    }
+}
+
+fn a_spoiled_block_is_reported_and_repaired(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "compared", "StatefulSet", "replicated");
+    assert!(cluster.expect_xctl("volume compare compared").contains("has equal copies"));
+    let [_, secondary] = wait_for_current_copies(cluster, volume.name);
+    let disk = format!("$(losetup -nO NAME -j {})", secondary.image);
+    let spoil = format!("dd if=/dev/urandom of={disk} bs=4096 seek=4000 count=1 oflag=direct");
+    cluster.guest(&secondary.node).run(&spoil).expect("the block is written");
+    let failure = cluster.xctl("volume compare compared").expect_err("they differ");
+    assert!(failure.to_string().contains("differ in 4.00 KiB"), "{failure}");
+    let metrics = cluster.masters.kubectl().run(&["get", "--raw=/metrics"]).expect("served");
+    assert!(metrics.contains(r#"persistentvolumeclaim="compared"} 4096"#), "{metrics}");
+    let repair = "volume compare -n default compared --repair";
+    volume.wait_for_explanation(cluster, repair);
+    assert!(cluster.expect_xctl(repair).contains("has equal copies"));
+    volume.wait_for_writes(cluster);
+    assert_eq!(volume.ledger.runs().len(), 1);
+    volume.remove(cluster);
+}
+
+fn it_is_restored_in_place_and_into_a_new_claim(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "saved", "StatefulSet", "replicated");
+    let passphrase = cluster.dir().join("passphrase");
+    fs::write(&passphrase, "three masts").expect("the file is written");
+    let target = cluster.dir().join("backups");
+    cluster.expect_xctl(&format!(
+        "backups enable {} --passphrase-file {}",
+        target.display(),
+        passphrase.display()
+    ));
+    run_in_pod(cluster, "saved-0", "echo saved >/data/note").expect("it is written");
+    cluster.expect_xctl("volume backup saved");
+    let read_note = |cluster: &GuestCluster| {
+        cluster.wait_for("the pod", || run_in_pod(cluster, "saved-0", "cat /data/note"))
+    };
+
+    run_in_pod(cluster, "saved-0", "echo spoiled >/data/note").expect("it is written");
+    cluster.expect_xctl("volume restore saved");
+    assert_eq!(read_note(cluster).trim(), "saved");
+    let [primary, secondary] = wait_for_current_copies(cluster, volume.name);
+    cluster.expect_xctl(&format!("volume move saved {}", secondary.node));
+    assert_eq!(read_note(cluster).trim(), "saved", "the other copy has the restored data too");
+    wait_for_listing(cluster, "Replaced, kept until");
+
+    volume.remove(cluster);
+    cluster.expect_xctl(&format!("volume restore saved --node {}", primary.node));
+    volume.start_writer(cluster, "StatefulSet");
+    assert_eq!(read_note(cluster).trim(), "saved");
+    volume.wait_for_two_copies(cluster);
+    let archive = cluster.dir().join("saved.tar");
+    cluster.expect_xctl(&format!("volume export saved {}", archive.display()));
+
+    volume.remove(cluster);
+    cluster.expect_xctl("backups disable");
+    cluster.apply(
+        "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: saved},
+          spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 16Mi}}}}",
+    );
+    cluster.expect_xctl(&format!("volume import saved {} --node {}", archive.display(), primary.node));
+    volume.start_writer(cluster, "StatefulSet");
+    assert_eq!(read_note(cluster).trim(), "saved");
+    volume.remove(cluster);
+}
