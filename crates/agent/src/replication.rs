@@ -20,14 +20,16 @@ mod observed_copy;
 mod pacing;
 
 use std::collections::{BTreeSet, HashMap};
+use std::fs::File;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::unistd::syncfs;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Mutex, Notify, watch};
-use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{sleep, timeout};
 use xebec_client::{Cache, CacheSelection, Change, Client};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::replicated::{ReplicationSupport, copy_selector};
@@ -36,11 +38,13 @@ use xebec_runtime::{NodeNetwork, Runtime};
 use self::drbd::DrbdEvents;
 use self::driver::CopyDriver;
 use crate::data_dir::DataDir;
-use crate::replicated_devices::{ReplicatedDevice, ReplicatedDevices};
+use crate::replicated_devices::ReplicatedDevices;
 use crate::volume_folders::VolumeFolders;
 
 /// After this time, a driver that has panicked is replaced.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
+/// A device may begin to stall during a flush.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What the drivers of a node share.
 pub(crate) struct ReplicationContext {
@@ -136,9 +140,14 @@ pub(crate) async fn end_stalls(
     }
     kill_pods()?;
     for device in devices.list() {
-        // If this is interrupted, no agent takes it for a device that stalls without its peer.
-        devices.put(&ReplicatedDevice { is_attached: false, is_open: false, ..device.clone() })?;
-        node_copy::end_stall(&device).await?;
+        // The peer is to get what the pods have written.
+        if !node_copy::is_stalled(&device)?
+            && let Ok(mount_point) = File::open(data_dir.kubelet_dir().local_disk(&device.identity.volume))
+        {
+            let flushed = timeout(FLUSH_TIMEOUT, spawn_blocking(move || syncfs(&mount_point))).await;
+            tracing::debug!(volume = device.identity.volume, ?flushed, "flushed a replicated volume");
+        }
+        node_copy::end_stall(&devices, &device).await?;
     }
     Ok(())
 }

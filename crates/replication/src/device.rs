@@ -66,7 +66,8 @@ pub enum LinkState {
 
 impl DeviceStatus {
     /// Whether it is connected, and has seen the end of any resync.
-    pub(crate) fn is_in_sync(&self) -> bool {
+    #[must_use]
+    pub fn is_in_sync(&self) -> bool {
         self.disk == DiskState::UpToDate
             && matches!(self.link, LinkState::Connected { peer_disk: DiskState::UpToDate, .. })
     }

@@ -118,7 +118,7 @@ pub fn decide_step(facts: &CopyFacts) -> CopyStep {
         return give_up_disk(side, record, device);
     }
     if facts.is_leaving && !device.is_suspended {
-        return CopyStep::Run(choose_leaving_command(device));
+        return leave_for_shutdown(side, record, device);
     }
     // A primary that has crashed resyncs the blocks that it was writing, also to a current peer.
     if device.disk == DiskState::Inconsistent && record.standing(side) == CopyStanding::Current {
@@ -157,17 +157,20 @@ fn commit_then(record: VolumeRecord, command: CopyCommand) -> CopyStep {
     CopyStep::Commit { first: None, record, then: Some(command) }
 }
 
-/// For the record, this is a power failure, so it needs no master. But the peer gets a clean file system, and does not
-/// stall until it notices the silence.
-fn choose_leaving_command(device: DeviceStatus) -> CopyCommand {
+/// Unlike at a power failure, the peer gets a clean file system, and does not stall until it notices the silence. Only the
+/// step that the host can do without needs a master: a primary that stays one can then serve without its peer after the boot.
+fn leave_for_shutdown(side: CopySide, record: VolumeRecord, device: DeviceStatus) -> CopyStep {
+    let stays_primary = record.primary() == side && record.standing(side) == CopyStanding::Current;
     if device.is_open {
-        CopyCommand::Close
+        CopyStep::Run(CopyCommand::Close)
     } else if device.role == DeviceRole::Primary {
-        CopyCommand::Demote
-    } else if device.link == LinkState::StandAlone {
-        CopyCommand::Detach
+        CopyStep::Run(CopyCommand::Demote)
+    } else if device.link != LinkState::StandAlone {
+        CopyStep::Run(CopyCommand::Disconnect)
+    } else if stays_primary && device.disk == DiskState::UpToDate {
+        CopyStep::Commit { first: Some(CopyCommand::Flush), record: record.with_primary_alone(), then: None }
     } else {
-        CopyCommand::Disconnect
+        CopyStep::Run(CopyCommand::Detach)
     }
 }
 

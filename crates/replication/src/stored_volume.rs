@@ -28,6 +28,9 @@ pub struct ReplicatedVolume {
     /// What the decisions depend on.
     pub record: VolumeRecord,
     members: [CopyMember; 2],
+    /// The primary was named because the other node is lost or has failed, so it waits less for that one to step down.
+    #[serde(default, rename = "isFailover")]
+    pub is_failover: bool,
     /// Whether the copies are equal, as they should be.
     #[serde(default)]
     pub comparison: CopyComparison,
@@ -125,6 +128,7 @@ impl ReplicatedVolume {
             replaces: String::new(),
             record: VolumeRecord::new_volume(),
             members: [primary, peer],
+            is_failover: false,
             comparison: CopyComparison::default(),
         }
     }

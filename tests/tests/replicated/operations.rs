@@ -130,7 +130,7 @@ fn a_spoiled_block_is_reported_and_repaired(cluster: &mut GuestCluster) {
     let spoil = format!("dd if=/dev/urandom of={disk} bs=4096 seek=4000 count=1 oflag=direct");
     cluster.guest(&secondary.node).run(&spoil).expect("the block is written");
     let failure = cluster.xctl("volume compare compared").expect_err("they differ");
-    assert!(failure.to_string().contains("differ in 4.00 KiB"), "{failure}");
+    assert!(failure.to_string().contains("differed in 4.00 KiB"), "{failure}");
     let metrics = cluster.masters.kubectl().run(&["get", "--raw=/metrics"]).expect("served");
     assert!(metrics.contains(r#"persistentvolumeclaim="compared"} 4096"#), "{metrics}");
     let repair = "volume compare -n default compared --repair";

@@ -11,13 +11,16 @@ use tokio::time::{Instant, sleep, timeout};
 use xebec_api::object::Object;
 use xebec_replication::{CopyStanding, ReplicatedVolume};
 
-use crate::replicated_devices::{DeviceTable, ReplicatedDevices};
+use super::drbd::{BlockTransfer, KernelStatus};
+use crate::replicated_devices::ReplicatedDevices;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The leader leaves a volume here if its pod could not start on the other node, and does not say so.
 const HANDOVER_PATIENCE: Duration = Duration::from_secs(3);
-/// How much of a shutdown's time is left for removing the devices.
-const REMOVAL_TIME: Duration = Duration::from_secs(5);
+/// How much of a shutdown's time is left for the steps after the hand-over.
+const LEAVING_TIME: Duration = Duration::from_secs(8);
+/// This host may have the only master, which the pods need for their start on the other node.
+const SUCCESSOR_TIME: Duration = Duration::from_secs(3);
 
 pub(crate) struct CopyDeparture {
     pub(crate) node_name: String,
@@ -30,24 +33,22 @@ pub(crate) struct CopyDeparture {
 impl CopyDeparture {
     /// `time_left` is `None` if the host keeps running. Its copies then stay connected.
     pub(crate) async fn depart(&self, time_left: Option<Duration>) {
-        let patience = time_left.map_or(Duration::MAX, |time| time.saturating_sub(REMOVAL_TIME));
+        if self.devices.list().is_empty() {
+            return;
+        }
+        let patience = time_left.map_or(Duration::MAX, |time| time.saturating_sub(LEAVING_TIME));
         // The next lines name what is left after a timeout.
         let _ = timeout(patience, self.wait_for_handovers()).await;
-        for (volume, stored) in self.list_primaries() {
-            let peer_state = stored.state(stored.record.primary().peer()).to_string();
-            tracing::warn!(
-                volume,
-                peer = stored.peer().node,
-                peer_state,
-                "a replicated volume stays on this node"
-            );
+        for (volume, stored) in self.list_volumes().iter().filter(|(_, stored)| self.is_primary(stored)) {
+            tracing::warn!(volume, peer = stored.peer().node, "a replicated volume stays on this node");
         }
         if time_left.is_none() {
             return;
         }
         self.is_leaving.send_replace(true);
-        if timeout(REMOVAL_TIME, self.devices.subscribe().wait_for(DeviceTable::is_empty)).await.is_err() {
-            tracing::warn!("the device of a replicated volume is left, and may delay the shutdown");
+        if timeout(LEAVING_TIME, self.wait_until_left()).await.is_err() {
+            let devices = self.devices.list().len();
+            tracing::warn!(devices, "the host shuts down before its replicated volumes have settled");
         }
     }
 
@@ -57,31 +58,62 @@ impl CopyDeparture {
 
     async fn wait_for_handovers(&self) {
         let mut give_up_at = Instant::now() + HANDOVER_PATIENCE;
-        loop {
-            let mut can_hand_over = false;
-            for (_, ReplicatedVolume { record, .. }) in self.list_primaries() {
-                match record.standing(record.primary().peer()) {
-                    _ if !record.is_current(record.primary()) => continue,
-                    CopyStanding::Out | CopyStanding::Alone => continue,
-                    // A primary that is alone has lost that peer again, or does not reach it.
-                    CopyStanding::Joined | CopyStanding::Synced if !record.is_primary_alone() => {
-                        give_up_at = Instant::now() + HANDOVER_PATIENCE;
-                    }
-                    _ => {}
-                }
-                can_hand_over = true;
-            }
-            if !can_hand_over || Instant::now() >= give_up_at {
+        let mut is_reported = false;
+        while Instant::now() < give_up_at {
+            let mut volumes = self.list_volumes();
+            volumes.retain(|(_, stored)| {
+                self.is_primary(stored)
+                    && stored.record.standing(stored.record.primary().peer()) != CopyStanding::Out
+            });
+            if volumes.is_empty() {
                 return;
+            }
+            if let Some((volume, _)) = volumes.iter().find(|(name, _)| self.is_filling_peer(name)) {
+                give_up_at = Instant::now() + HANDOVER_PATIENCE;
+                if !std::mem::replace(&mut is_reported, true) {
+                    tracing::info!(
+                        volume,
+                        "the drain waits until the other copy of a replicated volume is current"
+                    );
+                }
             }
             sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn list_primaries(&self) -> Vec<(String, ReplicatedVolume)> {
+    /// The other node's primary stalls until it has committed that it is alone.
+    async fn wait_until_left(&self) {
+        let is_stalled = |stored: &ReplicatedVolume| {
+            stored.record.standing(stored.record.primary()) == CopyStanding::Current
+        };
+        while !self.devices.list().is_empty()
+            || self.list_volumes().iter().any(|(_, stored)| is_stalled(stored))
+        {
+            sleep(POLL_INTERVAL).await;
+        }
+        if self.list_volumes().iter().any(|(_, stored)| !self.is_primary(stored)) {
+            sleep(SUCCESSOR_TIME).await;
+        }
+    }
+
+    fn is_primary(&self, stored: &ReplicatedVolume) -> bool {
+        stored.primary().node == self.node_name
+    }
+
+    /// The kernel is asked, because the record stands still without a master.
+    fn is_filling_peer(&self, volume: &str) -> bool {
+        let kernel = self
+            .devices
+            .get(volume)
+            .and_then(|device| KernelStatus::read_device(device.identity.number).ok()?);
+        kernel.is_some_and(|kernel| kernel.transfer == Some(BlockTransfer::ResyncIntoPeer))
+    }
+
+    fn list_volumes(&self) -> Vec<(String, ReplicatedVolume)> {
         let volumes = self.volumes.borrow();
-        let stored =
-            volumes.iter().filter_map(|it| Some((it.name().to_owned(), ReplicatedVolume::from_volume(it)?)));
-        stored.filter(|(_, stored)| stored.primary().node == self.node_name).collect()
+        volumes
+            .iter()
+            .filter_map(|it| Some((it.name().to_owned(), ReplicatedVolume::from_volume(it)?)))
+            .collect()
     }
 }

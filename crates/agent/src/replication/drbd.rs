@@ -14,7 +14,7 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::{Instant, sleep_until, timeout};
 use xebec_runtime::VolumeLink;
 
-pub(super) use self::kernel_status::{BlockTransfer, KernelDevice, KernelStatus};
+pub(super) use self::kernel_status::{BlockCounter, BlockTransfer, KernelDevice, KernelStatus};
 use crate::pod::volumes::host_program;
 use crate::replicated_devices::CopyIdentity;
 
@@ -176,6 +176,8 @@ impl DrbdResource {
     }
 
     /// Runs in the background, at the pace of a resync. DRBD would go on where an earlier one was interrupted.
+    ///
+    /// It must be the secondary. The call waits for all writes, as [`Self::resize`] does.
     pub(super) async fn start_comparison(&self) -> io::Result<()> {
         run_setup(&["verify", &self.minor, "--start=0"]).await
     }

@@ -21,6 +21,7 @@ use xebec_replication::{
     decide_step,
 };
 
+use super::drbd::BlockCounter;
 use super::node_copy::{CopyError, NodeCopy};
 use super::observed_copy::ObservedCopy;
 use super::pacing::DriverPacing;
@@ -46,8 +47,8 @@ pub(super) struct CopyDriver {
     pacing: DriverPacing,
     /// How many steps have failed since the copy last had nothing to do.
     failures: u32,
-    /// A comparison has begun, and nothing has happened since that would interrupt it.
-    is_comparing: bool,
+    /// What the disk had read when this driver began a comparison.
+    comparison_start: Option<BlockCounter>,
 }
 
 enum AfterStep {
@@ -66,7 +67,7 @@ impl CopyDriver {
             answer: None,
             pacing: DriverPacing::new(Instant::now()),
             failures: 0,
-            is_comparing: false,
+            comparison_start: None,
         }
     }
 
@@ -101,13 +102,19 @@ impl CopyDriver {
         let context = self.context.clone();
         let name = self.name.clone();
         let copy = NodeCopy { context: &context, name: &name };
+        let is_leaving = *context.is_leaving.borrow();
+        // Without a master, nothing else would end the stall before the host unmounts its file systems.
+        if is_leaving && copy.is_stalled_or_half_removed()? {
+            return copy.retire().await.map(|_| AfterStep::Continue);
+        }
         let Some(volume) = self.newest_volume() else {
             return Ok(if copy.retire().await? { AfterStep::End } else { wait_for(BUSY_INTERVAL) });
         };
         let stored = ReplicatedVolume::from_volume(&volume).ok_or(CopyError::UnreadableRecord)?;
         // A restore replaces the primary's image. A budget may hold the pods for days before that.
-        let is_replaced =
-            RestoreOrder::find_active(&volume).is_some_and(|it| it.closes_volume()) && !copy.serves_pods()?;
+        let is_primary = stored.primary().node == context.node_name;
+        let order = RestoreOrder::find_active(&volume).filter(|order| order.is_empty || is_primary);
+        let is_replaced = order.is_some_and(|order| order.closes_volume()) && !copy.serves_pods()?;
         // Only a copy that was alone at the end is sure to have all data, and can come back by an undo.
         let is_ending = is_replaced || awaits_deletion(&volume);
         if is_ending && stored.record.is_primary_alone() {
@@ -123,6 +130,11 @@ impl CopyDriver {
         if seen.is_alone() && seen.attached.is_some() {
             copy.edit_identity(|identity| seen.peer().node.clone_into(&mut identity.peer_node)).await?;
         }
+        if let Some((_, kernel)) = &seen.attached
+            && !seen.stored.is_failover
+        {
+            self.pacing.note_received(kernel.received);
+        }
         let now = Instant::now();
         let step = if has_outdated_link(&copy, &seen) {
             CopyStep::Run(CopyCommand::Disconnect)
@@ -134,11 +146,13 @@ impl CopyDriver {
                 saved_epoch: seen.identity.as_ref().map_or(0, |identity| identity.epoch),
                 is_peer_overdue: self.pacing.is_peer_overdue(seen.local(), now),
                 is_parting: is_ending || move_phase(&seen.volume) == Some(MovePhase::Parting),
-                is_leaving: *context.is_leaving.borrow(),
+                is_leaving,
             })
         };
         tracing::debug!(volume = name, record = ?seen.stored.record, local = ?seen.local(), ?step, "decided");
-        self.is_comparing &= step == CopyStep::Wait(CopyWait::Nothing);
+        if step != CopyStep::Wait(CopyWait::Nothing) {
+            self.comparison_start = None;
+        }
         match self.pacing.admit(step, now) {
             Some(time) => Ok(AfterStep::WaitUntil(time)),
             None => Box::pin(self.execute(step, &copy, &seen)).await,
@@ -191,7 +205,9 @@ impl CopyDriver {
             }
             copy.format(&seen.volume).await?;
         }
-        if self.commit(seen, seen.stored.record.with_only_copy(seen.side), CopyReport::default()).await? {
+        // The error of the last attempt stays.
+        let report = seen.stored.member(seen.side).report.clone();
+        if self.commit(seen, seen.stored.record.with_only_copy(seen.side), report).await? {
             copy.adopt_image(&seen.volume, seen.peer()).await?;
         }
         Ok(AfterStep::Continue)

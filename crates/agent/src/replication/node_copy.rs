@@ -11,7 +11,7 @@ use std::io;
 use xebec_api::object::Object;
 use xebec_replication::{CopyCommand, CopyMember};
 
-pub(super) use self::attachment::{end_stall, remove_device};
+pub(super) use self::attachment::{end_stall, is_stalled, remove_device};
 use super::copy_folder::CopyFolder;
 use super::drbd::{DrbdResource, KernelDevice, KernelStatus};
 use super::{ReplicationContext, host_support};

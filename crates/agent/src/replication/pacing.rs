@@ -6,6 +6,8 @@ use tokio::time::Instant;
 use xebec_client::Backoff;
 use xebec_replication::{CopyCommand, CopyStep, CopyWait, LinkState, LocalCopy};
 
+use super::drbd::BlockCounter;
+
 /// How long a named primary waits for its peer to step down, and to connect.
 const STEP_DOWN_PATIENCE: Duration = Duration::from_secs(6);
 const CONNECT_PATIENCE: Duration = Duration::from_secs(15);
@@ -17,6 +19,7 @@ const GROWTH_RETRY_DELAY: Duration = Duration::from_secs(3);
 
 pub(super) struct DriverPacing {
     waits_for_peer_since: Option<Instant>,
+    received: BlockCounter,
     /// With a lasting partition or a bad disk, the copy would join and leave without end.
     rejoins: Backoff,
     rejoin_at: Instant,
@@ -28,10 +31,18 @@ impl DriverPacing {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             waits_for_peer_since: None,
+            received: BlockCounter::default(),
             rejoins: Backoff::new(FIRST_REJOIN_DELAY, MAX_REJOIN_DELAY),
             rejoin_at: now,
             report_at: now + REPORT_DELAY,
             grow_at: now,
+        }
+    }
+
+    /// A peer that unmounts may have much to write, and is not overdue while that arrives.
+    pub(super) fn note_received(&mut self, received: BlockCounter) {
+        if std::mem::replace(&mut self.received, received) != received {
+            self.waits_for_peer_since = None;
         }
     }
 

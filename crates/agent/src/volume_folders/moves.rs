@@ -156,7 +156,10 @@ impl VolumeFolders {
             let copy = if needs_new_image {
                 let image = Box::pin(NewImage::mount(volume, &scratch, &self.eviction)).await?;
                 let files = match self.write_parts(parts, &image.mount_point, answers).await {
-                    Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+                    Err(error)
+                        if error.kind() == io::ErrorKind::StorageFull
+                            && self.eviction.check_disk_room(self.root(), 0).is_ok() =>
+                    {
                         return Err(VolumeError::FilesDoNotFit(total_bytes.div_ceil(1 << 20)));
                     }
                     written => written?.ok_or_else(outdated)?,

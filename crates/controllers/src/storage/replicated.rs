@@ -12,12 +12,13 @@ use xebec_api::object::Object;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
-use xebec_model::pod::{is_terminal, node_name};
+use xebec_model::pod::{all_container_statuses, is_terminal, node_name};
 use xebec_model::replicated::{REBUILD_AFTER, is_replicated};
 use xebec_model::storage::{claim_names, class_name, local_path_node_label};
-use xebec_model::storage_class;
+use xebec_model::{container_status, storage_class};
 use xebec_replication::{CopyMember, CopyPlacement, PlacementError, ReplicatedVolume};
 
+use self::primary_choice::HandoverCause;
 use super::claim_events::{COMPONENT, warn};
 use super::storage_link::StorageLink;
 use super::{claim_of_volume, object_keys, pods_of_volume};
@@ -36,7 +37,7 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const REBUILD_INTERVAL: Duration = Duration::from_secs(30);
 /// The same, while a node of the volume is not ready.
 const FAILOVER_INTERVAL: Duration = Duration::from_millis(500);
-/// A younger pod is left on the wrong node for now. Its template may name that node, and would replace it without end.
+/// A younger pod that has not started is left on the wrong node for now. Its template may name that node, and would replace it without end.
 const MIN_POD_AGE: Duration = Duration::from_secs(10);
 
 /// The controller of replicated volumes.
@@ -126,6 +127,10 @@ fn choose_peer(
     placement.choose_peer(primary, view.scan(NODES, None))
 }
 
+fn has_started(pod: &Object) -> bool {
+    all_container_statuses(pod).any(|status| container_status::CONTAINER_ID.is_set(status))
+}
+
 fn volumes_of_pod(view: &dyn ClusterView, pod: &Object) -> Vec<Object> {
     let claims = claim_names(pod).filter_map(|name| view.get(VOLUME_CLAIMS, pod.namespace(), &name));
     claims.filter_map(|claim| view.get(VOLUMES, "", VOLUME_NAME.get(&claim))).collect()
@@ -147,6 +152,10 @@ impl VolumeFacts<'_> {
         members
             .iter()
             .all(|it| self.view.get(NODES, "", &it.node).is_some_and(|node| crate::is_node_ready(&node)))
+    }
+
+    fn pods_on(&self, node: &str) -> impl Iterator<Item = &Object> {
+        self.pods.iter().filter(move |pod| node_name(pod) == Some(node))
     }
 
     fn are_pods_on_primary(&self) -> bool {
@@ -171,8 +180,10 @@ impl VolumeFacts<'_> {
         plan.record(COMPONENT, self.claim.as_ref().unwrap_or(&self.volume), reason, message);
     }
 
-    fn hand_over(&self, cause: &str, plan: &mut Plan) {
+    fn hand_over(&self, cause: &HandoverCause, plan: &mut Plan) {
         let mut changed = self.stored.clone();
+        changed.is_failover = matches!(cause, HandoverCause::Failure(_));
+        let (HandoverCause::Failure(cause) | HandoverCause::Planned(cause)) = cause;
         let peer = changed.record.primary().peer();
         changed.record = changed.record.hand_over(peer).expect("only a current copy is chosen");
         let message = format!("The copy on node {} takes over, because {cause}", changed.primary().node);
@@ -189,7 +200,7 @@ impl VolumeFacts<'_> {
             let Some(node) = node_name(pod).filter(|node| node != primary) else { continue };
             let due = CREATION_TIMESTAMP.find(pod).and_then(|time| time.checked_add(MIN_POD_AGE).ok());
             if let Some(due) = due.filter(|due| *due > self.now)
-                && !self.is_shutting_down(node)
+                && !has_started(pod)
             {
                 plan.requeue_at(due, self.now);
                 continue;

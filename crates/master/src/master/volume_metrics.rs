@@ -61,7 +61,7 @@ pub(super) fn encode(state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt:
             ConstGauge::new(ratio).encode(family.encode_family(&labels)?)?;
         }
     }
-    let help = "How much the copies of a replicated volume differed at their last comparison";
+    let help = "How much the copies of a replicated volume have differed since their last repair";
     let mut family =
         encoder.encode_descriptor("xebec_volume_differing_bytes", help, None, MetricType::Gauge)?;
     for volume in &volumes {

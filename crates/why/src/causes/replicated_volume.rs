@@ -145,11 +145,11 @@ impl<'a> ReplicatedClaim<'a> {
         let primary = &self.stored.primary().node;
         let peer = &self.stored.peer().node;
         let summary = format!(
-            "has copies that differ in {differing_kibibytes} KiB, so a disk of node {primary} or {peer} may be failing."
+            "has copies that have differed in {differing_kibibytes} KiB, so a disk of node {primary} or {peer} may be failing."
         );
         Some(Explanation::unhealthy(self.claim, summary).fix(format!(
-            "Check the application's data. If it is sound, `xctl volume compare -n {} {} --repair` overwrites those blocks on \
-             node {peer}.",
+            "Check the application's data. If it is sound, `xctl volume compare -n {} {} --repair` gives node {peer} the \
+             same, and ends this report.",
             self.claim.namespace(),
             self.claim.name(),
         )))

@@ -42,6 +42,7 @@ use crate::data_dir::DataDir;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::selinux::SelinuxPolicy;
+use crate::pod::volumes::kubelet_paths::LOCAL_VOLUME;
 use crate::replicated_devices::ReplicatedDevices;
 
 pub(super) fn is_external(volume: &Volume) -> bool {
@@ -126,8 +127,14 @@ impl ExternalVolumes {
         &self.disks.devices
     }
 
-    /// Unmounts a local disk, whichever pods have it.
+    /// Unmounts a local disk, whichever pods have it, also from their folders.
     pub(crate) async fn unmount_disk(&self, volume: &str) -> std::io::Result<()> {
+        for uid in self.records.pods().map_err(std::io::Error::other)? {
+            let shown = self.kubelet_dir.pod_volume(&uid, LOCAL_VOLUME, volume);
+            if shown.exists() {
+                mount_program::unmount(&shown).await?;
+            }
+        }
         mount_program::unmount(&self.kubelet_dir.local_disk(volume)).await
     }
 

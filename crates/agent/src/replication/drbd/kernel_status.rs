@@ -16,12 +16,29 @@ pub(in crate::replication) struct KernelDevice {
     pub(in crate::replication) transfer: Option<BlockTransfer>,
     /// What a resync has left, or what comparisons have found.
     pub(in crate::replication) marked_bytes: u64,
+    /// Of the peer's writes.
+    pub(in crate::replication) received: BlockCounter,
+    /// Of this node's disk.
+    pub(in crate::replication) read: BlockCounter,
+}
+
+/// A count of kibibytes. The kernel has 32 bits for their sectors.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::replication) struct BlockCounter(u64);
+
+impl BlockCounter {
+    const PERIOD: u64 = 1 << 31;
+
+    pub(in crate::replication) fn has_grown_by(self, earlier: Self, bytes: u64) -> bool {
+        self.0.wrapping_sub(earlier.0) % Self::PERIOD >= (bytes >> 10) % Self::PERIOD
+    }
 }
 
 /// What runs beside the writes of pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::replication) enum BlockTransfer {
     ResyncIntoThisCopy,
+    ResyncIntoPeer,
     Comparison,
 }
 
@@ -87,9 +104,11 @@ fn parse_device(states: &str, counters: &str) -> Option<KernelDevice> {
         is_suspended: states.split_whitespace().next_back()?.starts_with('s'),
         is_open: false,
     };
-    let marked_kibibytes = find_field(counters, "oos:").and_then(|text| text.parse::<u64>().ok());
+    let count =
+        |name: &str| find_field(counters, name).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
     let transfer = match connection {
         "SyncTarget" | "PausedSyncT" => Some(BlockTransfer::ResyncIntoThisCopy),
+        "SyncSource" | "PausedSyncS" => Some(BlockTransfer::ResyncIntoPeer),
         "VerifyS" | "VerifyT" => Some(BlockTransfer::Comparison),
         _ => None,
     };
@@ -97,7 +116,9 @@ fn parse_device(states: &str, counters: &str) -> Option<KernelDevice> {
         status,
         is_outdated: disk == "Outdated",
         transfer,
-        marked_bytes: marked_kibibytes.unwrap_or(0) << 10,
+        marked_bytes: count("oos:") << 10,
+        received: BlockCounter(count("nr:")),
+        read: BlockCounter(count("dr:")),
     })
 }
 
@@ -142,6 +163,12 @@ srcversion: 0
  6: cs:StandAlone ro:Secondary/Unknown ds:Attaching/DUnknown   r-----
     ns:0 nr:0 dw:0 dr:0 al:0 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:0
 ";
+
+    #[test]
+    fn a_counter_may_wrap_during_a_comparison() {
+        let start = BlockCounter(BlockCounter::PERIOD - 1);
+        assert_eq!([2, 3].map(|now| BlockCounter(now).has_grown_by(start, 4096)), [false, true]);
+    }
 
     #[test]
     fn each_device_is_read_and_a_failed_flush_is_a_failed_disk() {

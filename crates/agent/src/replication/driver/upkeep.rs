@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use tokio::time::Instant;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
-use xebec_replication::{ComparisonTask, CopyCommand, CopyComparison, CopyWait};
+use xebec_replication::{ComparisonTask, CopyCommand, CopyComparison, CopyWait, DeviceRole};
 
 use super::{AfterStep, BUSY_INTERVAL, CopyDriver, IDLE_INTERVAL};
 use crate::pod::volumes::local_disk::size_bytes;
-use crate::replication::drbd::{BlockTransfer, KernelStatus};
+use crate::replication::drbd::KernelStatus;
 use crate::replication::node_copy::{CopyError, NodeCopy};
 use crate::replication::observed_copy::ObservedCopy;
 
@@ -30,11 +30,7 @@ impl CopyDriver {
             }
             return Box::pin(grow(copy, seen)).await.map(|()| AfterStep::Continue);
         }
-        self.is_comparing &= is_redundant;
-        if is_redundant
-            && seen.stored.record.primary() == seen.side
-            && Box::pin(self.compare(copy, seen)).await?
-        {
+        if is_redundant && Box::pin(self.compare(copy, seen)).await? {
             return Ok(AfterStep::Continue);
         }
         self.failures = 0;
@@ -53,35 +49,40 @@ impl CopyDriver {
 
     /// Returns whether it has taken a step.
     async fn compare(&mut self, copy: &NodeCopy<'_>, seen: &ObservedCopy) -> Result<bool, CopyError> {
-        let Some((_, kernel)) = &seen.attached else { return Ok(false) };
-        if kernel.transfer == Some(BlockTransfer::Comparison) {
-            self.is_comparing = true;
+        let Some((device, kernel)) = &seen.attached else { return Ok(false) };
+        if kernel.transfer.is_some() || !kernel.status.is_in_sync() {
             return Ok(false);
         }
         let comparison = seen.stored.comparison;
         let now = Timestamp::now();
-        if self.is_comparing {
+        // DRBD ends a comparison without a word when the link breaks.
+        if let Some(start) = self.comparison_start
+            && kernel.read.has_grown_by(start, device.size_bytes()?)
+        {
             tracing::info!(
                 volume = self.name,
                 differing_bytes = kernel.marked_bytes,
                 "compared the copies of a volume"
             );
-            self.is_comparing =
-                !self.store_comparison(seen, comparison.with_result(kernel.marked_bytes, now)).await?;
+            if self.store_comparison(seen, comparison.with_result(kernel.marked_bytes, now)).await? {
+                self.comparison_start = None;
+            }
             return Ok(true);
         }
         let created_at = CREATION_TIMESTAMP.find(&seen.volume).unwrap_or_default();
-        match comparison.find_due_task(created_at, kernel.marked_bytes, now) {
-            Some(ComparisonTask::Repair) => {
-                let repaired = CopyComparison { request: Some(ComparisonTask::Compare), ..comparison };
-                if self.store_comparison(seen, repaired).await? && kernel.marked_bytes > 0 {
-                    Box::pin(copy.run(CopyCommand::Disconnect, &seen.volume, seen.peer())).await?;
-                }
+        match (comparison.find_due_task(created_at, now), kernel.status.role) {
+            (Some(ComparisonTask::Repair), DeviceRole::Primary) if kernel.marked_bytes > 0 => {
+                Box::pin(copy.run(CopyCommand::Disconnect, &seen.volume, seen.peer())).await?;
+            }
+            (Some(ComparisonTask::Repair), DeviceRole::Primary) => {
+                self.store_comparison(seen, comparison.with_repair_done()).await?;
             }
             // The volumes of a node share its disk.
-            Some(ComparisonTask::Compare) if !KernelStatus::read()?.is_some_and(|it| it.has_comparison()) => {
+            (Some(ComparisonTask::Compare), DeviceRole::Secondary)
+                if !KernelStatus::read()?.is_some_and(|status| status.has_comparison()) =>
+            {
                 copy.resource()?.start_comparison().await?;
-                self.is_comparing = true;
+                self.comparison_start = Some(kernel.read);
             }
             _ => return Ok(false),
         }

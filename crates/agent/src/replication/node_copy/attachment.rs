@@ -6,7 +6,7 @@ use std::{fs, io};
 use super::connection::disconnect;
 use super::{CopyError, NodeCopy, check_host};
 use crate::pod::volumes::local_disk::loop_device::LoopDevice;
-use crate::replicated_devices::ReplicatedDevice;
+use crate::replicated_devices::{ReplicatedDevice, ReplicatedDevices};
 use crate::replication::copy_folder::CopyFolder;
 use crate::replication::drbd::{self, DrbdResource, KernelStatus};
 
@@ -51,6 +51,8 @@ impl NodeCopy<'_> {
 
     pub(super) async fn detach(&self) -> Result<(), CopyError> {
         let Some(device) = self.context.devices.get(self.name) else { return Ok(()) };
+        end_stall(&self.context.devices, &device).await?;
+        self.unmount().await?;
         remove_device(&device).await?;
         Ok(self.context.devices.remove(self.name)?)
     }
@@ -58,16 +60,17 @@ impl NodeCopy<'_> {
     /// Removes the device of a volume that is gone, unless pods can go on with it. Returns whether it has.
     pub(in crate::replication) async fn retire(&self) -> Result<bool, CopyError> {
         let Some(device) = self.context.devices.get(self.name) else { return Ok(true) };
-        let is_stalled =
-            KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended);
-        if !is_stalled && self.serves_pods()? {
+        if !is_stalled(&device)? && self.serves_pods()? {
             return Ok(false);
         }
         tracing::info!(volume = self.name, "removing the device of a replicated volume");
         self.close().await?;
-        end_stall(&device).await?;
-        self.unmount().await?;
         self.detach().await.map(|()| true)
+    }
+
+    pub(in crate::replication) fn is_stalled_or_half_removed(&self) -> io::Result<bool> {
+        let Some(device) = self.context.devices.get(self.name) else { return Ok(false) };
+        Ok(!device.is_attached || is_stalled(&device)?)
     }
 }
 
@@ -80,18 +83,26 @@ fn refuse_discards(disk: &Path) {
     }
 }
 
-/// No pod may run with the device.
-pub(in crate::replication) async fn end_stall(device: &ReplicatedDevice) -> io::Result<()> {
+pub(in crate::replication) fn is_stalled(device: &ReplicatedDevice) -> io::Result<bool> {
+    Ok(KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended))
+}
+
+/// The first step of a removal. No pod may run with the device.
+pub(in crate::replication) async fn end_stall(
+    devices: &ReplicatedDevices,
+    device: &ReplicatedDevice,
+) -> io::Result<()> {
+    // If the removal is interrupted, no driver takes it for a device that stalls without its peer.
+    devices.put(&ReplicatedDevice { is_attached: false, is_open: false, ..device.clone() })?;
     disconnect(device).await?;
-    if KernelStatus::read_device(device.identity.number)?.is_some_and(|it| it.status.is_suspended) {
+    if is_stalled(device)? {
         DrbdResource::new(&device.identity).resume().await?;
     }
     Ok(())
 }
 
-/// Removes a device that is not mounted, and its loop device, as far as they exist.
+/// Removes a device that is neither connected nor mounted, and its loop device, as far as they exist.
 pub(in crate::replication) async fn remove_device(device: &ReplicatedDevice) -> io::Result<()> {
-    end_stall(device).await?;
     if KernelStatus::read()?.is_some() {
         DrbdResource::new(&device.identity).remove().await?;
     }

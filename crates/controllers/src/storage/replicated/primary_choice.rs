@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 use xebec_model::container_status;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::spec::node_affinity::REQUIRED;
-use xebec_model::pod::{all_container_statuses, node_name};
+use xebec_model::pod::all_container_statuses;
 use xebec_model::replicated::is_replicated;
 use xebec_model::storage::folder_node;
 use xebec_model::volume_group::{find_node_obstacle, find_pod_obstacle};
@@ -18,8 +18,14 @@ use super::{VolumeFacts, volumes_of_pod};
 use crate::nodes::node_health::is_heard;
 use crate::resources::NODES;
 
-/// A clause with the cause, if the other copy should take over now.
-pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<String> {
+/// Why the other copy takes over. Each has a clause for people.
+pub(super) enum HandoverCause {
+    /// The old primary cannot be waited for.
+    Failure(String),
+    Planned(String),
+}
+
+pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<HandoverCause> {
     let record = facts.stored.record;
     let primary = facts.stored.primary().node.as_str();
     let peer = facts.stored.peer().node.as_str();
@@ -28,39 +34,54 @@ pub(super) fn find_cause_to_hand_over(facts: &VolumeFacts<'_>) -> Option<String>
     }
     // One that is `Synced` is current in a moment.
     if matches!(record.standing(record.primary()), CopyStanding::Out | CopyStanding::Joined) {
-        return Some(format!("that on node {primary} may lack writes"));
+        return Some(HandoverCause::Failure(format!("that on node {primary} may lack writes")));
     }
     let companions = find_companions(facts);
-    if find_obstacle(facts, peer, &companions).is_some() {
-        return None;
-    }
-    let running = Vec::from_iter(facts.pods.iter().filter(|pod| node_name(pod) == Some(primary)));
-    let are_replaced = running.iter().all(|pod| pod.controller_uid().is_some() || pod.is_terminating());
     if facts.is_away(primary, facts.view.settings().eviction_timeout) {
-        return are_replaced.then(|| format!("node {primary} is lost"));
-    }
-    if facts.is_shutting_down(primary) {
-        let have_stopped = running.iter().all(|pod| has_stopped(pod));
-        return (are_replaced && have_stopped).then(|| format!("node {primary} shuts down"));
+        let can_start = are_replaced(facts, primary) && find_obstacle(facts, peer, &companions).is_none();
+        return can_start.then(|| HandoverCause::Failure(format!("node {primary} is lost")));
     }
     // The volumes of a pod that moves arrive one after the other.
     let is_moving = companions.iter().chain([&facts.volume]).any(|it| it.annotation(MOVE_TO).is_some());
-    if !running.is_empty() || is_moving {
+    // The next resync would overwrite the blocks that the pods have used.
+    if is_moving || facts.stored.comparison.differing_bytes > 0 {
         return None;
     }
-    // Nothing would start it on the other node.
-    if let Some(pod) =
-        facts.pods.iter().find(|pod| node_name(pod) == Some(peer) && pod.controller_uid().is_none())
+    find_planned_cause(facts, &companions).map(HandoverCause::Planned)
+}
+
+fn find_planned_cause(facts: &VolumeFacts<'_>, companions: &[Object]) -> Option<String> {
+    let primary = facts.stored.primary().node.as_str();
+    let peer = facts.stored.peer().node.as_str();
+    let is_used = facts.pods_on(primary).next().is_some();
+    // It has no controller, or its template names that node. A cordon does not keep it from running.
+    if let Some(pod) = facts.pods_on(peer).find(|pod| !pod.is_terminating())
+        && !is_used
+        && facts.are_nodes_ready()
     {
         return Some(format!("pod {} waits there", pod.name()));
     }
-    if let Some(obstacle) = find_obstacle(facts, primary, &companions) {
+    if find_obstacle(facts, peer, companions).is_some() {
+        return None;
+    }
+    if facts.is_shutting_down(primary) {
+        let can_leave = are_replaced(facts, primary) && facts.pods_on(primary).all(has_stopped);
+        return can_leave.then(|| format!("node {primary} shuts down"));
+    }
+    if is_used {
+        return None;
+    }
+    if let Some(obstacle) = find_obstacle(facts, primary, companions) {
         return Some(format!("node {primary} takes no pod: {obstacle}"));
     }
     // Of volumes that could follow each other, the one with the least name stays.
     let leader = companions.iter().filter(|it| is_replicated(it)).min_by_key(|it| it.name())?;
     let must_follow = leader.name() < facts.volume.name() && folder_node(leader) == Some(peer);
     must_follow.then(|| format!("its pod has the volume {} there", leader.name()))
+}
+
+fn are_replaced(facts: &VolumeFacts<'_>, node: &str) -> bool {
+    facts.pods_on(node).all(|pod| pod.controller_uid().is_some() || pod.is_terminating())
 }
 
 fn has_stopped(pod: &Object) -> bool {

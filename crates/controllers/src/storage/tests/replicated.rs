@@ -146,7 +146,10 @@ fn a_copy_is_rebuilt_after_ten_minutes_and_only_from_a_primary_that_is_alone() {
 fn a_shutdown_hands_over_once_the_pod_has_stopped_and_the_other_copy_is_current() {
     let set_state = |cluster: &mut TestCluster, state: Value| {
         cluster.edit_unchecked(PODS, "default", "db", |pod| {
-            pod.set(&["status", "containerStatuses"], json!([{"name": "main", "state": state}]));
+            pod.set(
+                &["status", "containerStatuses"],
+                json!([{"name": "main", "containerID": "xebec://1", "state": state}]),
+            );
         });
     };
     let mut cluster = cluster_with_pod(&["a", "b"]);
@@ -175,6 +178,7 @@ fn a_volume_returns_to_a_pod_that_has_no_controller() {
     commit(&mut cluster, ["Out", "Current"]);
     pass_time(&mut cluster, 60, &[]);
     assert_eq!(nodes(&cluster), "n2 n1");
+    cluster.edit(NODES, "", "n1", |node| node.set(&["spec", "unschedulable"], true));
     commit(&mut cluster, ["Current", "Current"]);
     pass_time(&mut cluster, 1, &[]);
     assert_eq!(nodes(&cluster), "n1 n2");

@@ -45,7 +45,9 @@ pub(super) async fn run(session: &Session, args: &CompareCopiesArgs, out: &mut O
     let nodes = format!("nodes {} and {}", stored.primary().node, stored.peer().node);
     match stored.comparison.differing_bytes {
         0 => Ok(out.line(format!("persistentvolumeclaim/{name} has equal copies on {nodes}"))?),
-        bytes => bail!("the copies on {nodes} differ in {}: see `xctl why pvc {name}`", HumanBytes(bytes)),
+        bytes => {
+            bail!("the copies on {nodes} have differed in {}: see `xctl why pvc {name}`", HumanBytes(bytes))
+        }
     }
 }
 

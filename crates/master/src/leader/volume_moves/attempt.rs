@@ -57,14 +57,14 @@ impl VolumeMove {
             never = self.writer.keep_evicting(&pods, &closed, "VolumeMoveWaits") => match never {},
         }
         // The commit ends the request, and with it this task.
-        let commit = tokio::spawn(Box::pin(self.clone().commit(plan, closed)));
+        let commit = tokio::spawn(Box::pin(self.clone().commit(plan, closed, planned)));
         commit.await.map_err(|error| MoveError::Interrupted(error.to_string()))?
     }
 
-    async fn commit(self, plan: MovePlan, closed: Object) -> Result<(), MoveError> {
+    async fn commit(self, plan: MovePlan, closed: Object, planned: Object) -> Result<(), MoveError> {
         let target = self.request.target.as_str();
         if let Some(class) = &self.request.class {
-            return Box::pin(self.commit_conversion(&closed, class)).await;
+            return Box::pin(self.commit_conversion(&closed, &planned, class)).await;
         }
         // It has the version of `closed`, so it fails if the volume was open for a moment.
         let moved = self.writer.update(after_move(&closed, target, &plan.root)).await?;

@@ -8,7 +8,7 @@ use xebec_api::quantity::Quantity;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::EventType;
 use xebec_kinds::local_path::find_unmet_demand;
-use xebec_model::local_disk::{FORMATTED, image_bytes};
+use xebec_model::local_disk::{FORMATTED, awaits_format, image_bytes};
 use xebec_model::object::metadata::{ANNOTATIONS, MANAGED_FIELDS, NAME, RESOURCE_VERSION, UID};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::replicated::REPLICATED_PROVISIONER;
@@ -32,18 +32,26 @@ struct ConvertedClaim {
 }
 
 impl VolumeMove {
-    /// Returns the volume that the target fills.
+    /// Returns the volume that the target fills. Its copies are placed now, while its pods exist and its room is free.
     pub(super) async fn prepare_conversion(&self, volume: &Object, class: &str) -> Result<Object, MoveError> {
-        let converted =
-            ConvertedClaim::plan(&self.writer.api().state(), volume, class, &self.request.target)?;
+        let planned = {
+            let state = self.writer.api().state();
+            place_copies(&state, ConvertedClaim::plan(&state, volume, class)?.volume, &self.request.target)?
+        };
         enable_replication(&self.writer.term).await?;
-        Ok(converted.volume)
+        Ok(planned)
     }
 
     /// Fails unless the stored volume is still `closed`.
-    pub(super) async fn commit_conversion(&self, closed: &Object, class: &str) -> Result<(), MoveError> {
+    pub(super) async fn commit_conversion(
+        &self,
+        closed: &Object,
+        planned: &Object,
+        class: &str,
+    ) -> Result<(), MoveError> {
         let api = self.writer.api();
-        let converted = ConvertedClaim::plan(&api.state(), closed, class, &self.request.target)?;
+        let mut converted = ConvertedClaim::plan(&api.state(), closed, class)?;
+        ReplicatedVolume::from_volume(planned).expect("its copies are placed").set(&mut converted.volume);
         let transaction =
             Transaction { fence: Some(self.writer.term.number), ..converted.to_transaction(closed) };
         match api
@@ -65,7 +73,7 @@ impl VolumeMove {
 }
 
 impl ConvertedClaim {
-    fn plan(state: &State, old: &Object, class_name: &str, target: &str) -> Result<Self, MoveError> {
+    fn plan(state: &State, old: &Object, class_name: &str) -> Result<Self, MoveError> {
         let class = find_class(state, class_name)
             .filter(|it| storage_class::PROVISIONER.get(it) == REPLICATED_PROVISIONER);
         let class = class.ok_or_else(|| {
@@ -81,17 +89,7 @@ impl ConvertedClaim {
         if let Some(demand) = find_unmet_demand(&claim, &class) {
             return Err(MoveError::Refused(demand.cause));
         }
-        let primary = find_node(state, target)
-            .ok_or_else(|| MoveError::Refused(format!("node {target} is deleted")))?;
-        let mut volume = describe_successor(old, &claim, &class);
-        let peer = with_placement(state, &volume, |placement| {
-            if let Some(obstacle) = placement.find_obstacle(&primary) {
-                return Err(MoveError::Refused(format!("node {target} cannot have a copy: {obstacle}")));
-            }
-            let nodes = state.list(node::KIND.plural, None).filter_map(|(.., entry)| decode_entry(entry));
-            Ok(placement.choose_peer(&primary, nodes)?)
-        })?;
-        ReplicatedVolume::new(CopyMember::from_node(&primary), peer).set(&mut volume);
+        let volume = describe_successor(old, &claim, &class);
         pvc::spec::VOLUME_NAME.set(&mut claim, volume.name());
         pvc::spec::STORAGE_CLASS_NAME.set(&mut claim, class.name());
         ANNOTATIONS.remove_key(&mut claim, BETA_CLASS);
@@ -125,6 +123,20 @@ impl ConvertedClaim {
     }
 }
 
+fn place_copies(state: &State, mut volume: Object, target: &str) -> Result<Object, MoveError> {
+    let primary =
+        find_node(state, target).ok_or_else(|| MoveError::Refused(format!("node {target} is deleted")))?;
+    let peer = with_placement(state, &volume, |placement| {
+        if let Some(obstacle) = placement.find_obstacle(&primary) {
+            return Err(MoveError::Refused(format!("node {target} cannot have a copy: {obstacle}")));
+        }
+        let nodes = state.list(node::KIND.plural, None).filter_map(|(.., entry)| decode_entry(entry));
+        Ok(placement.choose_peer(&primary, nodes)?)
+    })?;
+    ReplicatedVolume::new(CopyMember::from_node(&primary), peer).set(&mut volume);
+    Ok(volume)
+}
+
 /// It keeps the old volume's reclaim policy, its labels, and the status of its backups.
 fn describe_successor(old: &Object, claim: &Object, class: &Object) -> Object {
     let mut volume = old.clone();
@@ -135,8 +147,8 @@ fn describe_successor(old: &Object, claim: &Object, class: &Object) -> Object {
     for key in [MOVES, RESTORE, EARLIER_CLAIM, BETA_CLASS] {
         ANNOTATIONS.remove_key(&mut volume, key);
     }
-    // An image that is missing is a loss.
-    ANNOTATIONS.insert(&mut volume, FORMATTED, "true");
+    // A missing image is a loss, unless no pod has had the old disk.
+    ANNOTATIONS.insert(&mut volume, FORMATTED, (!awaits_format(old)).to_string());
     let size = Quantity::from_bytes(image_bytes(capacity_bytes(old)).try_into().unwrap_or(i64::MAX));
     pv::spec::CAPACITY.insert(&mut volume, "storage", serde_json::Value::from(size.to_string()));
     pv::spec::STORAGE_CLASS_NAME.set(&mut volume, class.name());

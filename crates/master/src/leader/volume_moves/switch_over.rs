@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
 use xebec_controllers::{EventType, is_node_ready};
@@ -23,11 +23,14 @@ use super::{MoveError, VolumeMove};
 use crate::backups::survey::find_node;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The claim has no backups during a move, so one whose target gets no data must fail.
+const STALE_PATIENCE: Duration = Duration::from_secs(60);
 
 impl VolumeMove {
     pub(super) async fn switch_over(&self, status: &mut MoveStatus) -> Result<(), MoveError> {
         // Whether the pods that the volume had when it was closed have ended.
         let mut is_unused = false;
+        let mut progressed_at = Instant::now();
         loop {
             let volume = self.read_volume()?;
             let stored = ReplicatedVolume::from_volume(&volume);
@@ -40,12 +43,20 @@ impl VolumeMove {
             let is_closed =
                 status.phase == MovePhase::Stopping && move_phase(&volume) == Some(MovePhase::Stopping);
             is_unused &= is_closed;
+            if next.state(next.record.primary().peer()) != CopyState::Stale {
+                progressed_at = Instant::now();
+            } else if progressed_at.elapsed() > STALE_PATIENCE {
+                let peer = &next.peer().node;
+                return Err(MoveError::Interrupted(format!(
+                    "its copy on node {peer} stays stale: see `xctl why` of its claim"
+                )));
+            }
             if is_unused {
+                next.is_failover = false;
                 next.record =
                     next.record.hand_over(next.record.primary().peer()).expect("both copies are current");
             } else if is_closed {
-                self.stop_pods(&plan, &volume).await;
-                is_unused = true;
+                is_unused = self.stop_pods(&plan, &volume).await;
                 continue;
             }
             if !self.write_step(&volume, next, status).await? {
@@ -92,6 +103,7 @@ impl VolumeMove {
             return Ok(if has_parted { stored.with_new_peer(CopyMember::from_node(&node)) } else { stored });
         };
         status.error.clone_from(&stored.member(side).report.error);
+        status.total_bytes = 0;
         if let CopyState::Resyncing(percent) = stored.state(side) {
             status.total_bytes = capacity_bytes(volume).try_into().unwrap_or(u64::MAX);
             status.copied_bytes = status.total_bytes / 100 * u64::from(percent);
@@ -127,17 +139,22 @@ impl VolumeMove {
         }
     }
 
-    /// A pod that comes later cannot start. The controller of replicated volumes removes it.
-    async fn stop_pods(&self, plan: &MovePlan, closed: &Object) {
+    /// Returns `false` if the copies change first. A pod that comes later cannot start, and its controller replaces it.
+    async fn stop_pods(&self, plan: &MovePlan, closed: &Object) -> bool {
         let list = || plan.pods(&self.writer.api().state(), closed);
+        let read_record = |volume: &Object| ReplicatedVolume::from_volume(volume).map(|stored| stored.record);
         let pods = list();
         let ended = async {
             while list().iter().any(|left| pods.iter().any(|pod| pod.uid() == left.uid())) {
                 sleep(POLL_INTERVAL).await;
+                if self.writer.read(closed.name()).as_ref().and_then(read_record) != read_record(closed) {
+                    return false;
+                }
             }
+            true
         };
         tokio::select! {
-            () = ended => {}
+            have_ended = ended => have_ended,
             never = self.writer.keep_evicting(&pods, closed, "VolumeMoveWaits") => match never {},
         }
     }

@@ -97,9 +97,14 @@ impl UserRequest<'_> {
             }
             let mut order = RestoreOrder::new(new_order_id(), BackupChoice::Named(backup.id.clone()));
             order.node = Some(node.clone()).filter(|node| !node.is_empty());
-            let has_no_copy =
-                ReplicatedVolume::from_volume(volume).is_some_and(|it| list_current_nodes(&it).is_empty());
-            order.is_empty = order.node.is_some() || has_no_copy || earlier.is_some_and(|it| it.is_empty);
+            order.is_empty = order.node.is_some() || earlier.is_some_and(|it| it.is_empty);
+            let lacks_primary = ReplicatedVolume::from_volume(volume)
+                .is_some_and(|it| !it.record.is_current(it.record.primary()));
+            if lacks_primary && !order.is_empty {
+                return Err(refusal(
+                    "the claim's primary copy is not current: see `xctl why`, or give up both copies by naming a node with --node",
+                ));
+            }
             order.set(volume);
             Ok(())
         };
