@@ -100,6 +100,12 @@ impl GuestCluster {
         (1..=self.guests.len()).map(|number| format!("n{number}")).collect()
     }
 
+    /// Their hosts.
+    #[must_use]
+    pub fn guests(&self) -> &[MinimalGuest] {
+        &self.guests
+    }
+
     /// A folder that ends with the cluster.
     #[must_use]
     pub fn dir(&self) -> &Path {

@@ -18,6 +18,7 @@ pub mod folder_content;
 pub mod go;
 pub mod grpcurl;
 pub mod guest_cluster;
+pub mod guest_database;
 pub mod host_network;
 pub mod kubectl;
 pub mod leaks;

@@ -1,6 +1,7 @@
 //! PostgreSQL as an image and as a StatefulSet.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -33,6 +34,21 @@ pub fn stateful_set(name: &str, class: &str, size: &str) -> Value {
 pub fn pack_image(xebec: &Path, archive: &Path) {
     let mut pack = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/postgres-image.sh"));
     expect_success(pack.arg(archive).env("XEBEC_BIN", xebec));
+}
+
+/// The path of a program in this host's newest PostgreSQL. Debian puts only some of them on the `PATH`.
+///
+/// # Panics
+/// If there is none.
+#[must_use]
+pub fn host_program(name: &str) -> PathBuf {
+    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
+    versions
+        .map(|version| version.path())
+        .max()
+        .expect("the package postgresql is installed")
+        .join("bin")
+        .join(name)
 }
 
 /// Gives the image to a demo of one server.

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use crate::child_process::expect_success;
 
 /// The environment variable that names a `xebec` to test instead, with `guestbook` beside it.
-pub(crate) const BINARY_VARIABLE: &str = "XEBEC_TEST_BINARY";
+pub const BINARY_VARIABLE: &str = "XEBEC_TEST_BINARY";
 
 static XEBEC: LazyLock<PathBuf> =
     LazyLock::new(|| env::var_os(BINARY_VARIABLE).map_or_else(build_programs, PathBuf::from));

@@ -2,6 +2,7 @@
 
 mod faults;
 mod operations;
+mod seeded;
 
 use std::env;
 use std::process::ExitCode;
@@ -17,6 +18,7 @@ const PART_VARIABLE: &str = "XEBEC_REPLICATED_PART";
 fn main() -> ExitCode {
     match env::var(PART_VARIABLE).as_deref() {
         Ok("scenarios") => suite::run(boot_three_nodes, &[operations::TESTS, faults::TESTS].concat()),
+        Ok("seeded") => suite::run(seeded::boot, test_cases![seeded::no_confirmed_write_is_lost]),
         Ok(other) => panic!("{PART_VARIABLE} has the unknown value {other:?}"),
         Err(_) => suite::run(boot_slow_pair, test_cases![a_stateful_set_survives_the_death_of_its_host]),
     }
