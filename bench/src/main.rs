@@ -132,9 +132,11 @@ enum Subject {
     Moves,
     /// A database's commits on a local disk, compared with a folder.
     LocalDisk,
+    /// A replicated volume in emulated hosts: failover, memory, and commits compared with DRBD by hand.
+    Replicated,
 }
 
-const ALL_SUBJECTS: [Subject; 20] = [
+const ALL_SUBJECTS: [Subject; 21] = [
     Subject::Start,
     Subject::Memory,
     Subject::Bursts,
@@ -155,6 +157,7 @@ const ALL_SUBJECTS: [Subject; 20] = [
     Subject::Backups,
     Subject::Moves,
     Subject::LocalDisk,
+    Subject::Replicated,
 ];
 
 fn main() -> ExitCode {
@@ -189,10 +192,13 @@ fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
         // The sandbox has no network.
         drop(["kubectl", "gateway-api"].map(xebec_tests::go::kubernetes_program));
     }
+    if subjects.contains(&Subject::Replicated) {
+        drop(xebec_tests::minimal_guest::provide_system(None));
+    }
     let needs_kubernetes =
         subjects.iter().any(|subject| matches!(subject, Subject::Api | Subject::Memory | Subject::Writes));
     let flags = if needs_kubernetes { options.kubernetes.build_missing()? } else { Vec::new() };
-    sandbox::enter(&flags)
+    sandbox::enter(&flags, &options.xebec)
 }
 
 fn run_in_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
@@ -228,6 +234,13 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Backups => volumes::backups::measure(options, &mut report).await?,
             Subject::Moves => volumes::moves::measure(options, &mut report).await?,
             Subject::LocalDisk => volumes::local_disk::measure(options, &mut report).await?,
+            Subject::Replicated => std::thread::scope(|scope| {
+                // The harness of the guests has a runtime of its own.
+                scope
+                    .spawn(|| volumes::replicated::measure(options, &mut report))
+                    .join()
+                    .expect("the guests work")
+            })?,
             Subject::Endpoints => endpoints::measure(options, &mut report).await?,
         }
         report.print_last();

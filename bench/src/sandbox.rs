@@ -19,7 +19,7 @@ pub(crate) const HOST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
 
 /// Runs this program again in new namespaces, then cleans up. Needs root, and fails while the demo
 /// cluster is running.
-pub(crate) fn enter(more_flags: &[String]) -> Result<()> {
+pub(crate) fn enter(more_flags: &[String], xebec: &Path) -> Result<()> {
     ensure!(
         nix::unistd::geteuid().is_root(),
         "run as root: the benchmarks create network namespaces, mounts and cgroups"
@@ -34,6 +34,7 @@ pub(crate) fn enter(more_flags: &[String]) -> Result<()> {
         .args(env::args_os().skip(1))
         .args(more_flags)
         .arg("--inside")
+        .env(xebec_tests::programs::BINARY_VARIABLE, xebec)
         .status()
         .context("cannot run unshare: install the package util-linux")?;
     for tree in node_cgroups() {

@@ -1,4 +1,5 @@
-//! The data of claims: backups beside restic, moves beside rsync, and a local disk beside a folder.
+//! The data of claims: backups beside restic, moves beside rsync, a local disk beside a folder, and a replicated volume
+//! beside DRBD.
 
 pub(crate) mod backups;
 mod cluster;
@@ -7,6 +8,7 @@ mod file_tree;
 pub(crate) mod local_disk;
 mod memory_peak;
 pub(crate) mod moves;
+pub(crate) mod replicated;
 
 use clap::Args;
 
