@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Two stock Debian hosts under QEMU. Guest N is 10.0.2.1N, on a bridge
+# Up to three stock Debian hosts under QEMU. Guest N is 10.0.2.1N, on a bridge
 # where this side is 10.0.2.1. It runs GUEST_SYSTEMS[N], such as bookworm-amd64.
 # If GUEST_DATA_DISK names a disk image, each guest has a copy of it as /dev/vdb.
 
@@ -89,7 +89,7 @@ start_network() {
     cat >"$WORK/udhcpd.conf" <<EOF
 interface lan
 start 10.0.2.11
-end 10.0.2.12
+end 10.0.2.13
 lease_file $WORK/leases
 pidfile $WORK/udhcpd.pid
 option subnet 255.255.255.0
@@ -97,21 +97,23 @@ option router 10.0.2.1
 option dns 10.0.2.1
 static_lease 52:54:00:00:00:01 10.0.2.11
 static_lease 52:54:00:00:00:02 10.0.2.12
+static_lease 52:54:00:00:00:03 10.0.2.13
 EOF
     busybox udhcpd -f "$WORK/udhcpd.conf" >"$WORK/udhcpd.log" 2>&1 &
 }
 
 boot_guests() {
     local guest image machine console
-    for guest in 1 2; do
-        ip tuntap add guest$guest mode tap
-        ip link set guest$guest master lan up
+    for guest in "${!GUEST_SYSTEMS[@]}"; do
+        ip tuntap add "guest$guest" mode tap
+        ip link set "guest$guest" master lan up
         image=$GUEST_IMAGE/${GUEST_SYSTEMS[guest]}
         case $image in
         *-arm64) machine=(qemu-system-aarch64 -M virt -cpu cortex-a72) console=ttyAMA0 ;;
         *) machine=(qemu-system-x86_64 -cpu Westmere) console=ttyS0 ;;
         esac
         "${machine[@]}" -accel tcg -smp 2 -m 2048 -display none -serial "file:$WORK/console$guest" \
+            -monitor "tcp:127.0.0.1:440$guest,server,nowait" \
             -kernel "$image/vmlinuz" -initrd "$image/initrd" \
             -append "root=/dev/vda rw console=$console net.ifnames=0 mitigations=off" \
             -drive "file=$image/disk.img,if=virtio,format=raw,snapshot=on" -device virtio-rng-pci \
@@ -119,9 +121,22 @@ boot_guests() {
             -netdev "tap,id=lan,ifname=guest$guest,script=no,downscript=no" \
             -device "virtio-net-pci,romfile=,netdev=lan,mac=52:54:00:00:00:0$guest" </dev/null &
     done
-    for guest in 1 2; do
-        await "guest $guest answers" on $guest true
+    for guest in "${!GUEST_SYSTEMS[@]}"; do
+        await "guest $guest answers" on "$guest" true
     done
+}
+
+# cut_power GUEST and restore_power GUEST: in between, it loses all that is not on its disk.
+cut_power() { tell_emulator "$1" stop system_reset; }
+restore_power() { tell_emulator "$1" cont; }
+
+# tell_emulator GUEST COMMAND…: returns once it has carried them out.
+tell_emulator() {
+    local monitor
+    exec {monitor}<>"/dev/tcp/127.0.0.1/440$1"
+    printf '%s\n' "${@:2}" 'info status' >&"$monitor"
+    grep -qam1 'VM status' <&"$monitor"
+    exec {monitor}>&-
 }
 
 # reboot_guest GUEST: returns when it answers again.

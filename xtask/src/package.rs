@@ -80,6 +80,12 @@ pub(crate) fn test_on_hosts(args: HostTestArgs) -> Result<()> {
     )
 }
 
+/// Follows the manual of replicated volumes on virtual hosts with the package of this binary.
+pub(crate) fn test_replication_on_hosts(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+    let deb = make_deb(&dirs.root, binary, &dirs.target.join("package"))?;
+    run_checked(Command::new(dirs.root.join("scripts/replicated-host-test.sh")).arg(deb))
+}
+
 fn make_deb(checkout: &Path, binary: &Path, output: &Path) -> Result<PathBuf> {
     let tree = FileTree { checkout, root: &output.join("deb"), prefix: "usr" };
     tree.create(binary, "DEBIAN")?;

@@ -42,7 +42,7 @@ enum CheckPart {
     Compatibility,
     /// Run many rounds of power losses, the whole model check of replicated volumes, and some seeds of `faults`.
     Faults,
-    /// Take replicated volumes through faults, drains, growth and undo, on three virtual hosts.
+    /// Take replicated volumes through all operations and 200 seeded faults, on virtual hosts with two kernels.
     Replicated,
     /// Follow the tutorial, and restore many backups of busy databases.
     UserData,
@@ -81,7 +81,7 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         CheckPart::Binary => test_binary(dirs, binary),
         CheckPart::ReleasedData => released_data::check(dirs, binary),
         CheckPart::Compatibility => test_in_turns("compatibility", dirs, binary),
-        CheckPart::Replicated => test_replicated_faults(dirs, binary),
+        CheckPart::Replicated => test_replicated_volumes(dirs, binary, journal),
         CheckPart::UserData => test_in_turns("user_data", dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
@@ -116,9 +116,24 @@ fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_POWER_LOSS_RUNS", "36"))
 }
 
-fn test_replicated_faults(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+fn test_replicated_volumes(dirs: &WorkspaceDirs, binary: &Path, journal: &ResultJournal) -> Result<()> {
     let suite = TestSuite::build_integration_test("replicated")?;
-    run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_PART", "scenarios"))
+    let command = |part: &str| {
+        let mut command = suite.command_without_skips(dirs, binary);
+        command.env("XEBEC_REPLICATED_PART", part);
+        command
+    };
+    let mut outcome = journal.resume("replicated scenarios", || run_checked(&mut command("scenarios")));
+    outcome =
+        journal.resume("replicated hosts", || package::test_replication_on_hosts(dirs, binary)).and(outcome);
+    // Each seed has 20 faults.
+    for (seed, kernel) in (0..10).zip(["6.1", "6.12"].into_iter().cycle()) {
+        let mut seeded = command("seeded");
+        seeded.env("XEBEC_REPLICATED_SEED", seed.to_string()).env("XEBEC_GUEST_KERNEL", kernel);
+        outcome =
+            journal.resume(&format!("replicated seed {seed}"), || run_checked(&mut seeded)).and(outcome);
+    }
+    outcome
 }
 
 fn check_replication_model() -> Result<()> {
