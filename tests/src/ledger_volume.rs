@@ -33,13 +33,26 @@ impl LedgerVolume {
         class: &str,
         size: &str,
     ) -> Self {
+        let volume = Self::without_waiting(cluster, name, kind, class, size);
+        volume.wait_for_writes(cluster);
+        volume
+    }
+
+    /// For a claim that may stay pending.
+    #[must_use]
+    pub fn without_waiting(
+        cluster: &GuestCluster,
+        name: &'static str,
+        kind: &str,
+        class: &str,
+        size: &str,
+    ) -> Self {
         let volume = Self { name, ledger: SyncLedger::start(HOST_ADDRESS) };
         cluster.apply(&format!(
             "{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {name}}},
               spec: {{storageClassName: {class}, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: {size}}}}}}}}}"
         ));
         volume.start_writer(cluster, kind);
-        volume.wait_for_writes(cluster);
         volume
     }
 

@@ -3,11 +3,12 @@
 use std::fs;
 
 use anyhow::{Result, ensure};
-use xebec_tests::guest_cluster::GuestCluster;
+use xebec_tests::guest_cluster::{GUEST_TIMEOUT, GuestCluster};
 use xebec_tests::ledger_volume::LedgerVolume;
 use xebec_tests::replicated_claim::wait_for_current_copies;
 use xebec_tests::suite::TestCase;
 use xebec_tests::test_cases;
+use xebec_tests::waiting::eventually;
 
 pub(crate) const TESTS: &[TestCase<GuestCluster>] = test_cases![
     a_drain_switches_over_and_spares_the_last_copy,
@@ -17,6 +18,9 @@ pub(crate) const TESTS: &[TestCase<GuestCluster>] = test_cases![
     claims_of_the_other_classes_become_replicated,
     a_spoiled_block_is_reported_and_repaired,
     it_is_restored_in_place_and_into_a_new_claim,
+    a_backup_replaces_two_lost_copies,
+    a_host_whose_drbd_has_another_user_is_left_alone,
+    its_traffic_is_encrypted_with_that_of_the_pods,
 ];
 
 fn run_in_pod(cluster: &GuestCluster, pod: &str, commands: &str) -> Result<String> {
@@ -141,8 +145,8 @@ fn a_spoiled_block_is_reported_and_repaired(cluster: &mut GuestCluster) {
     volume.remove(cluster);
 }
 
-fn it_is_restored_in_place_and_into_a_new_claim(cluster: &mut GuestCluster) {
-    let volume = LedgerVolume::create(cluster, "saved", "StatefulSet", "replicated");
+/// Turns backups on, and takes one of a claim with the file `note`, which has its name.
+fn save_note(cluster: &GuestCluster, claim: &str) {
     let passphrase = cluster.dir().join("passphrase");
     fs::write(&passphrase, "three masts").expect("the file is written");
     let target = cluster.dir().join("backups");
@@ -151,11 +155,18 @@ fn it_is_restored_in_place_and_into_a_new_claim(cluster: &mut GuestCluster) {
         target.display(),
         passphrase.display()
     ));
-    run_in_pod(cluster, "saved-0", "echo saved >/data/note").expect("it is written");
-    cluster.expect_xctl("volume backup saved");
-    let read_note = |cluster: &GuestCluster| {
-        cluster.wait_for("the pod", || run_in_pod(cluster, "saved-0", "cat /data/note"))
-    };
+    run_in_pod(cluster, &format!("{claim}-0"), &format!("echo {claim} >/data/note")).expect("it is written");
+    cluster.expect_xctl(&format!("volume backup {claim}"));
+}
+
+fn read_note(cluster: &GuestCluster, claim: &str) -> String {
+    cluster.wait_for("the pod", || run_in_pod(cluster, &format!("{claim}-0"), "cat /data/note"))
+}
+
+fn it_is_restored_in_place_and_into_a_new_claim(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "saved", "StatefulSet", "replicated");
+    save_note(cluster, volume.name);
+    let read_note = |cluster: &GuestCluster| read_note(cluster, "saved");
 
     run_in_pod(cluster, "saved-0", "echo spoiled >/data/note").expect("it is written");
     cluster.expect_xctl("volume restore saved");
@@ -182,5 +193,64 @@ fn it_is_restored_in_place_and_into_a_new_claim(cluster: &mut GuestCluster) {
     cluster.expect_xctl(&format!("volume import saved {} --node {}", archive.display(), primary.node));
     volume.start_writer(cluster, "StatefulSet");
     assert_eq!(read_note(cluster).trim(), "saved");
+    volume.remove(cluster);
+}
+
+fn a_backup_replaces_two_lost_copies(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "lost", "StatefulSet", "replicated");
+    save_note(cluster, volume.name);
+    let copies = wait_for_current_copies(cluster, volume.name);
+    for copy in &copies {
+        cluster.guest(&copy.node).run(&format!("rm {}; sync", copy.image)).expect("it is removed");
+    }
+    copies.iter().for_each(|copy| cluster.guest(&copy.node).cut_power());
+    copies.iter().for_each(|copy| cluster.start_node(&copy.node));
+    copies.iter().for_each(|copy| cluster.wait_for_node(&copy.node));
+    volume.wait_for_explanation(cluster, "`xctl volume restore -n default lost --node");
+    let refusal = cluster.xctl("volume restore lost").expect_err("it names no node");
+    assert!(refusal.to_string().contains("--node"), "{refusal}");
+    cluster.expect_xctl(&format!("volume restore lost --node {}", copies[1].node));
+    assert_eq!(read_note(cluster, volume.name).trim(), "lost");
+    assert_eq!(volume.wait_for_two_copies(cluster), copies[0].node);
+    cluster.expect_xctl("backups disable");
+    volume.remove(cluster);
+}
+
+fn a_host_whose_drbd_has_another_user_is_left_alone(cluster: &mut GuestCluster) {
+    let cure = "remove the DRBD resources that Xebec has not made";
+    let setup = "/lib/drbd/drbdsetup-84";
+    for node in ["n2", "n3"] {
+        let create =
+            format!("modprobe drbd; {setup} new-resource own; {setup} new-minor own 0 0; /xebec check; true");
+        let findings = cluster.guest(node).run(&create).expect("it runs");
+        assert!(findings.contains(cure), "{findings}");
+        let support = r"{.metadata.annotations.xebec\.io/replication-support}";
+        cluster.expect_xctl(&format!("wait node/{node} --for jsonpath={support}=OtherUser --timeout 5m"));
+    }
+    let volume = LedgerVolume::without_waiting(cluster, "refused", "StatefulSet", "replicated", "16Mi");
+    volume.wait_for_explanation(cluster, cure);
+    for node in ["n2", "n3"] {
+        cluster.guest(node).run(&format!("{setup} down own")).expect("it is removed");
+    }
+    volume.wait_for_writes(cluster);
+    volume.remove(cluster);
+}
+
+fn its_traffic_is_encrypted_with_that_of_the_pods(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "secret", "StatefulSet", "replicated");
+    let primary = volume.wait_for_writes(cluster);
+    let config = cluster.masters.read_config("m1") + "encrypt_pod_traffic = true\n";
+    cluster.masters.restart_with("m1", &config);
+    let guest = cluster.guest(&primary);
+    let is_in_tunnel =
+        "netstat -tn | grep ':17... .*ESTABLISHED' >/tmp/links && ! grep -v ' 10.42.*10.42' /tmp/links";
+    eventually("the copies to meet in the tunnel", GUEST_TIMEOUT, || guest.run(is_in_tunnel));
+    volume.wait_for_writes(cluster);
+    volume.wait_for_two_copies(cluster);
+    assert_eq!(volume.ledger.runs().len(), 1);
+    cluster.guest(&primary).cut_power();
+    volume.wait_for_failover(cluster, &primary);
+    cluster.start_node(&primary);
+    volume.wait_for_two_copies(cluster);
     volume.remove(cluster);
 }

@@ -65,6 +65,16 @@ impl<'a> ReplicatedClaim<'a> {
         self.stored.member(side).report.wait == Some(CopyWait::LostData)
     }
 
+    /// Each node waits for the other one to fill it.
+    fn lacks_both_copies(&self) -> bool {
+        CopySide::BOTH.into_iter().all(|side| {
+            let report = &self.stored.member(side).report;
+            report.wait == Some(CopyWait::PeerToGoOnAlone)
+                && !report.is_usable
+                && !self.stored.record.is_current(side)
+        })
+    }
+
     fn can_serve(&self, side: CopySide) -> bool {
         self.stored.record.is_current(side) && !self.is_down(side) && !self.has_lost_data(side)
     }
@@ -95,8 +105,14 @@ impl<'a> ReplicatedClaim<'a> {
             format!("Start node {node}.")
         } else if !member.report.error.is_empty() {
             format!("Correct that on node {node}.")
-        } else if self.has_lost_data(side) {
-            "Restore a backup with `xctl volume restore`.".to_owned()
+        } else if self.has_lost_data(side) || self.lacks_both_copies() {
+            let option =
+                if self.stored.record.is_current(side) { String::new() } else { format!(" --node {node}") };
+            format!(
+                "`xctl volume restore -n {} {}{option}` brings a backup back.",
+                self.claim.namespace(),
+                self.claim.name()
+            )
         } else if member.report.wait == Some(CopyWait::PeerToReturn) {
             let peer = self.node(side.peer());
             format!(

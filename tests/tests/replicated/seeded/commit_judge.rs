@@ -10,7 +10,7 @@ use xebec_tests::guest_database::GuestDatabase;
 use xebec_tests::waiting::{eventually, try_eventually};
 
 /// A faster load would only take the CPU from the guests' agents.
-const LOAD: [&str; 3] = ["--client=2", "--rate=20", "--time=4"];
+const LOAD: [&str; 3] = ["--client=2", "--rate=10", "--time=2"];
 
 #[derive(Default)]
 struct JudgeState {

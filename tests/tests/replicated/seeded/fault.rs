@@ -147,7 +147,8 @@ impl FaultRun<'_> {
         self.cluster.start_node(victim);
     }
 
-    /// Each host must then write its own pages through the other one's loop device to free memory.
+    /// Each host must then write its own pages through the other one's loop device to free memory. One that becomes too
+    /// slow loses its volume meanwhile.
     fn press_memory(&mut self, nodes: &[String]) {
         for (claim, node) in self.claims().iter().zip(nodes) {
             self.move_primary(claim, node);
@@ -157,7 +158,7 @@ impl FaultRun<'_> {
              available=$(awk '/MemAvailable/ {{ print int($2 / 1024) }}' /proc/meminfo) && \
              fallocate -l $((available - {SPARED_MEBIBYTES}))M /run/ballast/file && \
              disk=$(awk '/^.dev.drbd/ {{ print $2; exit }}' /proc/mounts) && \
-             for i in 1 2 3 4; do dd if=/dev/zero of=$disk/load bs=1M count=40; cat /xebec >/dev/null; rm $disk/load; done"
+             for i in 1 2 3 4; do dd if=/dev/zero of=$disk/load bs=1M count=40; cat /xebec >/dev/null; rm -f $disk/load; done"
         );
         let guests = self.cluster.guests();
         std::thread::scope(|scope| {
