@@ -218,3 +218,18 @@ fn replicated_volume_has_one_copy_or_none_that_can_serve() {
         ],
     );
 }
+
+#[test]
+fn replicated_volume_has_copies_that_differ() {
+    let mut bound = claim("replicated");
+    bound["spec"]["volumeName"] = "pvc-1".into();
+    bound["status"]["phase"] = "Bound".into();
+    let copy = json!({"standing": "Current", "epoch": 1, "isDamaged": false});
+    let record = json!({"replaces": "1", "record": {"primary": "First", "copies": [copy, copy]},
+        "members": [{"node": "n1"}, {"node": "n2"}], "comparison": {"differingBytes": 8192}});
+    let mut replicated = volume("pvc-1", "2Gi", "Bound");
+    replicated["metadata"]["annotations"] = json!({"xebec.io/replication": record.to_string()});
+    let second = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n2"},
+        "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+    situation(bound).with(replicated).with(second).check(CLAIM, &expect!["PersistentVolumeClaim data has copies that have differed in 8 KiB, so a disk of node n1 or n2 may be failing; check the application's data. If it is sound, `xctl volume compare -n default data --repair` gives node n2 the same, and ends this report."]);
+}

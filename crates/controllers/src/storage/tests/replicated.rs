@@ -183,3 +183,19 @@ fn a_volume_returns_to_a_pod_that_has_no_controller() {
     pass_time(&mut cluster, 1, &[]);
     assert_eq!(nodes(&cluster), "n1 n2");
 }
+
+#[test]
+fn copies_that_differ_change_sides_only_after_a_failure() {
+    let mut cluster = cluster_with_pod(&["a", "b"]);
+    commit(&mut cluster, ["Current", "Current"]);
+    let mut differing = stored(&cluster);
+    differing.comparison.differing_bytes = 4096;
+    let name = cluster.names(VOLUMES).remove(0);
+    cluster.edit(VOLUMES, "", &name, |volume| differing.clone().set(volume));
+    cluster.edit(NODES, "", "n1", |node| node.set(&["spec", "unschedulable"], true));
+    cluster.delete(PODS, "default", "db", Some(0));
+    assert_eq!(pass_time(&mut cluster, 1, &[]), "");
+    pass_time(&mut cluster, 100, &["n1"]);
+    assert_eq!(nodes(&cluster), "n2 n1");
+    assert!(stored(&cluster).is_failover);
+}
