@@ -1,5 +1,6 @@
 //! `cargo xtask faults` and `cargo xtask simulate`: the seeded tests of CI, with many more seeds.
 
+use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -13,10 +14,13 @@ use crate::result_journal::ResultJournal;
 use crate::side_by_side::{default_cluster_count, run_side_by_side};
 use crate::suites::{SuiteOutcome, TestSuite};
 
+/// A seed of these takes minutes, and one of the volumes a quarter of an hour.
+const DEFAULT_SUBJECTS: [FaultSubject; 2] = [FaultSubject::Masters, FaultSubject::Cluster];
+
 /// Arguments of `faults`.
 #[derive(Args)]
 pub(crate) struct FaultsArgs {
-    /// What to run under faults. By default, both.
+    /// What to run under faults. By default, the masters and the cluster.
     subjects: Vec<FaultSubject>,
     /// The first seed.
     #[arg(long, default_value_t = 0)]
@@ -35,6 +39,8 @@ pub(crate) enum FaultSubject {
     Masters,
     /// Three masters, three nodes and an application under two overlapping events.
     Cluster,
+    /// Two replicated volumes on emulated hosts under twenty faults, with Linux 6.1 for an even seed and 6.12 for an odd one.
+    Volumes,
 }
 
 /// How the seeds of a subject run.
@@ -42,16 +48,20 @@ struct SeededTest {
     name: &'static str,
     suite: &'static str,
     filter: &'static str,
+    /// A variable and its value.
+    setting: (&'static str, OsString),
     at_once: NonZeroUsize,
 }
 
 impl FaultSubject {
-    fn test(self) -> Result<SeededTest> {
+    fn test(self, dirs: &WorkspaceDirs) -> Result<SeededTest> {
+        let first_binary = || previous_release(dirs).map(|file| ("XEBEC_FAULTS_FIRST_BINARY", file.into()));
         Ok(match self {
             Self::Masters => SeededTest {
                 name: "masters",
                 suite: "history",
                 filter: "histories_are_linearizable",
+                setting: first_binary()?,
                 // These clusters are under load, so each gets a core.
                 at_once: thread::available_parallelism()?,
             },
@@ -59,7 +69,16 @@ impl FaultSubject {
                 name: "cluster",
                 suite: "cluster_faults",
                 filter: "users_lose_nothing",
+                setting: first_binary()?,
                 at_once: default_cluster_count(),
+            },
+            Self::Volumes => SeededTest {
+                name: "volumes",
+                suite: "replicated",
+                filter: "no_confirmed_write_is_lost",
+                setting: ("XEBEC_REPLICATED_PART", "seeded".into()),
+                // Two emulated hosts keep most of a core busy.
+                at_once: thread::available_parallelism()?,
             },
         })
     }
@@ -81,7 +100,7 @@ pub(crate) fn run(args: FaultsArgs) -> Result<()> {
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?;
     let seeds: Vec<u64> = (args.seed..).take(usize::try_from(args.seeds)?).collect();
     let mut outcome = Ok(());
-    for subject in if args.subjects.is_empty() { FaultSubject::value_variants() } else { &args.subjects } {
+    for subject in if args.subjects.is_empty() { &DEFAULT_SUBJECTS[..] } else { &args.subjects } {
         outcome = outcome.and(run_schedules(&dirs, &binary, *subject, &seeds, &ResultJournal::default()));
     }
     outcome
@@ -95,13 +114,12 @@ pub(crate) fn run_schedules(
     seeds: &[u64],
     journal: &ResultJournal,
 ) -> Result<()> {
-    let previous = previous_release(dirs)?;
-    let SeededTest { name, suite, filter, at_once } = subject.test()?;
+    let SeededTest { name, suite, filter, setting: (variable, value), at_once } = subject.test(dirs)?;
     let suite = TestSuite::build_integration_test(suite)?;
     let run_seed = |seed: u64| {
         let mut test = suite.command_without_skips(dirs, binary);
         test.arg(filter);
-        test.env("XEBEC_FAULTS_SEED", seed.to_string()).env("XEBEC_FAULTS_FIRST_BINARY", &previous);
+        test.env("XEBEC_FAULTS_SEED", seed.to_string()).env(variable, &value);
         let outcome =
             SuiteOutcome::from_run(&mut test, &dirs.target.join(format!("faults/{name}-{seed}.log")))?;
         ensure!(outcome.has_passed, "{}", outcome.output);

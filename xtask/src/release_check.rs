@@ -118,22 +118,12 @@ fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
 
 fn test_replicated_volumes(dirs: &WorkspaceDirs, binary: &Path, journal: &ResultJournal) -> Result<()> {
     let suite = TestSuite::build_integration_test("replicated")?;
-    let command = |part: &str| {
-        let mut command = suite.command_without_skips(dirs, binary);
-        command.env("XEBEC_REPLICATED_PART", part);
-        command
-    };
-    let mut outcome = journal.resume("replicated scenarios", || run_checked(&mut command("scenarios")));
-    outcome =
-        journal.resume("replicated hosts", || package::test_replication_on_hosts(dirs, binary)).and(outcome);
-    // Each seed has 20 faults.
-    for (seed, kernel) in (0..10).zip(["6.1", "6.12"].into_iter().cycle()) {
-        let mut seeded = command("seeded");
-        seeded.env("XEBEC_REPLICATED_SEED", seed.to_string()).env("XEBEC_GUEST_KERNEL", kernel);
-        outcome =
-            journal.resume(&format!("replicated seed {seed}"), || run_checked(&mut seeded)).and(outcome);
-    }
-    outcome
+    let scenarios = journal.resume("replicated scenarios", || {
+        run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_PART", "scenarios"))
+    });
+    let hosts = journal.resume("replicated hosts", || package::test_replication_on_hosts(dirs, binary));
+    let seeds = faults::run_schedules(dirs, binary, FaultSubject::Volumes, &Vec::from_iter(0..10), journal);
+    scenarios.and(hosts).and(seeds)
 }
 
 fn check_replication_model() -> Result<()> {

@@ -1,4 +1,4 @@
-//! Part of the release check: faults in an order that a seed decides, for two volumes on the same two hosts.
+//! `cargo xtask faults volumes`: faults in an order that a seed decides, for two volumes on the same two hosts.
 //!
 //! One volume has a writer whose syncs are recorded, and the other PostgreSQL under pgbench. After each fault, both must
 //! write again with all that they had confirmed, and get two current copies, without a person.
@@ -22,18 +22,19 @@ use xebec_tests::waiting::eventually;
 use self::commit_judge::CommitJudge;
 use self::fault::VolumeFault;
 
-const SEED_VARIABLE: &str = "XEBEC_REPLICATED_SEED";
-/// The series of the guests' kernel, unless it is Debian's default.
-const KERNEL_VARIABLE: &str = "XEBEC_GUEST_KERNEL";
 /// Each fault comes this often in a run.
 const ROUNDS: usize = 2;
 const KERNEL_TROUBLE: [&str; 5] = ["BUG:", "Oops", "Kernel panic", "blocked for more than", "Out of memory"];
 
+fn read_seed() -> u64 {
+    env::var("XEBEC_FAULTS_SEED").map_or(0, |text| text.parse().expect("the seed is a number"))
+}
+
 pub(crate) fn boot() -> Option<GuestCluster> {
-    let kernel = env::var(KERNEL_VARIABLE).ok();
+    let kernel = if read_seed().is_multiple_of(2) { "6.1" } else { "6.12" };
     GuestCluster::boot(GuestLayout {
         masters: 3,
-        kernel: kernel.as_deref(),
+        kernel: Some(kernel),
         has_postgres: true,
         ..GuestLayout::PAIR
     })
@@ -50,7 +51,7 @@ struct FaultRun<'a> {
 
 #[allow(clippy::print_stdout, reason = "a long run shows its progress")]
 pub(crate) fn no_confirmed_write_is_lost(cluster: &mut GuestCluster) {
-    let seed = env::var(SEED_VARIABLE).map_or(0, |text| text.parse().expect("the seed is a number"));
+    let seed = read_seed();
     println!("seed {seed} on Linux {}", cluster.guest("n1").run("uname -r").expect("it runs").trim());
     let database = GuestDatabase::start(cluster, "db", "replicated", 5432);
     let writer = LedgerVolume::with_size(cluster, "ledger", "StatefulSet", "replicated", "64Mi");
