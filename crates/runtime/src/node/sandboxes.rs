@@ -149,6 +149,10 @@ impl NodeRuntime {
         });
     }
 
+    pub(super) fn is_new_revision(&self, uid: &str, revision: u64) -> bool {
+        self.sandboxes().get(uid).is_some_and(|entry| revision > entry.revision)
+    }
+
     /// Updates the containers of a sandbox, unless a newer revision is known.
     pub(super) fn update(&self, uid: &str, revision: u64, containers: Vec<ContainerState>) {
         {

@@ -77,6 +77,7 @@ pub(crate) fn all() -> Vec<Trial> {
         devices::volume_at_dev_is_left_unchanged,
         devices::hooks_prepare_the_root_or_prevent_the_start,
         processes::stop_signal_replaces_sigterm,
+        processes::signal_without_an_effect_causes_no_event,
         processes::container_joins_the_processes_of_its_target,
         processes::shared_namespace_has_a_first_process_that_reaps,
         processes::host_name_can_be_the_fqdn,

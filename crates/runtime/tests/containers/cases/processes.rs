@@ -21,6 +21,20 @@ pub(super) async fn stop_signal_replaces_sigterm() {
     node.remove_pods().await;
 }
 
+pub(super) async fn signal_without_an_effect_causes_no_event() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    node.start_sleeper("u1", "a-0", |_| ()).await.expect("starts");
+    let mut events = node.runtime.events();
+    for _ in 0..10 {
+        node.runtime.signal_container("u1", "a-0", libc::SIGCONT).await.expect("signals");
+    }
+    // The shim's own report of the start may have come late.
+    let count = std::iter::from_fn(|| events.try_recv().ok()).count();
+    assert!(count <= 1, "{count} events");
+    node.remove_pods().await;
+}
+
 /// Waits until a container sees exactly the processes with these names, besides the one that lists them.
 async fn wait_for_processes(node: &TestNode, id: &str, expected: &str) {
     let script =
