@@ -9,6 +9,7 @@
 //! The crate `xebec-replication` decides. A host without DRBD has no watch for copies, and one without a copy has
 //! neither the module nor a process.
 
+mod backing_disk;
 mod copy_folder;
 pub(crate) mod departure;
 mod drbd;

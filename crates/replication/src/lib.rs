@@ -36,9 +36,10 @@
 //! - Both hosts go down, and only one returns.
 //! - Both disks fail, or the only current copy is lost.
 //!
-//! # What is not promised
+//! # What the rules do not cover
 //! - While the primary's disk has failed, a write is confirmed just before the other copy flushes it. If that copy
-//!   loses its power or its disk in between, the write is lost.
+//!   loses its power or its disk in between, the write is lost. The agent closes this gap: unlike the model's disks,
+//!   its own have no cache.
 //! - Rule 14 needs the record. If the host goes down before it has reported its disk, or the record is set back,
 //!   only a comparison of the copies finds what the disk has dropped.
 

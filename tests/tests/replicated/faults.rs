@@ -2,16 +2,20 @@
 
 use std::fs;
 
-use anyhow::ensure;
 use xebec_tests::child_process::{expect_success, run_command_line};
-use xebec_tests::guest_cluster::GuestCluster;
+use xebec_tests::guest_cluster::{GUEST_TIMEOUT, GuestCluster};
 use xebec_tests::ledger_volume::LedgerVolume;
+use xebec_tests::replicated_claim::wait_for_current_copies;
 use xebec_tests::suite::TestCase;
 use xebec_tests::test_cases;
+use xebec_tests::waiting::eventually;
 
 pub(crate) const TESTS: &[TestCase<GuestCluster>] = test_cases![
     hosts_die_in_turn,
     a_cut_off_primary_confirms_nothing,
+    a_link_that_breaks_during_a_sync_leaves_nothing_hanging,
+    each_write_reaches_both_disks,
+    a_file_system_with_errors_is_checked,
     writes_go_on_without_agents_and_masters,
     a_stalled_host_is_taken_down,
     a_person_decides_if_only_one_of_two_hosts_returns,
@@ -47,6 +51,75 @@ fn a_cut_off_primary_confirms_nothing(cluster: &mut GuestCluster) {
     assert_eq!(volume.wait_for_two_copies(cluster), primary);
     cluster.guest(&primary).run("! ps | grep [/]data/count").expect("its writer has ended");
     volume.wait_for_writes(cluster);
+    volume.remove(cluster);
+}
+
+/// The sync of an unchanged file would be nothing but a flush, and DRBD loses one that is under way when a stall begins.
+fn a_link_that_breaks_during_a_sync_leaves_nothing_hanging(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "syncs", "StatefulSet", "replicated");
+    let [primary, secondary] = wait_for_current_copies(cluster, volume.name);
+    let syncs = format!(
+        "cd $(awk '$1 == \"{}\" {{ print $2; exit }}' /proc/mounts) && touch idle && for i in 1 2 3 4; do \
+         (while sync -d $(yes idle | head -n 1000); do :; done >/dev/null 2>&1 &); done",
+        primary.device
+    );
+    cluster.guest(&primary.node).run(&syncs).expect("the syncs begin");
+    let ends =
+        [&secondary, &primary].map(|copy| format!("ipv4:{}:17000", cluster.guest(&copy.node).address()));
+    for _ in 0..3 {
+        let disconnect = format!("/lib/drbd/drbdsetup-84 disconnect {} --force", ends.join(" "));
+        cluster.guest(&secondary.node).run(&disconnect).expect("it is connected");
+        volume.wait_for_writes(cluster);
+        volume.wait_for_two_copies(cluster);
+    }
+    let end = "rm $(awk '/^.dev.drbd/ { print $2; exit }' /proc/mounts)/idle";
+    cluster.guest(&primary.node).run(end).expect("the file is removed");
+    volume.remove(cluster);
+}
+
+/// The other tests keep direct I/O off, and a power cut drops only the cache of a host and not that of its disk.
+fn each_write_reaches_both_disks(cluster: &mut GuestCluster) {
+    const WRITES: u64 = 50;
+    for guest in cluster.guests() {
+        guest.run("mount --bind /usr/sbin/losetup /sbin/losetup").expect("the real program is in its place");
+    }
+    let volume = LedgerVolume::create(cluster, "direct", "StatefulSet", "replicated");
+    let copies = wait_for_current_copies(cluster, volume.name);
+    let writer =
+        format!("exec {}-0 -- busybox dd if=/dev/zero of=/data/file bs=4096 count={WRITES}", volume.name);
+    cluster.expect_xctl(&format!("{writer} conv=fsync"));
+    let pause = "kill -STOP $(ps | awk '/[s]h -c n=/ { print $1 }')";
+    cluster.guest(&copies[0].node).run(pause).expect("the other writer pauses");
+    let count_flushes = |cluster: &mut GuestCluster| {
+        copies.each_ref().map(|copy| {
+            let probe = "grep -q 1 /sys/block/loop*/loop/dio && awk '{ print $16 }' /sys/block/vdb/stat";
+            let count = cluster.guest(&copy.node).run(probe).expect("it has direct I/O");
+            count.trim().parse::<u64>().expect("a number")
+        })
+    };
+    let before = count_flushes(cluster);
+    cluster.expect_xctl(&format!("{writer} conv=notrunc oflag=direct"));
+    let after = count_flushes(cluster);
+    assert!((0..2).all(|side| after[side] >= before[side] + WRITES), "from {before:?} to {after:?} flushes");
+    volume.remove(cluster);
+    for guest in cluster.guests() {
+        guest.run("umount /sbin/losetup").expect("the stand-in is back");
+    }
+}
+
+fn a_file_system_with_errors_is_checked(cluster: &mut GuestCluster) {
+    let volume = LedgerVolume::create(cluster, "errors", "StatefulSet", "replicated");
+    let [primary, _] = wait_for_current_copies(cluster, volume.name);
+    let name = primary.device.trim_start_matches("/dev/");
+    let fail = format!("echo test >/sys/fs/ext4/{name}/trigger_fs_error");
+    cluster.guest(&primary.node).run(&fail).expect("the kernel marks it");
+    cluster.expect_xctl("scale statefulset errors --replicas 0");
+    let guest = cluster.guest(&primary.node);
+    eventually("the unmount", GUEST_TIMEOUT, || guest.run(&format!("test ! -e /sys/fs/ext4/{name}")));
+    cluster.expect_xctl("scale statefulset errors --replicas 1");
+    volume.wait_for_writes(cluster);
+    let errors = cluster.guest(&primary.node).run(&format!("cat /sys/fs/ext4/{name}/errors_count"));
+    assert_eq!(errors.expect("it is mounted"), "0\n");
     volume.remove(cluster);
 }
 
@@ -101,13 +174,8 @@ fn a_person_decides_if_only_one_of_two_hosts_returns(cluster: &mut GuestCluster)
     let command = format!("volume accept-loss -n default both {}", nodes[1]);
     volume.wait_for_explanation(cluster, &command);
     cluster.expect_xctl(&command);
-    // The secondary may have lost its last writes with its cache.
-    let runs = volume.ledger.runs().len();
-    let found = cluster.wait_for("the writer", || {
-        ensure!(volume.ledger.runs().len() > runs, "it has not started");
-        Ok(volume.ledger.find_run_beyond(0)?.found)
-    });
-    assert!(found > 0, "the volume is not empty");
+    // The copies were connected until the end, so there was nothing to lose.
+    assert_eq!(volume.wait_for_failover(cluster, &nodes[0]), nodes[1]);
     cluster.start_node(&nodes[0]);
     assert_eq!(volume.wait_for_two_copies(cluster), nodes[0]);
     volume.remove(cluster);

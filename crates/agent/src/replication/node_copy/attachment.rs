@@ -1,12 +1,12 @@
 //! Creates and removes the devices of a copy: a loop device on its image, and DRBD's on that.
 
-use std::path::Path;
-use std::{fs, io};
+use std::io;
 
 use super::connection::disconnect;
 use super::{CopyError, NodeCopy, check_host};
 use crate::pod::volumes::local_disk::loop_device::LoopDevice;
 use crate::replicated_devices::{ReplicatedDevice, ReplicatedDevices};
+use crate::replication::backing_disk;
 use crate::replication::copy_folder::CopyFolder;
 use crate::replication::drbd::{self, DrbdResource, KernelStatus};
 
@@ -39,9 +39,7 @@ impl NodeCopy<'_> {
         };
         self.context.devices.put(&device)?;
         drop(numbering);
-        let disk = LoopDevice::attach(&folder.image()).await?;
-        disk.try_direct_io().await;
-        refuse_discards(&disk.path);
+        let disk = backing_disk::attach(&folder.image()).await?;
         if folder.is_blank()? {
             resource.write_blank_metadata(&disk.path).await?;
         }
@@ -71,15 +69,6 @@ impl NodeCopy<'_> {
     pub(in crate::replication) fn is_stalled_or_half_removed(&self) -> io::Result<bool> {
         let Some(device) = self.context.devices.get(self.name) else { return Ok(false) };
         Ok(!device.is_attached || is_stalled(&device)?)
-    }
-}
-
-/// A discard would give the reserved space back to the host.
-fn refuse_discards(disk: &Path) {
-    let limit =
-        Path::new("/sys/block").join(disk.file_name().unwrap_or_default()).join("queue/discard_max_bytes");
-    if let Err(error) = fs::write(&limit, "0") {
-        tracing::debug!(file = %limit.display(), %error, "the loop device takes discards");
     }
 }
 

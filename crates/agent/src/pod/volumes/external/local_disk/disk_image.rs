@@ -4,7 +4,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::io;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -23,6 +23,9 @@ const UNFINISHED_FILE: &str = "disk.img.new";
 const FORMAT_OPTIONS: &str = "nodiscard,lazy_itable_init=0,lazy_journal_init=0";
 /// The exit codes of `e2fsck` up to this one mean that nothing is left to repair.
 const MAX_REPAIRED_CODE: i32 = 3;
+/// Where ext4's superblock has its magic number and its state, and what they are if the kernel has met no error.
+const STATE_OFFSET: u64 = 1024 + 56;
+const SOUND_STATE: [u8; 4] = [0x53, 0xEF, 1, 0];
 
 /// The space that the image in a folder has taken, also while it is being created.
 pub(crate) fn reserved_bytes(folder: &Path) -> u64 {
@@ -91,6 +94,14 @@ async fn format(image: &Path) -> io::Result<()> {
     command.args(["-q", "-F", "-b", "4096", "-m", "0", "-e", "remount-ro", "-E", FORMAT_OPTIONS]);
     command.arg("-d").arg(first_files.path()).arg(image);
     host_program::run(command, 0).await.map(drop)
+}
+
+/// Whether [`check_file_system`] would at most replay the journal.
+pub(super) async fn is_marked_sound(image: &Path) -> io::Result<bool> {
+    let image = File::open(image)?;
+    let mut state = [0; SOUND_STATE.len()];
+    spawn_blocking(move || image.read_exact_at(&mut state, STATE_OFFSET).map(|()| state == SOUND_STATE))
+        .await?
 }
 
 /// Replays the journal, and makes the repairs that need no decision. `disk` is the image or a device on it, and must not

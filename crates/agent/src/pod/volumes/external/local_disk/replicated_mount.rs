@@ -19,6 +19,8 @@ use crate::replicated_devices::{DeviceTable, ReplicatedDevice};
 /// A pod usually arrives a moment before its copy has taken over, or has grown. After this time, it reports the wait.
 const PATIENCE: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// They come last, so that they win. `replication::backing_disk` says why a flush does harm, and is needless.
+const WITHOUT_FLUSHES: [&str; 2] = ["nobarrier", "noinit_itable"];
 
 impl LocalDisks {
     pub(super) async fn wait_until_open(&self, volume: &Object) -> Result<(), VolumeError> {
@@ -40,12 +42,14 @@ impl LocalDisks {
     ) -> Result<(), VolumeError> {
         let device = self.open_device(volume)?;
         let path = device.path();
-        // A container with a copy of the host's mounts may still hold the file system. `mount` then joins it.
-        if !is_mounted_anywhere(&path)? {
-            let checked = disk_image::check_file_system(&device.folder.join(IMAGE_FILE), &path).await;
+        let image = device.folder.join(IMAGE_FILE);
+        // `e2fsck` sends flushes, so the kernel replays the journal of a sound file system. A container with a copy of the
+        // host's mounts may still hold the file system. `mount` then joins it.
+        if !disk_image::is_marked_sound(&image).await? && !is_mounted_anywhere(&path)? {
+            let checked = disk_image::check_file_system(&image, &path).await;
             checked.map_err(|source| VolumeError::DamagedDisk { image: path.clone(), source })?;
         }
-        let options = MOUNT_OPTIONS.get(volume).map(str::to_owned).collect();
+        let options = MOUNT_OPTIONS.get(volume).chain(WITHOUT_FLUSHES).map(str::to_owned).collect();
         HostMount { fs_type: "ext4".to_owned(), source: path.display().to_string(), options }
             .mount_at(mount_point)
             .await
