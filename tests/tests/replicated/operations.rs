@@ -238,19 +238,27 @@ fn a_host_whose_drbd_has_another_user_is_left_alone(cluster: &mut GuestCluster) 
 
 fn its_traffic_is_encrypted_with_that_of_the_pods(cluster: &mut GuestCluster) {
     let volume = LedgerVolume::create(cluster, "secret", "StatefulSet", "replicated");
-    let primary = volume.wait_for_writes(cluster);
-    let config = cluster.masters.read_config("m1") + "encrypt_pod_traffic = true\n";
-    cluster.masters.restart_with("m1", &config);
-    let guest = cluster.guest(&primary);
-    let is_in_tunnel =
-        "netstat -tn | grep ':17... .*ESTABLISHED' >/tmp/links && ! grep -v ' 10.42.*10.42' /tmp/links";
-    eventually("the copies to meet in the tunnel", GUEST_TIMEOUT, || guest.run(is_in_tunnel));
-    volume.wait_for_writes(cluster);
-    volume.wait_for_two_copies(cluster);
+    let wait_for_links = |cluster: &mut GuestCluster, network: &str| {
+        let primary = volume.wait_for_writes(cluster);
+        let guest = cluster.guest(&primary);
+        let are_in_network = format!(
+            "netstat -tn | grep ':17... .*ESTABLISHED' >/tmp/links && ! grep -v ' {network}.*{network}' /tmp/links"
+        );
+        eventually(&format!("the copies to meet in {network}"), GUEST_TIMEOUT, || guest.run(&are_in_network));
+        volume.wait_for_writes(cluster);
+        volume.wait_for_two_copies(cluster);
+        primary
+    };
+    let config = cluster.masters.read_config("m1");
+    cluster.masters.restart_with("m1", &format!("{config}encrypt_pod_traffic = true\n"));
+    let primary = wait_for_links(cluster, "10.42");
     assert_eq!(volume.ledger.runs().len(), 1);
     cluster.guest(&primary).cut_power();
     volume.wait_for_failover(cluster, &primary);
     cluster.start_node(&primary);
     volume.wait_for_two_copies(cluster);
+
+    cluster.masters.restart_with("m1", &config);
+    wait_for_links(cluster, "10.0.2");
     volume.remove(cluster);
 }
