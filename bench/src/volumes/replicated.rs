@@ -32,8 +32,9 @@ pub(crate) fn measure(options: &BenchOptions, report: &mut Report) -> Result<()>
         // The tests' stand-in keeps direct I/O off.
         guest.run("ln -sf /usr/sbin/losetup /sbin/losetup")?;
     }
-    measure_outages(&mut cluster, options, report)?;
+    // It comes first, because the hosts free the memory of earlier work bit by bit.
     measure_memory(&cluster, report)?;
+    measure_outages(&mut cluster, options, report)?;
     measure_commits(&cluster, options, report)
 }
 
