@@ -14,7 +14,7 @@ use crate::result_journal::ResultJournal;
 use crate::side_by_side::{default_cluster_count, run_side_by_side};
 use crate::suites::{SuiteOutcome, TestSuite};
 
-/// A seed of these takes minutes, and one of the volumes a quarter of an hour.
+/// A seed of these takes minutes, and one of the volumes up to half an hour.
 const DEFAULT_SUBJECTS: [FaultSubject; 2] = [FaultSubject::Masters, FaultSubject::Cluster];
 
 /// Arguments of `faults`.
