@@ -179,10 +179,7 @@ impl NodeRuntime {
     async fn call_shim(&self, pod_uid: &str, request: Request) -> Result<(), RuntimeError> {
         let mut channel = ShimConnection::open(pod_uid, &self.run_dir(pod_uid)).await?;
         let response = channel.call(&request).await;
-        // After an event without a change, the agent would repeat a SIGKILL at once, until the process has ended.
-        if let Ok(Response::State { revision, containers }) = channel.call(&Request::State).await
-            && self.is_new_revision(pod_uid, revision)
-        {
+        if let Ok(Response::State { revision, containers }) = channel.call(&Request::State).await {
             self.update(pod_uid, revision, containers);
         }
         match response? {

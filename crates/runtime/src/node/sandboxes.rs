@@ -28,8 +28,8 @@ const RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
 /// A sandbox and the watch of its shim.
 pub(super) struct SandboxEntry {
     pub(super) sandbox: Sandbox,
-    /// The revision of the containers' state.
-    revision: u64,
+    /// The revision of the containers' state, once the shim has reported one.
+    revision: Option<u64>,
     /// Cancels the watch.
     pub(super) watch: CancellationToken,
 }
@@ -117,7 +117,7 @@ impl NodeRuntime {
     fn insert(&self, spec: &SandboxSpec, ips: &[IpAddr], pid: u32, alive: bool) -> Sandbox {
         let sandbox = Sandbox::new(spec, ips.to_owned(), pid, alive);
         let watch = self.shared.stop.child_token();
-        let entry = SandboxEntry { sandbox: sandbox.clone(), revision: 0, watch };
+        let entry = SandboxEntry { sandbox: sandbox.clone(), revision: None, watch };
         self.sandboxes().insert(sandbox.pod_uid.clone(), entry);
         sandbox
     }
@@ -149,19 +149,16 @@ impl NodeRuntime {
         });
     }
 
-    pub(super) fn is_new_revision(&self, uid: &str, revision: u64) -> bool {
-        self.sandboxes().get(uid).is_some_and(|entry| revision > entry.revision)
-    }
-
-    /// Updates the containers of a sandbox, unless a newer revision is known.
+    /// Updates the containers of a sandbox if the revision is new. After an event without a change, the agent would
+    /// repeat a SIGKILL at once, until the process has ended.
     pub(super) fn update(&self, uid: &str, revision: u64, containers: Vec<ContainerState>) {
         {
             let mut sandboxes = self.sandboxes();
             let Some(entry) = sandboxes.get_mut(uid) else { return };
-            if revision < entry.revision {
+            if entry.revision.is_some_and(|known| revision <= known) {
                 return;
             }
-            entry.revision = revision;
+            entry.revision = Some(revision);
             entry.sandbox.containers = containers;
         }
         self.notify(uid);
