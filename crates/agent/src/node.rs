@@ -10,6 +10,7 @@ pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
 pub(crate) mod host_usage;
 pub(crate) mod huge_pages;
+pub(crate) mod kernel;
 pub(crate) mod meminfo;
 pub(crate) mod network;
 pub(crate) mod network_check;

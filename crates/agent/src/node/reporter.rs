@@ -29,6 +29,7 @@ use super::RUNTIME_HANDLER;
 use super::addresses::{describe_link_networks, find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
+use super::kernel::kernel_release;
 use super::network_check::NetworkFinding;
 use super::network_config::{NetworkConfig, ROUTING_ANNOTATION};
 use super::pressure::{NodeCondition, NodePressure};
@@ -303,7 +304,7 @@ impl NodeReporter {
         json!({
             "architecture": xebec_api::release::ARCHITECTURE, "operatingSystem": "linux",
             "bootID": boot_id(), "machineID": machine_id, "systemUUID": system_uuid,
-            "kernelVersion": read("/proc/sys/kernel/osrelease"),
+            "kernelVersion": kernel_release(),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),
             "containerRuntimeVersion": RUNTIME_VERSION,
             "kubeletVersion": xebec_api::release::version(), "kubeProxyVersion": "",

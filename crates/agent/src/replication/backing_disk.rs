@@ -7,10 +7,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use nix::sys::utsname::uname;
 use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
 use tokio::task::spawn_blocking;
 
+use crate::node::kernel::kernel_release;
 use crate::pod::volumes::local_disk::loop_device::LoopDevice;
 
 pub(super) async fn attach(image: &Path) -> io::Result<LoopDevice> {
@@ -23,7 +23,7 @@ pub(super) async fn attach(image: &Path) -> io::Result<LoopDevice> {
         ))
     })?;
     let disk = LoopDevice::attach(image).await?;
-    if syncs_direct_writes(&uname()?.release().to_string_lossy()) {
+    if syncs_direct_writes(&kernel_release()) {
         disk.try_direct_io().await;
     }
     refuse_discards(&disk.path);
@@ -40,8 +40,8 @@ fn make_writes_synchronous(image: &File) -> io::Result<()> {
 }
 
 /// Before Linux 6.0, a loop device with direct I/O ignores the attribute.
-fn syncs_direct_writes(kernel_release: &str) -> bool {
-    let major = kernel_release.split('.').next().and_then(|text| text.parse::<u32>().ok());
+fn syncs_direct_writes(release: &str) -> bool {
+    let major = release.split('.').next().and_then(|text| text.parse::<u32>().ok());
     major.is_some_and(|major| major >= 6)
 }
 

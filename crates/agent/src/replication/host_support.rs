@@ -7,6 +7,7 @@ use xebec_model::replicated::ReplicationSupport;
 
 use super::copy_folder::NUMBERS;
 use super::drbd::{self, KernelStatus};
+use crate::node::kernel::kernel_release;
 
 /// Where administrators describe their resources.
 const RESOURCE_FOLDER: &str = "/etc/drbd.d";
@@ -34,6 +35,5 @@ pub fn find() -> ReplicationSupport {
 }
 
 fn has_module() -> bool {
-    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    Path::new("/lib/modules").join(release.trim()).join("kernel/drivers/block/drbd").exists()
+    Path::new("/lib/modules").join(kernel_release()).join("kernel/drivers/block/drbd").exists()
 }
