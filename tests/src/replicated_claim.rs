@@ -13,6 +13,8 @@ pub struct RecordedCopy {
     pub node: String,
     /// A word such as `Current`.
     pub standing: String,
+    /// The port on which it listens for its peer.
+    pub port: u64,
     /// Its DRBD device on that node.
     pub device: String,
     /// Its image on that node.
@@ -34,10 +36,12 @@ pub fn read_copies(cluster: &GuestCluster, claim: &str) -> Result<[RecordedCopy;
     let sides = if stored["record"]["primary"] == "First" { [0, 1] } else { [1, 0] };
     Ok(sides.map(|side| {
         let member = &stored["members"][side];
+        let port = member["port"].as_u64().unwrap_or_default();
         RecordedCopy {
             node: text(&member["node"]),
             standing: text(&stored["record"]["copies"][side]["standing"]),
-            device: format!("/dev/drbd{}", member["port"]),
+            port,
+            device: format!("/dev/drbd{port}"),
             image: format!("{}/{name}/disk.img", text(&member["root"])),
         }
     }))

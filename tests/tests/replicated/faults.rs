@@ -58,22 +58,21 @@ fn a_cut_off_primary_confirms_nothing(cluster: &mut GuestCluster) {
 fn a_link_that_breaks_during_a_sync_leaves_nothing_hanging(cluster: &mut GuestCluster) {
     let volume = LedgerVolume::create(cluster, "syncs", "StatefulSet", "replicated");
     let [primary, secondary] = wait_for_current_copies(cluster, volume.name);
+    let mount_point = format!("$(awk '$1 == \"{}\" {{ print $2; exit }}' /proc/mounts)", primary.device);
     let syncs = format!(
-        "cd $(awk '$1 == \"{}\" {{ print $2; exit }}' /proc/mounts) && touch idle && for i in 1 2 3 4; do \
-         (while sync -d $(yes idle | head -n 1000); do :; done >/dev/null 2>&1 &); done",
-        primary.device
+        "cd {mount_point} && touch idle && for i in 1 2 3 4; do \
+         (while sync -d $(yes idle | head -n 1000); do :; done >/dev/null 2>&1 &); done"
     );
     cluster.guest(&primary.node).run(&syncs).expect("the syncs begin");
-    let ends =
-        [&secondary, &primary].map(|copy| format!("ipv4:{}:17000", cluster.guest(&copy.node).address()));
+    let ends = [&secondary, &primary]
+        .map(|copy| format!("ipv4:{}:{}", cluster.guest(&copy.node).address(), copy.port));
     for _ in 0..3 {
         let disconnect = format!("/lib/drbd/drbdsetup-84 disconnect {} --force", ends.join(" "));
         cluster.guest(&secondary.node).run(&disconnect).expect("it is connected");
         volume.wait_for_writes(cluster);
         volume.wait_for_two_copies(cluster);
     }
-    let end = "rm $(awk '/^.dev.drbd/ { print $2; exit }' /proc/mounts)/idle";
-    cluster.guest(&primary.node).run(end).expect("the file is removed");
+    cluster.guest(&primary.node).run(&format!("rm {mount_point}/idle")).expect("the file is removed");
     volume.remove(cluster);
 }
 
@@ -129,7 +128,9 @@ fn writes_go_on_without_agents_and_masters(cluster: &mut GuestCluster) {
     let third =
         ["n1", "n2", "n3"].into_iter().find(|node| nodes.iter().all(|it| it != node)).expect("three nodes");
     let address = cluster.guest(&nodes[0]).address();
-    let rules = cluster.guest(third).run(&format!("timeout 3 nc {address} 17000; echo $?")).expect("it runs");
+    let [primary, _] = wait_for_current_copies(cluster, volume.name);
+    let connect = format!("timeout 3 nc {address} {}; echo $?", primary.port);
+    let rules = cluster.guest(third).run(&connect).expect("it runs");
     assert!(rules.ends_with("143\n"), "a third node gets no answer, not even a refusal: {rules}");
 
     cluster.masters.kill("m1");
