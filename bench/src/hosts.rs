@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use anyhow::{Context, Result, ensure};
 use nix::sched::{CloneFlags, setns};
 
-/// Creates hosts with only a loopback interface.
+/// Creates hosts with only a loopback interface. They replace those of an earlier round.
 pub(crate) fn create(hosts: &[&str]) -> Result<()> {
     static MOUNTED: OnceLock<()> = OnceLock::new();
     if MOUNTED.get().is_none() {
@@ -17,6 +17,11 @@ pub(crate) fn create(hosts: &[&str]) -> Result<()> {
         let _ = MOUNTED.set(());
     }
     for host in hosts {
+        if Path::new("/run/netns").join(host).exists() {
+            // The kernel would remove its link to the masters only some time after the host. It may have none.
+            Command::new("ip").args(["link", "delete", host]).output()?;
+            run(&format!("ip netns delete {host}"))?;
+        }
         run(&format!("ip netns add {host}"))?;
         run(&format!("ip -n {host} link set lo up"))?;
     }

@@ -12,6 +12,7 @@ mod etcd;
 mod failover;
 mod hollow;
 mod hosts;
+mod idle_pods;
 mod images;
 mod ingress;
 mod jobs;
@@ -25,6 +26,7 @@ mod policies;
 mod process;
 mod proxy;
 mod report;
+mod rest;
 mod sandbox;
 mod scale;
 mod service_account;
@@ -53,7 +55,7 @@ pub(crate) struct BenchOptions {
     /// The release binary under test.
     #[arg(long)]
     xebec: PathBuf,
-    /// The binary of an earlier release, which `pods` measures in turns with it.
+    /// The binary of an earlier release, which `pods` and `rest` measure in turns with it.
     #[arg(long)]
     earlier_xebec: Option<PathBuf>,
     /// The number of times that each measurement is repeated.
@@ -100,6 +102,8 @@ enum Subject {
     Start,
     /// Memory of idle masters and agents, and of a whole idle host.
     Memory,
+    /// CPU time of a small cluster and of a single host, while nothing happens.
+    Rest,
     /// Memory of a master a minute after bursts and deletions.
     Bursts,
     /// Time from creation to Ready, for one pod and for 50 replicas.
@@ -136,9 +140,10 @@ enum Subject {
     Replicated,
 }
 
-const ALL_SUBJECTS: [Subject; 21] = [
+const ALL_SUBJECTS: [Subject; 22] = [
     Subject::Start,
     Subject::Memory,
+    Subject::Rest,
     Subject::Bursts,
     Subject::Pods,
     Subject::Jobs,
@@ -220,6 +225,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Bursts => bursts::measure(options, &mut report).await?,
             Subject::Start => startup::measure(options, &mut report).await?,
             Subject::Memory => memory::measure(options, &mut report).await?,
+            Subject::Rest => rest::measure(options, &mut report).await?,
             Subject::Pods => pods::measure(options, &mut report).await?,
             Subject::Jobs => jobs::measure(options, &mut report).await?,
             Subject::Scale => scale::measure(options, &mut report).await?,

@@ -2,32 +2,23 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
-use serde_json::json;
+use anyhow::Result;
 use tempfile::TempDir;
-use xebec_api::object::Object;
-use xebec_client::Client;
-use xebec_kinds::resource_table;
-use xebec_model::{condition, pod};
 
-use crate::BenchOptions;
 use crate::masters::MasterGroup;
-use crate::node::{NodeAgent, pod_spec};
+use crate::node::NodeAgent;
 use crate::process::{ChildProcess, proportional_mib};
 use crate::report::{Report, goal_status};
-use crate::sandbox;
 use crate::startup::start_host;
 use crate::stats::median;
+use crate::{BenchOptions, idle_pods, sandbox};
 
 const MASTER_GOAL_MIB: f64 = 60.0;
 const AGENT_GOAL_MIB: f64 = 30.0;
-const HOST_GOAL_MIB: f64 = 100.0;
-/// The proxy, and two each of DNS and the ingress.
-const SYSTEM_PODS: usize = 5;
+const HOST_GOAL_MIB: f64 = 75.0;
 const PODS: usize = 10;
 /// How long the processes idle before they are measured.
 const IDLE_TIME: Duration = Duration::from_secs(15);
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
@@ -44,7 +35,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
     let node = NodeAgent::join(&options.xebec, &masters).await?;
     let etcd = options.kubernetes.boot_etcd(3).await?;
-    run_pods(&masters).await?;
+    idle_pods::run(&masters.client(0)?, PODS).await?;
     tokio::time::sleep(IDLE_TIME).await;
     let leader = masters.leader(0).await?;
     add_row(report, "the leading master", &[&masters.processes[leader]], Some(MASTER_GOAL_MIB))?;
@@ -61,7 +52,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 async fn host_mib(options: &BenchOptions) -> Result<f64> {
     let dir = TempDir::with_prefix("xebec-bench-up-")?;
     let (process, client) = start_host(&options.xebec, dir.path()).await?;
-    wait_for_pods(&client, "kube-system", SYSTEM_PODS).await?;
+    idle_pods::wait_for_system_pods(&client, 1).await?;
     tokio::time::sleep(IDLE_TIME).await;
     let mib = sandbox::other_processes()?.into_iter().filter_map(|id| proportional_mib(id).ok()).sum();
     drop(process);
@@ -82,28 +73,4 @@ fn add_row(report: &mut Report, name: &str, processes: &[&ChildProcess], goal: O
         goal.map(|goal| goal_status(rss, goal)).unwrap_or_default(),
     ]);
     Ok(())
-}
-
-async fn run_pods(masters: &MasterGroup) -> Result<()> {
-    let client = masters.client(0)?;
-    let resource = resource_table::find("", "pods").expect("the resource is built in");
-    for index in 0..PODS {
-        let pod = json!({"apiVersion": "v1", "kind": "Pod",
-            "metadata": {"name": format!("idle-{index}"), "namespace": "default"}, "spec": pod_spec()});
-        client.create(resource, &Object::from_json(pod.to_string().as_bytes())?).await?;
-    }
-    wait_for_pods(&client, "default", PODS).await
-}
-
-async fn wait_for_pods(client: &Client, namespace: &str, count: usize) -> Result<()> {
-    let ready = async {
-        loop {
-            let pods = client.list(pod::KIND, namespace, &Default::default()).await?;
-            if pods.items.iter().filter(|pod| condition::is_true(pod, "Ready")).count() == count {
-                return anyhow::Ok(());
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, ready).await.context("timed out waiting for the pods to become Ready")?
 }

@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::time::TimeValLike as _;
+use nix::time::{clock_getcpuclockid, clock_gettime};
 use nix::unistd::Pid;
 
 /// A running process. Dropping it kills the process.
@@ -86,6 +87,12 @@ impl Drop for ChildProcess {
     fn drop(&mut self) {
         self.kill();
     }
+}
+
+/// The CPU time of any process so far. Unlike the ticks in `/proc`, it is exact enough for an idle one.
+pub(crate) fn process_cpu_time(id: i32) -> Result<Duration> {
+    let time = clock_getcpuclockid(Pid::from_raw(id)).and_then(clock_gettime);
+    Ok(time.with_context(|| format!("process {id} has ended"))?.into())
 }
 
 /// The resident memory of any process, with each shared page divided among those that share it.
