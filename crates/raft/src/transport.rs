@@ -4,6 +4,7 @@ mod address_book;
 mod append_deadline;
 pub(crate) mod channels;
 mod heartbeat;
+mod heartbeat_stream;
 pub(crate) mod network;
 pub(crate) mod service;
 mod snapshot_receiver;

@@ -16,7 +16,8 @@ use tonic::service::{InterceptorLayer, Routes};
 use tonic::transport::{Error, Server};
 use tonic::{Request, Status};
 
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+/// Only frees the connections of lost masters. A caller that waits for an answer sends its own pings.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Passes a request on, or refuses it before its message is read.
 pub type RequestGuard = Arc<dyn Fn(Request<()>) -> Result<Request<()>, Status> + Send + Sync>;

@@ -14,7 +14,7 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, type_config::alias::SnapshotOf};
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1;
@@ -27,6 +27,7 @@ use crate::state::machine::SnapshotState;
 use crate::transport::address_book::AddressBook;
 use crate::transport::append_deadline::UnansweredAppends;
 use crate::transport::channels::{Channel, PeerChannels, TrafficClass};
+use crate::transport::heartbeat_stream::HeartbeatStream;
 use crate::transport::snapshot_receiver::SnapshotReceiver;
 use crate::transport::snapshot_sender::SnapshotTransfers;
 use crate::types::{self, Member, TypeConfig, Vote};
@@ -117,7 +118,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
     type Network = PeerConnection;
 
     async fn new_client(&mut self, target: u64, member: &Member) -> PeerConnection {
-        PeerConnection { peers: self.clone(), target, member: member.clone() }
+        PeerConnection { peers: self.clone(), target, member: member.clone(), heartbeats: None }
     }
 }
 
@@ -126,6 +127,8 @@ pub(crate) struct PeerConnection {
     peers: PeerNetwork,
     target: u64,
     member: Member,
+    /// The stream on which the last heartbeat was accepted.
+    heartbeats: Option<HeartbeatStream>,
 }
 
 impl PeerConnection {
@@ -138,6 +141,25 @@ impl PeerConnection {
 
     fn append_message(&self, request: &AppendEntriesRequest<TypeConfig>) -> v1::AppendEntriesRequest {
         append_message(&self.peers, self.target, request)
+    }
+
+    async fn send_heartbeat(
+        &mut self,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
+        let message = self.append_message(request);
+        let mut stream = match self.heartbeats.take().and_then(|kept| kept.send(message.clone())) {
+            Some(kept) => kept,
+            None => HeartbeatStream::open(self.client(TrafficClass::Control)?, message)
+                .await
+                .map_err(rpc_error)?,
+        };
+        let result = append_result(&stream.receive().await.map_err(rpc_error)?)?;
+        // The member ends the stream with any other answer.
+        if result.is_ok() {
+            self.heartbeats = Some(stream);
+        }
+        Ok(result)
     }
 
     async fn request_vote(
@@ -206,15 +228,20 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             let Some(first) = input.next().await else {
                 return Ok(Box::pin(futures::stream::empty()) as BoxStream<'s, _>);
             };
+            let stop = peers.stop.clone();
             // A heartbeat is a single request without entries.
-            let is_heartbeat = first.entries.is_empty() && input.size_hint() == (0, Some(0));
-            let traffic = if is_heartbeat { TrafficClass::Control } else { TrafficClass::Data };
+            if first.entries.is_empty() && input.size_hint() == (0, Some(0)) {
+                let exchange = timeout(peers.settings.append_timeout, self.send_heartbeat(&first));
+                let answer = stop.run_until_cancelled(exchange).await.and_then(Result::ok);
+                let result =
+                    answer.ok_or_else(|| rpc_error(Status::unavailable("a heartbeat got no answer")))??;
+                return Ok(Box::pin(futures::stream::iter([Ok(result)])) as BoxStream<'s, _>);
+            }
             let unanswered = UnansweredAppends::new(peers.settings.append_timeout);
             let counter = unanswered.clone();
             let requests = futures::stream::iter([first]).chain(input).inspect(move |_| counter.add());
             let messages = requests.map(move |request| append_message(&peers, target, &request));
-            let mut client = self.client(traffic)?;
-            let stop = self.peers.stop.clone();
+            let mut client = self.client(TrafficClass::Data)?;
             let opened = stop.run_until_cancelled(unanswered.wait(client.append_entries(messages))).await;
             let opened = opened.unwrap_or_else(|| Err(Status::unavailable("this master is shutting down")));
             let responses = opened.map_err(rpc_error)?.into_inner();
@@ -337,7 +364,7 @@ async fn call_with_timeout<T>(
     option: &RPCOption,
     call: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, RpcError> {
-    match tokio::time::timeout(option.hard_ttl(), call).await {
+    match timeout(option.hard_ttl(), call).await {
         Ok(response) => response.map_err(rpc_error),
         Err(_) => Err(RPCError::Network(NetworkError::from_string("request timed out"))),
     }

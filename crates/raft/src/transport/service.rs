@@ -111,7 +111,7 @@ impl v1::raft_server::Raft for RaftRpc {
         let (refusal, refused) = oneshot::channel();
         let requests = admitted_requests(handle.clone(), request.into_inner(), refusal);
         let peers = handle.peers.clone();
-        let responses = answer_append_stream(handle, requests.boxed()).await.inspect(move |result| {
+        let responses = answer_append_stream(handle, requests.boxed()).inspect(move |result| {
             if matches!(result, Ok(Ok(_) | Err(AppendError::Conflict { .. }))) {
                 peers.record_leader_contact();
             }
@@ -291,19 +291,23 @@ impl v1::peer_server::Peer for PeerRpc {
     }
 }
 
-/// Answers the leader's append requests.
-async fn answer_append_stream(
+/// Answers the leader's append requests. Those before the first one with entries are heartbeats.
+fn answer_append_stream(
     handle: RaftHandle,
-    mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-) -> BoxStream<'static, AppendAnswer> {
-    let Some(first) = requests.next().await else { return stream::empty().boxed() };
-    if !first.entries.is_empty() {
-        return handle.raft.stream_append(stream::iter([first]).chain(requests)).boxed();
-    }
-    let response = answer_heartbeat(&handle.raft, &handle.log, first).await;
-    let is_accepted = matches!(response, Ok(Ok(_)));
-    let responses = stream::iter([response]);
-    if is_accepted { responses.chain(handle.raft.stream_append(requests)).boxed() } else { responses.boxed() }
+    requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
+) -> impl Stream<Item = AppendAnswer> {
+    let answer_next = |open: Option<(RaftHandle, BoxStream<'static, AppendEntriesRequest<TypeConfig>>)>| async move {
+        let (handle, mut requests) = open?;
+        let request = requests.next().await?;
+        if !request.entries.is_empty() {
+            let rest = handle.raft.stream_append(stream::iter([request]).chain(requests));
+            return Some((rest.boxed(), None));
+        }
+        let answer = answer_heartbeat(&handle.raft, &handle.log, request).await;
+        let is_accepted = matches!(answer, Ok(Ok(_)));
+        Some((stream::iter([answer]).boxed(), is_accepted.then_some((handle, requests))))
+    };
+    stream::unfold(Some((handle, requests)), answer_next).flatten()
 }
 
 /// Passes on the requests that are addressed to this master. The first other one ends the stream.
