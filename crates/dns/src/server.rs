@@ -25,8 +25,6 @@ use crate::zone_watch::ZoneWatcher;
 
 /// The maximum number of UDP queries that wait for upstream responses.
 const MAX_PENDING: usize = 512;
-/// How often to check that the UDP threads are alive.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why the server cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -120,7 +118,7 @@ async fn serve_queries(
     let listen_error = |source| DnsError::Listen { address: config.listen, source };
     let (pending, pending_queries) = mpsc::channel(MAX_PENDING);
     let servers =
-        UdpServers::start(config.listen, config.workers, &resolver, &pending, stop).map_err(listen_error)?;
+        UdpServers::start(config.listen, config.workers, &resolver, &pending).map_err(listen_error)?;
     let listener = tcp::listen(servers.address).await.map_err(listen_error)?;
     drop(pending);
     let metrics_address = (config.health.ip(), METRICS_PORT).into();
@@ -135,10 +133,6 @@ async fn serve_queries(
         answer_pending(pending_queries, &resolver, stop),
         monitor_threads(&servers, health, stop),
     );
-    // The threads see the stop request at their next receive timeout.
-    if let Err(error) = tokio::task::spawn_blocking(move || servers.join()).await {
-        tracing::error!(%error, "cannot join the UDP threads");
-    }
     Ok(())
 }
 
@@ -172,9 +166,8 @@ async fn answer_pending(
 
 /// Reports a UDP thread that ended to the health check, so that the agent restarts the pod.
 async fn monitor_threads(servers: &UdpServers, health: &HealthState, stop: &CancellationToken) {
-    while stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await.is_some() {
-        if !servers.are_running() && !health.failed.swap(true, Ordering::Relaxed) {
-            tracing::error!("a UDP thread exited unexpectedly");
-        }
+    if stop.run_until_cancelled(servers.failed()).await.is_some() {
+        health.failed.store(true, Ordering::Relaxed);
+        tracing::error!("a UDP thread exited unexpectedly");
     }
 }

@@ -3,24 +3,22 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, UdpSocket};
+use std::os::fd::AsRawFd as _;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use nix::sys::socket::{
-    AddressFamily, SockFlag, SockType, SockaddrStorage, bind, setsockopt, socket, sockopt,
+    AddressFamily, Shutdown, SockFlag, SockType, SockaddrStorage, bind, setsockopt, shutdown, socket, sockopt,
 };
-use nix::sys::time::TimeVal;
 use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use xebec_datagram::{BATCH_SIZE, DatagramBatch};
 
 use crate::resolver::{AnswerOutcome, Resolver, Transport};
 
 /// The size limit of a query; real ones have less than 300 bytes. Longer ones get no response.
 const MAX_QUERY_BYTES: usize = 1024;
-/// How soon an idle thread notices that it should stop.
-const STOP_CHECK_MS: i64 = 250;
 /// The receive buffer for queries that arrive while a thread is busy.
 const RECEIVE_BUFFER_BYTES: usize = 1 << 20;
 /// How long to wait after an error that no client caused, such as a network that is down.
@@ -33,9 +31,12 @@ pub(crate) struct PendingQuery {
     pub(crate) socket: Arc<UdpSocket>,
 }
 
-/// The running threads.
+/// The running threads. Dropping this ends them, and waits for that.
 pub(crate) struct UdpServers {
-    threads: Vec<JoinHandle<()>>,
+    threads: Vec<(JoinHandle<()>, Arc<UdpSocket>)>,
+    /// Canceled by the end of any thread.
+    has_ended: CancellationToken,
+    stop: CancellationToken,
     /// The address of all sockets.
     pub(crate) address: SocketAddr,
 }
@@ -50,7 +51,6 @@ impl UdpServers {
         count: usize,
         resolver: &Arc<Resolver>,
         pending: &mpsc::Sender<PendingQuery>,
-        stop: &CancellationToken,
     ) -> io::Result<Self> {
         let mut sockets = vec![listen(address)?];
         // With port 0 the first socket determines the port for all.
@@ -58,27 +58,39 @@ impl UdpServers {
         for _ in 1..count {
             sockets.push(listen(address)?);
         }
-        let mut threads = Vec::new();
-        for socket in sockets {
+        let mut servers = Self {
+            threads: Vec::new(),
+            has_ended: CancellationToken::new(),
+            stop: CancellationToken::new(),
+            address,
+        };
+        for socket in sockets.into_iter().map(Arc::new) {
             let server = UdpServer {
-                socket: Arc::new(socket),
+                socket: Arc::clone(&socket),
                 resolver: Arc::clone(resolver),
                 pending: pending.clone(),
-                stop: stop.clone(),
+                stop: servers.stop.clone(),
+                _has_ended: servers.has_ended.clone().drop_guard(),
             };
-            threads.push(std::thread::Builder::new().name("dns-udp".to_owned()).spawn(move || server.run())?);
+            let thread =
+                std::thread::Builder::new().name("dns-udp".to_owned()).spawn(move || server.run())?;
+            servers.threads.push((thread, socket));
         }
-        Ok(Self { threads, address })
+        Ok(servers)
     }
 
-    /// Whether all threads still run.
-    pub(crate) fn are_running(&self) -> bool {
-        self.threads.iter().all(|thread| !thread.is_finished())
+    /// Waits until a thread has panicked.
+    pub(crate) async fn failed(&self) {
+        self.has_ended.cancelled().await;
     }
+}
 
-    /// Waits until the threads have ended.
-    pub(crate) fn join(self) {
-        for thread in self.threads {
+impl Drop for UdpServers {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        for (thread, socket) in self.threads.drain(..) {
+            // Linux ends the thread's wait for a datagram, although it reports that the socket is not connected.
+            let _ = shutdown(socket.as_raw_fd(), Shutdown::Read);
             // A panic was already reported by its thread.
             let _ = thread.join();
         }
@@ -89,10 +101,9 @@ fn listen(address: SocketAddr) -> io::Result<UdpSocket> {
     let family = if address.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
     let fd = socket(family, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
     setsockopt(&fd, sockopt::ReusePort, &true)?;
-    setsockopt(&fd, sockopt::ReceiveTimeout, &TimeVal::new(0, STOP_CHECK_MS * 1000))?;
     // The kernel grants as much as it allows.
     setsockopt(&fd, sockopt::RcvBuf, &RECEIVE_BUFFER_BYTES)?;
-    bind(std::os::fd::AsRawFd::as_raw_fd(&fd), &SockaddrStorage::from(address))?;
+    bind(fd.as_raw_fd(), &SockaddrStorage::from(address))?;
     Ok(UdpSocket::from(fd))
 }
 
@@ -101,6 +112,7 @@ struct UdpServer {
     resolver: Arc<Resolver>,
     pending: mpsc::Sender<PendingQuery>,
     stop: CancellationToken,
+    _has_ended: DropGuard,
 }
 
 impl UdpServer {
@@ -110,7 +122,7 @@ impl UdpServer {
         while !self.stop.is_cancelled() {
             match batch.receive(&self.socket) {
                 Ok(count) => self.answer(&batch, &mut responses[..count]),
-                Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => {
                     tracing::warn!(%error, "cannot receive queries; retrying");
                     std::thread::sleep(ERROR_PAUSE);
