@@ -20,6 +20,7 @@ use xebec_model::{
     resource_claim_consumer_reference as consumer,
 };
 use xebec_runtime::{ContainerSpec, Runtime, RuntimeError};
+use xebec_wakeups::next_tick;
 
 use self::claim_records::{ClaimRecord, ClaimRecords};
 use self::drivers::DeviceDrivers;
@@ -122,7 +123,7 @@ impl DeviceClaims {
     pub(crate) async fn maintain(self: Arc<Self>) {
         loop {
             self.release_unused(&mut *self.prepared.lock().await).await;
-            tokio::time::sleep(RELEASE_INTERVAL).await;
+            next_tick(RELEASE_INTERVAL).await;
         }
     }
 

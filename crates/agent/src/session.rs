@@ -11,6 +11,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
@@ -18,6 +19,7 @@ use xebec_client::{Channel, Client};
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
+use xebec_wakeups::next_tick_at;
 
 use self::tunnel::TunnelServer;
 use crate::join::cluster_domain;
@@ -97,14 +99,15 @@ impl MasterSession {
         let ended = |_| Status::unavailable("the master closed the connection");
         outgoing.send(message(v1::session_up::Message::Hello(hello))).await.map_err(ended)?;
         let mut commands = client.session(ReceiverStream::new(receiver)).await?.into_inner();
-        let mut tick = tokio::time::interval(HEARTBEAT_INTERVAL);
+        let mut heartbeat_due = Instant::now();
         loop {
             tokio::select! {
                 command = commands.message() => match command?.and_then(|command| command.message) {
                     Some(command) => self.handle_command(&channel, command).await,
                     None => return Err(Status::unavailable("the master ended the session")),
                 },
-                _ = tick.tick() => {
+                () = sleep_until(heartbeat_due) => {
+                    heartbeat_due = next_tick_at(HEARTBEAT_INTERVAL);
                     let beat = outgoing.send(message(v1::session_up::Message::Heartbeat(v1::Heartbeat {})));
                     let sent = tokio::time::timeout(HEARTBEAT_TIMEOUT, beat).await;
                     sent.map_err(|_| Status::unavailable("sending a heartbeat timed out"))?.map_err(ended)?;

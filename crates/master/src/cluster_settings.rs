@@ -11,6 +11,7 @@ use xebec_apiserver::store::decode_entry;
 use xebec_model::{container, env_var, workload};
 use xebec_raft::RaftNode;
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
+use xebec_wakeups::next_tick;
 
 use self::record::{SettingsRecord, unreadable_error};
 use crate::config::{ClusterConfig, MasterConfig};
@@ -56,7 +57,7 @@ pub(crate) async fn publish(shared: Arc<MasterContext>, own_id: u64, configured:
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     while stored(node).as_ref() == Ok(&shared.config.cluster) {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
     }
     tracing::warn!(
         "another master has changed the cluster's settings: remove differing keys from this master's \

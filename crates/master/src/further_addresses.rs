@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use xebec_netlink::list_host_addresses;
+use tokio::sync::watch;
+use xebec_netlink::{NetworkWatch, list_host_addresses};
 use xebec_raft::RaftNode;
 use xebec_state::{Key, Transaction};
+use xebec_wakeups::next_tick;
 
 use crate::config::MasterConfig;
 use crate::json_record::put_json;
@@ -19,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Keeps the certificate small on a host with very many addresses.
 const MAX_HOST_ADDRESSES: usize = 64;
 
-#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct FurtherAddresses {
     /// The address of the NAT in front of the host.
@@ -60,10 +62,23 @@ impl FurtherAddresses {
     }
 }
 
-/// Keeps this master's record current. Never returns.
-pub(crate) async fn publish(shared: Arc<MasterContext>) {
+/// Sends each change of this master's addresses. Never returns.
+pub(crate) async fn follow_host(config: Arc<MasterConfig>, addresses: watch::Sender<FurtherAddresses>) {
+    let mut network = NetworkWatch::start_for_addresses();
     loop {
-        let current = FurtherAddresses::find(&shared.config);
+        let current = FurtherAddresses::find(&config);
+        if current != *addresses.borrow() {
+            tracing::debug!(?current, "the host has new addresses");
+            addresses.send_replace(current);
+        }
+        network.check_due().await;
+    }
+}
+
+/// Keeps this master's record current. Never returns.
+pub(crate) async fn publish(shared: Arc<MasterContext>, addresses: watch::Receiver<FurtherAddresses>) {
+    loop {
+        let current = addresses.borrow().clone();
         if current != FurtherAddresses::stored(&shared.node, shared.raft_id) {
             let operations = vec![put_json(key(shared.raft_id), &current)];
             if let Err(error) =
@@ -72,7 +87,7 @@ pub(crate) async fn publish(shared: Arc<MasterContext>) {
                 tracing::debug!(%error, "failed to store this master's addresses; will retry");
             }
         }
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
     }
 }
 

@@ -51,6 +51,7 @@ use xebec_apiserver::{ApiServer, RequestContext};
 use xebec_controllers::{ClusterSettings, Controller, EventRecord};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::Leadership;
+use xebec_wakeups::next_tick;
 
 use crate::agents::returned_nodes::ReturnedNodes;
 use crate::cluster_settings;
@@ -175,7 +176,7 @@ pub(crate) async fn run(shared: Arc<MasterContext>, threads: OwnThreads) {
 impl LeaderContext {
     async fn wait_for_other_parts(&self, known: Vec<BuiltInPart>) {
         while (self.disabled_parts)() == known {
-            tokio::time::sleep(cluster_settings::CHECK_INTERVAL).await;
+            next_tick(cluster_settings::CHECK_INTERVAL).await;
         }
     }
 

@@ -22,6 +22,7 @@ use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 use xebec_model::object::metadata;
+use xebec_wakeups::next_tick;
 
 use self::folder::{ApplyFailure, ManifestDocument, ManifestFolder};
 use crate::events::EventRecorder;
@@ -55,7 +56,7 @@ pub(crate) async fn run(api: Arc<ApiServer>, master: String, dir: PathBuf, is_me
                 applier.report(problem).await;
             }
         }
-        tokio::time::sleep(INTERVAL).await;
+        next_tick(INTERVAL).await;
     }
 }
 

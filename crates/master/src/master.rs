@@ -223,7 +223,7 @@ async fn start(
     node.set_history_limits(parse_setting(config.cluster.history_limits())?).await;
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
     api.aggregator().set_front_proxy(issue_front_proxy(&keys)?);
-    let certified = FurtherAddresses::find(&config);
+    let (address_changes, addresses) = watch::channel(FurtherAddresses::find(&config));
     let client_port = PortTls::new(MasterPort::Client);
     let renewed =
         unless_disk_is_full(client_port.renew(&config, &keys, &membership.files, SystemClock.now()))?;
@@ -260,8 +260,9 @@ async fn start(
         tasks.spawn(until_stopped(&stop, access_setup::reconcile_defaults(shared.api.clone())));
     }
     write_missing_kubeconfig(&shared);
-    tasks.spawn(until_stopped(&stop, key_upkeep::run(shared.clone(), saved, certified)));
-    tasks.spawn(until_stopped(&stop, further_addresses::publish(shared.clone())));
+    tasks.spawn(until_stopped(&stop, further_addresses::follow_host(shared.config.clone(), address_changes)));
+    tasks.spawn(until_stopped(&stop, key_upkeep::run(shared.clone(), saved, addresses.clone())));
+    tasks.spawn(until_stopped(&stop, further_addresses::publish(shared.clone(), addresses)));
     let clients = match shared.config.cluster.listen_on_all_addresses {
         Some(true) => listen::extend_to_all_addresses(clients),
         Some(false) | None => vec![clients],

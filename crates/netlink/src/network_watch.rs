@@ -3,7 +3,9 @@
 //! The kernel's notifications only wake the caller, who then compares the whole state. A lost one
 //! therefore does no harm. The caller must write only differences, or it would wake itself forever.
 
+use std::future::poll_fn;
 use std::io;
+use std::task::Poll;
 use std::time::Duration;
 
 use netlink_sys::Socket;
@@ -11,7 +13,8 @@ use netlink_sys::protocols::{NETLINK_KOBJECT_UEVENT, NETLINK_NETFILTER, NETLINK_
 use nix::libc;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
+use xebec_wakeups::next_tick_at;
 
 /// Lets the other program finish, and bounds the rate of checks.
 const SETTLE_TIME: Duration = Duration::from_millis(500);
@@ -29,13 +32,16 @@ const ROUTE_GROUPS: [u32; 7] = [
     libc::RTNLGRP_IPV6_RULE,
     libc::RTNLGRP_IPV6_NETCONF,
 ];
+/// The routes tell which address is that of the default route.
+const ADDRESS_GROUPS: [u32; 4] =
+    [libc::RTNLGRP_IPV4_IFADDR, libc::RTNLGRP_IPV6_IFADDR, libc::RTNLGRP_IPV4_ROUTE, libc::RTNLGRP_LINK];
 const NETFILTER_GROUPS: [u32; 1] = [libc::NFNLGRP_NFTABLES as u32];
 /// The kernel's events about devices and modules.
 const UEVENT_GROUPS: [u32; 1] = [1];
 
 /// Watches links, routes, routing rules, the sysctls of forwarding, nftables, and kernel modules.
 pub struct NetworkWatch {
-    sockets: Option<[AsyncFd<Socket>; 3]>,
+    sockets: Vec<AsyncFd<Socket>>,
     next_check: Instant,
     settle_time: Duration,
 }
@@ -43,9 +49,28 @@ pub struct NetworkWatch {
 impl NetworkWatch {
     /// Subscribes to the kernel's notifications. If that fails, only the periodic check remains.
     pub fn start() -> Self {
-        let sockets = subscribe_all()
+        Self::start_with(&[
+            (NETLINK_ROUTE, &ROUTE_GROUPS),
+            (NETLINK_NETFILTER, &NETFILTER_GROUPS),
+            (NETLINK_KOBJECT_UEVENT, &UEVENT_GROUPS),
+        ])
+    }
+
+    /// Watches only what decides the host's addresses. That needs no privilege.
+    pub fn start_for_addresses() -> Self {
+        Self::start_with(&[(NETLINK_ROUTE, &ADDRESS_GROUPS)])
+    }
+
+    fn start_with(groups_by_protocol: &[(isize, &[u32])]) -> Self {
+        let sockets = groups_by_protocol.iter().map(|(protocol, groups)| subscribe(*protocol, groups));
+        let sockets = sockets
+            .collect::<io::Result<_>>()
             .inspect_err(|error| tracing::warn!(%error, "cannot watch the host's network; polling it"));
-        Self { sockets: sockets.ok(), next_check: Instant::now() + CHECK_INTERVAL, settle_time: SETTLE_TIME }
+        Self {
+            sockets: sockets.unwrap_or_default(),
+            next_check: next_tick_at(CHECK_INTERVAL),
+            settle_time: SETTLE_TIME,
+        }
     }
 
     /// Sets how long after a notification the check is due, for a check that is cheap and urgent.
@@ -55,27 +80,17 @@ impl NetworkWatch {
 
     /// Waits until a check is due. Canceling the wait neither loses nor delays the check.
     pub async fn check_due(&mut self) {
-        if let Some([routes, netfilter, modules]) = &self.sockets {
-            tokio::select! {
-                _ = routes.readable() => {}
-                _ = netfilter.readable() => {}
-                _ = modules.readable() => {}
-                () = sleep_until(self.next_check) => {}
-            }
+        let notification = poll_fn(|context| {
+            let is_readable = self.sockets.iter().any(|socket| socket.poll_read_ready(context).is_ready());
+            if is_readable { Poll::Ready(()) } else { Poll::Pending }
+        });
+        if timeout_at(self.next_check, notification).await.is_ok() {
             self.next_check = self.next_check.min(Instant::now() + self.settle_time);
+            sleep_until(self.next_check).await;
         }
-        sleep_until(self.next_check).await;
-        self.sockets.iter().flatten().for_each(discard_notifications);
-        self.next_check = Instant::now() + CHECK_INTERVAL;
+        self.sockets.iter().for_each(discard_notifications);
+        self.next_check = next_tick_at(CHECK_INTERVAL);
     }
-}
-
-fn subscribe_all() -> io::Result<[AsyncFd<Socket>; 3]> {
-    Ok([
-        subscribe(NETLINK_ROUTE, &ROUTE_GROUPS)?,
-        subscribe(NETLINK_NETFILTER, &NETFILTER_GROUPS)?,
-        subscribe(NETLINK_KOBJECT_UEVENT, &UEVENT_GROUPS)?,
-    ])
 }
 
 fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {

@@ -2,24 +2,27 @@
 //! them from a ConfigMap volume, which the node's agent keeps current.
 
 use std::convert::Infallible;
-use std::time::Duration;
+use std::path::Path;
 
 use xebec_client::{Client, Server};
+use xebec_wakeups::FileWatch;
 
-/// The file with the masters, as `host:port,host:port`.
-const MASTERS_PATH: &str = "/run/xebec/masters/servers";
-/// How often to read the file.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const VOLUME: &str = "/run/xebec/masters";
+/// Its file with the masters, as `host:port,host:port`.
+const SERVERS_FILE: &str = "servers";
 
 /// Keeps the client's masters equal to those in the file. A missing or invalid file changes nothing.
 pub(crate) async fn follow(client: Client) -> Infallible {
+    let volume = Path::new(VOLUME);
+    // An update replaces a link in the folder, and leaves the file as it is.
+    let mut changes = FileWatch::start(volume);
     loop {
-        let text = std::fs::read_to_string(MASTERS_PATH).unwrap_or_default();
+        let text = std::fs::read_to_string(volume.join(SERVERS_FILE)).unwrap_or_default();
         let servers: Result<Vec<Server>, _> = text.split(',').map(str::parse).collect();
         if let Some(servers) = servers.ok().filter(|servers| *servers != client.servers()) {
             tracing::info!(masters = text, "using these masters");
             client.set_servers(servers);
         }
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        changes.check_due().await;
     }
 }

@@ -33,6 +33,7 @@ use tonic::Status;
 use tonic::service::Routes;
 use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
+use xebec_wakeups::next_tick_at;
 
 use crate::disk::data_dir_error::DataDirError;
 use crate::disk::{generation, rebuild};
@@ -53,7 +54,7 @@ use crate::types::Member;
 /// How long [`RaftNode::persist_state`] waits for the disk.
 const PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to look for a reason to stop. Raft may take long to end after it has one.
-const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+const STOP_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -141,6 +142,7 @@ impl RaftNode {
             spawn(handle.clone().forward_batches(forwarded_batches).boxed()),
             spawn(proposal_queue::run(proposal_batches, handle.raft.clone()).boxed()),
             spawn(handle.clone().complete_joint_changes().boxed()),
+            spawn(handle.clone().pause_heartbeats_while_alone().boxed()),
             spawn(log_retention::run(handle.clone()).boxed()),
             spawn(handle.clone().monitor_health().boxed()),
             spawn(handle.clone().monitor_folder().boxed()),
@@ -349,8 +351,9 @@ impl RaftNode {
                 if has_ended {
                     return "Raft has stopped".to_owned();
                 }
-                has_ended =
-                    matches!(tokio::time::timeout(STOP_CHECK_INTERVAL, server.changed()).await, Ok(Err(_)));
+                let change =
+                    tokio::time::timeout_at(next_tick_at(STOP_CHECK_INTERVAL), server.changed()).await;
+                has_ended = matches!(change, Ok(Err(_)));
             }
         })
     }

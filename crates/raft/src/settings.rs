@@ -8,7 +8,7 @@ use std::time::Duration;
 /// The intervals and sizes of a member's background work.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftSettings {
-    /// The pause between two exchanges of health reports.
+    /// The interval of the exchanges of health reports.
     pub(crate) health_interval: Duration,
     /// A member has between one and two times this long to answer an append.
     pub(crate) append_timeout: Duration,

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use xebec_api::ip::{IpFamily, is_special};
-use xebec_netlink::{InterfaceAddress, list_host_addresses};
+use xebec_netlink::{InterfaceAddress, NetworkWatch, list_host_addresses};
 use xebec_runtime::is_cluster_interface;
 
-/// The interval between two checks.
+/// The interval between two checks while an address is missing.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A host without a default route uses another address after this time: its network is isolated.
 const DEFAULT_ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -77,17 +77,23 @@ pub(crate) async fn wait_for_address() -> HostAddress {
 pub(crate) async fn next_address(current: HostAddress) -> HostAddress {
     let mut last_seen = Instant::now();
     let mut candidate = None;
+    let mut network = NetworkWatch::start_for_addresses();
     loop {
-        sleep(POLL_INTERVAL).await;
         let host = read_host_addresses();
-        if host.all.contains(&current.address) {
-            last_seen = Instant::now();
-        }
         let chosen_address = choose_address(Some(current), &host, last_seen.elapsed())
             .filter(|chosen_address| chosen_address.address != current.address);
         match chosen_address {
             Some(chosen_address) if candidate == Some(chosen_address) => return chosen_address,
             _ => candidate = chosen_address,
+        }
+        let has_address = host.all.contains(&current.address);
+        if has_address && candidate.is_none() {
+            network.check_due().await;
+        } else {
+            sleep(POLL_INTERVAL).await;
+        }
+        if has_address {
+            last_seen = Instant::now();
         }
     }
 }

@@ -8,7 +8,8 @@ use std::ptr;
 use std::time::Duration;
 
 use nix::libc;
-use tokio::time::{Instant, interval_at};
+use tokio::time::interval_at;
+use xebec_wakeups::next_tick_at;
 
 use crate::allocator::release_free_memory;
 
@@ -30,8 +31,9 @@ unsafe extern "C" {
 
 /// Trims once after the start, and then periodically.
 pub(crate) async fn trim_periodically() {
-    let mut trims = interval_at(Instant::now() + FIRST_TRIM_DELAY, TRIM_INTERVAL);
-    let mut collections = interval_at(Instant::now() + FIRST_TRIM_DELAY, COLLECT_INTERVAL);
+    let first = next_tick_at(FIRST_TRIM_DELAY);
+    let mut trims = interval_at(first, TRIM_INTERVAL);
+    let mut collections = interval_at(first, COLLECT_INTERVAL);
     loop {
         tokio::select! {
             _ = trims.tick() => trim(),

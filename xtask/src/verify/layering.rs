@@ -46,7 +46,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("client", &["kinds", "rpc", "schema"]),
     ("datagram", &[]),
     ("metrics", &[]),
-    ("netlink", &[]),
+    ("wakeups", &[]),
+    ("netlink", &["wakeups"]),
     ("nss", &[]),
     ("shares", &[]),
     ("announcer", &["netlink"]),
@@ -55,7 +56,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("file-tree", &["rpc"]),
     ("volume-backup", &["backup", "file-tree", "rpc"]),
     ("package", &["rpc"]),
-    ("raft", &["history", "rpc", "schema", "state"]),
+    ("raft", &["history", "rpc", "schema", "state", "wakeups"]),
     ("runtime", &["netlink", "rpc", "schema", "shares"]),
     (
         "apiserver",
@@ -74,6 +75,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "service-routes",
             "shares",
             "state",
+            "wakeups",
         ],
     ),
     (
@@ -96,6 +98,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "shares",
             "state",
             "volume-backup",
+            "wakeups",
         ],
     ),
     (
@@ -115,11 +118,15 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "service-routes",
             "shares",
             "volume-backup",
+            "wakeups",
         ],
     ),
-    ("proxy", &["announcer", "client", "datagram", "metrics", "netlink", "service-routes", "shares"]),
+    (
+        "proxy",
+        &["announcer", "client", "datagram", "metrics", "netlink", "service-routes", "shares", "wakeups"],
+    ),
     ("ingress", &["client", "ingress-routes", "metrics", "rpc", "service-routes", "shares", "tls"]),
-    ("dns", &["client", "datagram", "metrics", "service-routes", "shares"]),
+    ("dns", &["client", "datagram", "metrics", "service-routes", "shares", "wakeups"]),
     ("session", &["client", "history", "kinds", "rpc", "schema", "why"]),
     ("page", &["client", "history", "kinds", "replication", "rpc", "session", "why"]),
     (

@@ -7,6 +7,7 @@ use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, RuntimeError};
+use xebec_wakeups::next_tick;
 
 use super::pod_usage::pod_disk_usage;
 use super::{CHECK_INTERVAL, storage_limits};
@@ -26,7 +27,7 @@ impl StorageLimitLoop {
     /// Sends the pods to evict to `victims`, until it is closed.
     pub(super) async fn run(self, victims: &mpsc::Sender<EvictionVictim>) {
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            next_tick(CHECK_INTERVAL).await;
             for pod in self.pods.list().iter().filter(|pod| is_limited(pod)) {
                 let victim = self.check(pod).await.unwrap_or_else(|error| {
                     tracing::warn!(%error, pod = pod.name(), "failed to measure the disk usage of a pod");

@@ -14,6 +14,7 @@ use xebec_netlink::nftables::matches::{TCP, UDP};
 use xebec_netlink::{NetlinkError, list_host_sockets};
 use xebec_service_routes::load_balancer::TransportPort;
 use xebec_service_routes::{HOST_SOCKETS, NodeNetwork, PeerPorts, Protocol};
+use xebec_wakeups::next_tick;
 
 use super::run_blocking;
 
@@ -50,7 +51,7 @@ impl HostSocketPublisher {
             }
             tokio::select! {
                 Ok(()) = self.has_policies.changed() => {}
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
+                () = next_tick(POLL_INTERVAL) => {}
             }
         }
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use xebec_client::Cache;
 use xebec_runtime::{Runtime, host_resolv_conf};
+use xebec_wakeups::next_tick;
 
 use crate::pod::runtime_spec::dns::is_dns_server;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
@@ -32,6 +33,6 @@ pub(crate) async fn keep_current(
             }
             written.insert(pod.uid().to_owned(), text);
         }
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use xebec_client::Backoff;
+use xebec_wakeups::next_tick;
 
 use super::kubelet_dir::KubeletDir;
 use super::proto::registration::registration_client::RegistrationClient;
@@ -52,7 +53,7 @@ impl PluginWatcher {
         let mut sockets = BTreeMap::new();
         loop {
             self.scan(&mut sockets).await;
-            tokio::time::sleep(SCAN_INTERVAL).await;
+            next_tick(SCAN_INTERVAL).await;
         }
     }
 

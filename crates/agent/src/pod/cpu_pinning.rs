@@ -17,6 +17,7 @@ use xebec_client::Cache;
 use xebec_files::write_durably;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, Sandbox};
+use xebec_wakeups::next_tick;
 
 pub(crate) use self::assignments::exclusive_requests;
 use self::assignments::{CpuAssignments, PodCpus};
@@ -90,7 +91,7 @@ impl CpuPinning {
             self.resync().await;
             tokio::select! {
                 Ok(_) = events.recv() => {}
-                () = tokio::time::sleep(RESYNC_INTERVAL) => {}
+                () = next_tick(RESYNC_INTERVAL) => {}
                 () = stop.cancelled() => return,
             }
         }

@@ -11,6 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 use xebec_api::error::ApiError;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, UID};
 use xebec_state::{Key, State, json_scan};
+use xebec_wakeups::next_tick;
 
 use super::certificate_revocation::{CertificateExpiry, REPLACED_CAS, REVOCATIONS};
 use super::node_lock::{self, NodeLock};
@@ -137,7 +138,7 @@ impl Authentication<'_> {
         let keys = Arc::clone(self.token_keys);
         Box::pin(async move {
             loop {
-                tokio::time::sleep(REVOCATION_CHECK_INTERVAL).await;
+                next_tick(REVOCATION_CHECK_INTERVAL).await;
                 let Some(state) = store.upgrade().map(|store| store.state()) else {
                     return unauthorized("this master has stopped: use another one");
                 };

@@ -1,7 +1,8 @@
 //! Reads the host's resolvers from /etc/resolv.conf, which the node's agent keeps current.
 
 use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+
+use xebec_wakeups::FileWatch;
 
 use super::Forwarder;
 use crate::config::DnsConfig;
@@ -9,7 +10,6 @@ use crate::config::DnsConfig;
 /// The C library uses at most three.
 const MAX_UPSTREAMS: usize = 3;
 const DNS_PORT: u16 = 53;
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Keeps a forwarder's resolvers equal to those of the file.
 pub(crate) struct ResolvConfWatch<'a> {
@@ -28,9 +28,10 @@ impl<'a> ResolvConfWatch<'a> {
 
     /// Never returns.
     pub(crate) async fn run(mut self) {
+        let mut changes = FileWatch::start(&self.config.resolv_conf);
         loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
             self.apply_change();
+            changes.check_due().await;
         }
     }
 

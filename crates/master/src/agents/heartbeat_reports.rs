@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 use xebec_raft::RaftNode;
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
+use xebec_wakeups::next_tick_at;
 
 use crate::master::MasterContext;
 
@@ -17,19 +19,26 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Records the heartbeats locally and reports them to the leader, until the master stops.
 pub(crate) async fn run(shared: Arc<MasterContext>) {
-    let mut interval = tokio::time::interval(REPORT_INTERVAL);
-    while shared.stop.run_until_cancelled(interval.tick()).await.is_some() {
+    let mut due = Instant::now();
+    let mut has_reported_nodes = true;
+    while shared.stop.run_until_cancelled(sleep_until(due)).await.is_some() {
+        due = next_tick_at(REPORT_INTERVAL);
         shared.liveness.record_tick();
         let ages = shared.sessions.heartbeat_ages();
         shared.liveness.record_heartbeats(&ages);
-        if let Err(error) = report_to_leader(&shared.node, ages).await {
-            tracing::debug!(%error, "failed to report node heartbeats to the leader");
+        let has_nodes = !ages.is_empty();
+        // One empty report is needed, or the leader would go on believing the one before it.
+        if has_nodes || has_reported_nodes {
+            let outcome = report_to_leader(&shared.node, ages).await;
+            has_reported_nodes = has_nodes || outcome.is_err();
+            if let Err(error) = outcome {
+                tracing::debug!(%error, "failed to report node heartbeats to the leader");
+            }
         }
     }
 }
 
-/// Sends the age of each node's last heartbeat. Does nothing on the leader, or if there is none. An empty report
-/// is sent too, or the leader would go on believing the one before it.
+/// Sends the age of each node's last heartbeat. Does nothing on the leader, or if there is none.
 async fn report_to_leader(raft: &RaftNode, ages: BTreeMap<String, Duration>) -> Result<(), Status> {
     let Some((leader_id, leader)) = raft.remote_leader() else { return Ok(()) };
     let nodes = ages.into_iter().map(|(node_name, age)| v1::report_sessions_request::Seen {

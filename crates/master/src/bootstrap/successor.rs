@@ -9,11 +9,12 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 use xebec_raft::{MemberAnswer, RaftNode};
 use xebec_rpc::epoch::epoch_in;
+use xebec_wakeups::next_tick;
 
 use crate::config::MasterConfig;
 use crate::error::MasterError;
@@ -29,7 +30,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Returns the error to exit with, once a successor answers.
 pub(crate) async fn wait_until_replaced(shared: &MasterContext) -> MasterError {
     loop {
-        sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
         if let Err(error) = check_members(&shared.config, &shared.node, &shared.keys()).await {
             return error;
         }

@@ -18,6 +18,7 @@ use xebec_controllers::{
     is_node_ready,
 };
 use xebec_model::fencing::renews_lease;
+use xebec_wakeups::next_tick_at;
 
 use crate::leader::execute::execute;
 use crate::leader::metric_fetches::MetricFetches;
@@ -92,8 +93,9 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     };
     driver.add_all();
     let mut unavailable_masters = driver.view.unavailable_masters();
-    let mut master_checks = tokio::time::interval(MASTER_CHECK_INTERVAL);
-    master_checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut master_checks =
+        tokio::time::interval_at(next_tick_at(MASTER_CHECK_INTERVAL), MASTER_CHECK_INTERVAL);
+    master_checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     loop {
         revisions.borrow_and_update();
         driver.refresh();

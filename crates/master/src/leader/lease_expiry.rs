@@ -16,6 +16,7 @@ use xebec_model::fencing::{FENCED, fence_delay};
 use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_state::json_scan;
+use xebec_wakeups::next_tick;
 
 use crate::leader::execute::execute;
 use crate::leader::{LeaderTerm, time_before};
@@ -27,7 +28,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) async fn run(term: LeaderTerm) {
     let mut losses = NodeLosses::default();
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        next_tick(CHECK_INTERVAL).await;
         let nodes = silent_nodes(&term);
         let listening_since = (term.context.listening_since)();
         for node in losses.find_fenced(nodes, listening_since, Instant::now()) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_apiserver::authentication::certificate_revocation::REVOCATIONS;
+use xebec_wakeups::next_tick_at;
 
 use crate::master::MasterContext;
 use crate::{admin, bootstrap};
@@ -33,7 +34,7 @@ pub(super) async fn publish_changes(shared: Arc<MasterContext>) {
             shared.sessions.announce_masters(&current.1);
             published = Some(current);
         }
-        let _ = tokio::time::timeout(CHECK_INTERVAL, key_changes.changed()).await;
+        let _ = tokio::time::timeout_at(next_tick_at(CHECK_INTERVAL), key_changes.changed()).await;
     }
 }
 

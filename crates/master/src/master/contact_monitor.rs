@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 use xebec_raft::ProposeError;
+use xebec_wakeups::next_tick;
 
 use crate::master::MasterContext;
 
-/// The pause between two barriers that pass.
+/// The interval of barriers that pass.
 const TICK: Duration = Duration::from_millis(500);
 /// Longer than an election, which must not cost every master its clients.
 const LIMIT_TICKS: u32 = 5;
@@ -36,7 +37,7 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
         contact.record(is_confirmed);
         shared.node.set_cut_off(!is_confirmed);
         if is_confirmed {
-            sleep(TICK).await;
+            next_tick(TICK).await;
         }
     }
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use tokio::sync::watch;
 use xebec_state::State;
+use xebec_wakeups::next_tick;
 
 use crate::error::MasterError;
 use crate::further_addresses::FurtherAddresses;
@@ -64,21 +66,19 @@ pub(super) fn unless_disk_is_full<T>(outcome: Result<T, MasterError>) -> Result<
     }
 }
 
-/// Never returns. `certified` are the addresses in the present certificate.
+/// Never returns. The present certificate has the `addresses` that the receiver has seen last.
 pub(super) async fn run(
     shared: Arc<MasterContext>,
     mut saved: Option<SavedKeys>,
-    mut certified: FurtherAddresses,
+    mut addresses: watch::Receiver<FurtherAddresses>,
 ) {
     loop {
-        let addresses = FurtherAddresses::find(&shared.config);
-        if addresses != certified {
-            tracing::debug!(?addresses, "renewing the certificates for the host's new addresses");
-            certified = addresses;
+        if addresses.borrow_and_update().has_changed() {
+            tracing::debug!("renewing the certificates for the host's new addresses");
             saved = None;
         }
         let state = shared.node.state();
-        let pause = match keep_up(&shared, &state, &mut saved).await {
+        let period = match keep_up(&shared, &state, &mut saved).await {
             Ok(()) if KeyRotation::read(&state).is_some() => ROTATION_CHECK_INTERVAL,
             Ok(()) | Err(MasterError::Propose(_)) => CHECK_INTERVAL,
             Err(error) => {
@@ -87,7 +87,7 @@ pub(super) async fn run(
             }
         };
         drop(state);
-        tokio::time::sleep(pause).await;
+        next_tick(period).await;
     }
 }
 

@@ -73,7 +73,7 @@ pub(super) async fn start_replica(
     // Both come before the wait: the leader sends its data only to an address that it knows and can verify, and only
     // an announcement tells a copy of a running master that nothing will come.
     certify_new_address(config, membership, &node, &peer_port)?;
-    tasks.spawn(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())));
+    tasks.spawn_on(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())), threads);
 
     wait_for_state(config, membership, &node).await?;
     check_against_store(config, membership, &node)?;

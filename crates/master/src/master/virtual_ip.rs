@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use xebec_announcer::AddressAnnouncer;
 use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
@@ -21,6 +21,7 @@ use xebec_netlink::nftables::matches::{TCP, UDP, destination, has_host_socket, t
 use xebec_netlink::nftables::{
     Chain, Hook, NftSet, NftTransaction, PacketField, TableVersion, VIRTUAL_IP_TABLE,
 };
+use xebec_wakeups::next_tick;
 
 use crate::master::MasterContext;
 
@@ -59,7 +60,7 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
             tracing::debug!(%error, "failed to send the renewal of the virtual IP's lease");
         }
         announcer.set_addresses(is_healthy.then_some(shared_address.ip()).into_iter().collect());
-        shared.stop.run_until_cancelled(sleep(CHECK_INTERVAL)).await;
+        shared.stop.run_until_cancelled(next_tick(CHECK_INTERVAL)).await;
     }
     if let Ok(Err(error)) = spawn_blocking(|| VIRTUAL_IP_TABLE.delete()).await {
         tracing::warn!(%error, "cannot remove the table of the virtual IP");

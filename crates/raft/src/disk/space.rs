@@ -15,18 +15,10 @@ use crate::disk::generation::DATABASES;
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
 
-/// The space that a data folder takes, and what is left for it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FolderUsage {
-    pub(crate) used_bytes: u64,
-    pub(crate) free_bytes: u64,
-}
-
-/// The log and the state may have disks of their own. The fuller one counts.
-pub(crate) fn measure(dir: &Path) -> FolderUsage {
+/// The space that is left for a data folder. The log and the state may have disks of their own. The fuller one counts.
+pub(crate) fn free_bytes_for_databases(dir: &Path) -> u64 {
     let folders = DATABASES.map(|name| dir.join(name));
-    let free = folders.iter().filter_map(|folder| free_bytes(folder).ok());
-    FolderUsage { used_bytes: used_bytes(dir), free_bytes: free.min().unwrap_or(u64::MAX) }
+    folders.iter().filter_map(|folder| free_bytes(folder).ok()).min().unwrap_or(u64::MAX)
 }
 
 /// Reserves the first `bytes` of a file, and makes it that long if it is shorter.

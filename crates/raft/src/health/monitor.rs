@@ -8,12 +8,12 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver as _;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
+use xebec_wakeups::next_tick_at;
 
 use crate::disk::record_cipher::random_bytes;
-use crate::disk::space::FolderUsage;
 use crate::disk::{rebuild, space};
 use crate::health::digests::StateDigest;
 use crate::health::growth::GrowthLimit;
@@ -28,6 +28,8 @@ use crate::types::Member;
 use crate::worker::run_blocking;
 
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The size of the folder decides nothing, and needs a walk through it. So only one of this many rounds measures it.
+const ROUNDS_PER_WALK: u64 = 10;
 
 /// What one master knows about the health of all.
 pub(crate) struct HealthMonitor {
@@ -45,8 +47,9 @@ pub(super) struct HealthKnowledge {
     pub(super) earlier_releases: BTreeSet<u64>,
     pub(super) is_cut_off: bool,
     pub(super) quota_bytes: u64,
-    usage: FolderUsage,
-    /// The size of the objects when the folder was measured.
+    folder_bytes: u64,
+    free_bytes: u64,
+    /// The size of the objects when the free space was measured.
     object_bytes: u64,
     pub(super) refusal: Option<GrowthRefusal>,
 }
@@ -59,7 +62,8 @@ impl HealthMonitor {
             earlier_releases: BTreeSet::new(),
             is_cut_off: false,
             quota_bytes: u64::MAX,
-            usage: space::measure(dir),
+            folder_bytes: space::used_bytes(dir),
+            free_bytes: space::free_bytes_for_databases(dir),
             object_bytes,
             refusal: None,
         };
@@ -75,9 +79,13 @@ impl HealthMonitor {
         self.knowledge().right.is_rebuilding()
     }
 
-    fn record_usage(&self, usage: FolderUsage, object_bytes: u64) {
+    /// Waits for the disk.
+    fn measure_space(&self, object_bytes: u64, with_walk: bool) {
+        let folder_bytes = with_walk.then(|| space::used_bytes(&self.dir));
+        let free_bytes = space::free_bytes_for_databases(&self.dir);
         let mut knowledge = self.knowledge();
-        knowledge.usage = usage;
+        knowledge.folder_bytes = folder_bytes.unwrap_or(knowledge.folder_bytes);
+        knowledge.free_bytes = free_bytes;
         knowledge.object_bytes = object_bytes;
     }
 
@@ -130,7 +138,8 @@ impl RaftHandle {
             }
             self.leave_leadership_to_a_better_disk().await;
             // A new member is asked at once, because it gets no vote before that.
-            let _ = timeout(self.settings.health_interval, applied_membership.changed()).await;
+            let _ =
+                timeout_at(next_tick_at(self.settings.health_interval), applied_membership.changed()).await;
         }
     }
 
@@ -138,26 +147,24 @@ impl RaftHandle {
     pub(crate) async fn monitor_folder(self) {
         let mut recorded = None;
         let mut applied_membership = self.published.membership.subscribe();
-        loop {
-            let dir = self.health.dir.clone();
+        for round in 0_u64.. {
+            let health = self.health.clone();
             let object_bytes = self.published.state.load().object_bytes();
             // With a wrong `meta.json`, a single master would take its own Raft ID for that of another voter.
             let has_other_voters = self.voters().len() > 1;
             let is_news = recorded != Some(has_other_voters) && !self.health.is_rebuilding();
             let work = move || {
-                (
-                    space::measure(&dir),
-                    is_news && rebuild::record_other_voters(&dir, has_other_voters).is_ok(),
-                )
+                health.measure_space(object_bytes, round.is_multiple_of(ROUNDS_PER_WALK));
+                is_news && rebuild::record_other_voters(&health.dir, has_other_voters).is_ok()
             };
-            let Ok((usage, is_recorded)) = run_blocking(work).await else { return };
-            self.health.record_usage(usage, object_bytes);
+            let Ok(is_recorded) = run_blocking(work).await else { return };
             if is_recorded {
                 recorded = Some(has_other_voters);
             }
             self.peers.snapshot_receiver.drop_abandoned().await;
             // A new voter can heal only with its record.
-            let _ = timeout(self.settings.health_interval, applied_membership.changed()).await;
+            let _ =
+                timeout_at(next_tick_at(self.settings.health_interval), applied_membership.changed()).await;
         }
     }
 
@@ -230,7 +237,6 @@ impl RaftHandle {
         let applied_index = newest.map_or(0, |newest| newest.index);
         let term = self.raft.metrics().borrow_watched().current_term;
         let knowledge = self.health.knowledge();
-        let FolderUsage { used_bytes, free_bytes } = knowledge.usage;
         HealthReport {
             name: self.own_member.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -242,8 +248,8 @@ impl RaftHandle {
             is_rebuilding: knowledge.right.is_rebuilding(),
             differing_voters: knowledge.peers.differing(&voters, Instant::now()).count() as u32,
             voters,
-            folder_bytes: used_bytes,
-            free_bytes,
+            folder_bytes: knowledge.folder_bytes,
+            free_bytes: knowledge.free_bytes,
             object_bytes: knowledge.object_bytes,
             quota_bytes: knowledge.quota_bytes,
             write_millis: self.log.status.busy_for().as_millis() as u64,

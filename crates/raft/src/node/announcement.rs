@@ -13,16 +13,17 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::{Code, Response, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
+use xebec_wakeups::next_tick;
 
 use crate::node::raft_handle::RaftHandle;
 use crate::transport::channels::TrafficClass;
 use crate::types::{self, Member};
 
-/// The pause between two rounds of announcements.
+/// The interval of announcements.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a member's old address may take to answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -54,7 +55,7 @@ impl RaftHandle {
                 }
             }
             self.record_if_leader(self.peers.own_id, &self.own_member).await;
-            sleep(ANNOUNCE_INTERVAL).await;
+            next_tick(ANNOUNCE_INTERVAL).await;
         }
     }
 

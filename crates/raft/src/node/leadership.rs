@@ -101,8 +101,10 @@ pub(crate) async fn publish_leadership(
     let mut metrics = raft.metrics();
     drop(raft);
     loop {
+        let is_alone;
         let current = {
             let metrics = metrics.borrow_and_update();
+            is_alone = metrics.state == ServerState::Leader && metrics.membership_config.nodes().count() == 1;
             if metrics.state == ServerState::Leader {
                 peers.record_leader_contact();
             }
@@ -114,15 +116,14 @@ pub(crate) async fn publish_leadership(
             *published = current;
             changed
         });
-        match tokio::time::timeout(CHECK_INTERVAL, metrics.changed()).await {
-            Ok(Ok(())) | Err(_) => {}
-            Ok(Err(_)) => {
-                sender.send_modify(|published| {
-                    published.leader = None;
-                    published.leading = None;
-                });
-                return;
-            }
+        tokio::select! {
+            biased;
+            changed = metrics.changed() => if changed.is_err() { break },
+            () = tokio::time::sleep(CHECK_INTERVAL), if !is_alone => {}
         }
     }
+    sender.send_modify(|published| {
+        published.leader = None;
+        published.leading = None;
+    });
 }

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::Fatal;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
+use xebec_wakeups::next_tick_at;
 
 use crate::log::segments::SEGMENT_BYTES;
 use crate::node::raft_handle::RaftHandle;
@@ -56,7 +57,7 @@ pub(crate) async fn run(handle: RaftHandle) {
     let mut progress = ReplicationProgress::new(handle.settings.progress_timeout);
     loop {
         // Without a new segment it still looks: a member may have caught up.
-        let _ = timeout(CHECK_INTERVAL, handle.log.status.grew.notified()).await;
+        let _ = timeout_at(next_tick_at(CHECK_INTERVAL), handle.log.status.grew.notified()).await;
         let Some(last) = last_needless_entry(&handle, &mut progress) else { continue };
         if handle.purge_log(last).await.is_err() {
             return;

@@ -10,8 +10,9 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, Instant as _, RaftMetrics, ServerState};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use xebec_rpc::raft::v1;
+use xebec_wakeups::next_tick;
 
 use crate::node::leadership::has_lost_quorum;
 use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_majority_error};
@@ -167,10 +168,22 @@ impl RaftHandle {
         }
     }
 
+    /// Lets a master without other members sleep. openraft would wake for each round of heartbeats to nobody.
+    pub(crate) async fn pause_heartbeats_while_alone(self) {
+        let mut server = self.raft.server_metrics();
+        loop {
+            let is_alone = server.borrow_and_update().membership_config.nodes().count() == 1;
+            self.raft.runtime_config().heartbeat(!is_alone);
+            if server.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
     /// Completes membership changes that a former leader left in the joint configuration.
     pub(crate) async fn complete_joint_changes(self) {
         loop {
-            sleep(CHECK_INTERVAL).await;
+            next_tick(CHECK_INTERVAL).await;
             if !self.must_complete_joint_change() {
                 continue;
             }

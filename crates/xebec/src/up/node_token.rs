@@ -13,6 +13,7 @@ use xebec_client::{Channel, Client, Credentials, Identity, Trust};
 use xebec_master::{AdminCredentials, MasterConfig, MasterError};
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
+use xebec_wakeups::next_tick;
 
 use super::POLL_INTERVAL;
 use crate::node_name;
@@ -59,7 +60,7 @@ impl NodeTokenSupplier<'_> {
     /// A certificate also expires while the process runs: on a suspended host, or when the clock is set after a boot.
     pub(super) async fn supply_after_expiry(&self) -> Infallible {
         loop {
-            sleep(EXPIRY_CHECK_INTERVAL).await;
+            next_tick(EXPIRY_CHECK_INTERVAL).await;
             if matches!(needs_token(self.node), Ok(true))
                 && let Err(error) = self.prepare_join().await
             {

@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_model::object;
+use xebec_wakeups::next_tick;
 
 use super::folder::ManifestFolder;
 use super::is_static_uid;
@@ -85,7 +86,7 @@ impl StaticPodRunner {
             if self.folder.is_none() && self.pods.is_empty() {
                 return;
             }
-            tokio::time::sleep(READ_INTERVAL).await;
+            next_tick(READ_INTERVAL).await;
         }
     }
 

@@ -10,6 +10,7 @@ use futures::FutureExt;
 use tokio::sync::{mpsc, watch};
 use xebec_api::object::Object;
 use xebec_model::{pod, volume};
+use xebec_wakeups::next_tick;
 
 use super::bounded_files::ContentsError;
 use super::secret_memory::TOKEN_VOLUME;
@@ -66,7 +67,7 @@ impl VolumeStore {
                 return;
             }
             tokio::select! {
-                () = tokio::time::sleep(REFRESH_INTERVAL) => {}
+                () = next_tick(REFRESH_INTERVAL) => {}
                 // Volumes may contain fields of the pod.
                 changed = desired.changed() => if changed.is_err() { return },
             }

@@ -8,6 +8,7 @@ use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::Runtime;
+use xebec_wakeups::next_tick;
 
 use super::ExternalVolumes;
 use super::records::VolumeBackend;
@@ -27,7 +28,7 @@ impl ExternalVolumes {
                     tracing::warn!(%error, "failed to release a volume; retrying");
                     tokio::time::sleep(REFRESH_INTERVAL).await;
                 }
-                tokio::time::sleep(RELEASE_INTERVAL).await;
+                next_tick(RELEASE_INTERVAL).await;
             }
         };
         let refresh = async {

@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection};
 use xebec_model::csi_driver;
+use xebec_wakeups::next_tick;
 
 use super::CsiVolumes;
 
@@ -24,7 +25,7 @@ impl CsiVolumes {
         let (settings, _) = Cache::start(self.client.clone(), selection);
         let mut asked_at = BTreeMap::new();
         loop {
-            sleep(CHECK_INTERVAL).await;
+            next_tick(CHECK_INTERVAL).await;
             let names: Vec<String> = drivers.borrow().keys().cloned().collect();
             asked_at.retain(|name, _| names.contains(name));
             for name in names {

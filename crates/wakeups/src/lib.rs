@@ -1,0 +1,10 @@
+//! Keeps idle processes asleep.
+//!
+//! A wake-up costs far more than the check that it is for, because the processor's caches are cold by then. So a loop
+//! waits for a change where the kernel or another task can tell of it. The loops that must poll wake together.
+
+mod file_watch;
+mod ticks;
+
+pub use file_watch::FileWatch;
+pub use ticks::{align_ticks, next_tick, next_tick_at};
