@@ -330,9 +330,10 @@ impl RaftNode {
     /// entry that cannot be applied. Returns the reason and what to do.
     pub fn stopped(&self) -> BoxFuture<'_, String> {
         Box::pin(async move {
-            // The full metrics change several times with each write, and would wake the caller's thread as often.
+            // All metrics change with each write and heartbeat, and would wake the caller's thread as often.
+            // The vote seldom changes, and its channel closes when Raft ends.
             let metrics = self.handle.raft.metrics();
-            let mut server = self.handle.raft.server_metrics();
+            let mut vote = self.handle.raft.watch_vote_progress();
             let mut has_ended = false;
             loop {
                 if let Some(why) = self.handle.stop_reason.get() {
@@ -351,8 +352,7 @@ impl RaftNode {
                 if has_ended {
                     return "Raft has stopped".to_owned();
                 }
-                let change =
-                    tokio::time::timeout_at(next_tick_at(STOP_CHECK_INTERVAL), server.changed()).await;
+                let change = tokio::time::timeout_at(next_tick_at(STOP_CHECK_INTERVAL), vote.changed()).await;
                 has_ended = matches!(change, Ok(Err(_)));
             }
         })

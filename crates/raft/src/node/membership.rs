@@ -171,11 +171,15 @@ impl RaftHandle {
     /// Lets a master without other members sleep. openraft would wake for each round of heartbeats to nobody.
     pub(crate) async fn pause_heartbeats_while_alone(self) {
         let mut server = self.raft.server_metrics();
-        loop {
+        let mut applied_membership = self.published.membership.subscribe();
+        // Any answer of Raft's task proves that it has read the members.
+        while self.raft.is_initialized().await.is_ok() {
             let is_alone = server.borrow_and_update().membership_config.nodes().count() == 1;
             self.raft.runtime_config().heartbeat(!is_alone);
-            if server.changed().await.is_err() {
-                return;
+            // A new member needs heartbeats at once. Among several, the metrics change with each heartbeat.
+            tokio::select! {
+                _ = server.changed(), if is_alone => {}
+                _ = applied_membership.changed() => {}
             }
         }
     }
