@@ -22,7 +22,6 @@ use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 use xebec_model::object::metadata;
-use xebec_wakeups::next_tick_at;
 
 use self::folder::{ApplyFailure, ManifestDocument, ManifestFolder};
 use crate::events::EventRecorder;
@@ -47,17 +46,16 @@ pub(crate) async fn run(api: Arc<ApiServer>, master: String, dir: PathBuf, is_me
         folder = current;
         let problems = applier.apply_all(&mut folder).await;
         let now = Instant::now();
-        let next_pass = next_tick_at(INTERVAL);
         due.retain(|problem, _| problems.contains(problem));
         for problem in problems {
             // The first pass may fail for a namespace or a definition that comes later in it.
-            let time = due.entry(problem.clone()).or_insert(next_pass);
+            let time = due.entry(problem.clone()).or_insert(now + INTERVAL);
             if *time <= now {
                 *time = now + REMINDER_INTERVAL;
                 applier.report(problem).await;
             }
         }
-        tokio::time::sleep_until(next_pass).await;
+        tokio::time::sleep(INTERVAL).await;
     }
 }
 
