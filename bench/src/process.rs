@@ -29,7 +29,7 @@ impl ChildProcess {
 
     /// CPU time of the process so far, user and system.
     pub(crate) fn cpu_time(&self) -> Duration {
-        task_cpu_time(Path::new(&format!("/proc/{}", self.child.id())))
+        process_cpu_time(self.child.id().cast_signed()).unwrap_or_default()
     }
 
     /// The same for the threads with this name.
