@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use http::Method;
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, Value, json};
 
 use crate::BenchOptions;
 use crate::api::connection::ApiRequest;
@@ -108,7 +108,7 @@ fn schema(levels: usize) -> Value {
     if levels == 0 {
         return json!({"type": "string", "description": description});
     }
-    let properties: Map<_, _> =
+    let properties: Map =
         (0..FIELDS_PER_LEVEL).map(|number| (format!("field{number}"), schema(levels - 1))).collect();
     json!({"type": "object", "description": description, "properties": properties})
 }

@@ -11,9 +11,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
 use tempfile::TempDir;
 use xebec_client::{Client, ListParams};
+use xebec_json::{Value, json};
 
 use crate::BenchOptions;
 use crate::masters::MasterGroup;

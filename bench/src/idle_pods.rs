@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_json::json;
 use xebec_model::{condition, pod};
 
 use crate::node::pod_spec;

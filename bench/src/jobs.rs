@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
 use xebec_client::{Client, ListParams};
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 use xebec_model::condition;
 

@@ -6,9 +6,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use serde_json::json;
 use tempfile::TempDir;
 use xebec_client::Client;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::condition;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
@@ -113,7 +113,7 @@ pub(crate) async fn wait_until_ready(client: &Client, name: &str, timeout: Durat
 }
 
 /// A pod spec with one sleeping container and no grace period.
-pub(crate) fn pod_spec() -> serde_json::Value {
+pub(crate) fn pod_spec() -> xebec_json::Value {
     json!({
         "terminationGracePeriodSeconds": 0,
         "containers": [{"name": "main", "image": IMAGE, "imagePullPolicy": "Never", "args": ["sleep", "3600"]}],

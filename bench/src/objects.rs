@@ -1,10 +1,10 @@
 //! Creates API objects in the cluster under test.
 
 use anyhow::{Context, Result};
-use serde_json::Value;
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
 use xebec_client::{Client, Reason};
+use xebec_json::Value;
 use xebec_kinds::resource_table;
 
 use crate::wait::{is_overload, retry_overload};

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::{Client, DeleteParams, Event, WatchParams};
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::condition;
 
@@ -103,7 +103,7 @@ async fn time_deployment(client: &Client, name: &str) -> Result<Duration> {
     let field_selector = format!("metadata.name={name}");
     watch_until(client, "deployments", &field_selector, created.resource_version(), |event| {
         let ready =
-            |object: &Object| object.get(&["status", "readyReplicas"]).and_then(serde_json::Value::as_u64);
+            |object: &Object| object.get(&["status", "readyReplicas"]).and_then(xebec_json::Value::as_u64);
         matches!(event, Event::Modified(object) if ready(object) == Some(REPLICAS))
     })
     .await?;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use nix::sched::{CloneFlags, setns};
-use serde_json::{Value, json};
 use xebec_client::{Client, Patch};
+use xebec_json::{Value, json};
 use xebec_model::{network_policy, pod};
 use xebec_tests::processes::pids_with_command_line;
 

@@ -6,10 +6,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use serde_json::json;
 use tempfile::TempDir;
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 
 use crate::masters::POLL_INTERVAL;

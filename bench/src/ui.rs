@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::browser::HeadlessBrowser;
 
 use crate::BenchOptions;

@@ -4,9 +4,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use serde_json::json;
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 
 use crate::BenchOptions;

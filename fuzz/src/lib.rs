@@ -4,12 +4,12 @@
 use std::fs;
 use std::sync::LazyLock;
 
-use serde_json::{Value, json};
 use xebec_api::json_path::{JsonPath, JsonPathTemplate};
 pub use xebec_apiserver::rest::check_spdy;
 use xebec_cel::{Activation, CostBudget, Environment, Type};
 pub use xebec_dns::check_dns;
 pub use xebec_ingress::{check_chunks, check_head};
+use xebec_json::{Value, json};
 use xebec_schema::text_format::yaml;
 use xebec_schema::{protobuf, schema_table};
 

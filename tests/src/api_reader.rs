@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
 use tokio::runtime::{Builder, Runtime};
 use xebec_client::{ApiError, Client, ListParams};
+use xebec_json::{Value, json};
 use xebec_model::BuiltInKind;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse};

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::child_process::KillOnDrop;
 use crate::curl::curl_with_timeout;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use serde_json::json;
 use tempfile::TempDir;
+use xebec_json::json;
 
 use crate::child_process::{KillOnDrop, expect_success};
 use crate::kubectl::Kubectl;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::pod;
 
 use crate::api_reader::{ApiReader, CLUSTER_WIDE};

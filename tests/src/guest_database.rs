@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::pod;
 
 use crate::api_reader::ApiReader;

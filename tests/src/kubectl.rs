@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context as _, Result, bail};
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::go;
 

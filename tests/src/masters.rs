@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::Value;
 use tempfile::TempDir;
+use xebec_json::Value;
 
 use crate::host_network::HostNetwork;
 use crate::kubectl::Kubectl;

@@ -1,6 +1,6 @@
 //! Accessors for API objects in JSON, as `xctl` and `kubectl` print them.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 /// Returns the objects of a list.
 pub fn items(list: &Value) -> impl Iterator<Item = &Value> {

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::pod;
 
 use crate::api_reader::CLUSTER_WIDE;

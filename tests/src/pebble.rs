@@ -4,8 +4,8 @@ use std::fs::{self, File};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use serde_json::json;
 use tempfile::TempDir;
+use xebec_json::json;
 
 use crate::child_process::KillOnDrop;
 use crate::curl::curl;

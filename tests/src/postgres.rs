@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::child_process::expect_success;
 use crate::demo::Demo;

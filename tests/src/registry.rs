@@ -10,8 +10,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
 use tempfile::TempDir;
+use xebec_json::json;
 
 use crate::child_process::{KillOnDrop, parse_command};
 use crate::waiting::eventually;

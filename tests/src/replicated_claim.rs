@@ -1,7 +1,7 @@
 //! Reads where the copies of a replicated claim are, and how far they are trusted.
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::{persistent_volume, persistent_volume_claim};
 
 use crate::guest_cluster::GuestCluster;

@@ -6,7 +6,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context as _, Result, bail};
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::api_reader::ApiReader;
 use crate::child_process::KillOnDrop;

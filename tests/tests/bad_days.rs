@@ -7,8 +7,8 @@ use std::process::Command;
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
 use xebec_client::Client;
+use xebec_json::{Value, json};
 use xebec_rpc::v1::ClusterStatusRequest;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_tests::child_process::{expect_failure, expect_success};

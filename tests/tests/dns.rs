@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::{deployment, endpoint_slice, pod};
 use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::control_plane::{ControlPlane, xebec_programs};
 use xebec_tests::kubectl::Kubectl;

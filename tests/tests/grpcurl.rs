@@ -3,7 +3,7 @@
 use std::process::{Command, ExitCode};
 
 use expect_test::{expect, expect_file};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::masters::Masters;
 use xebec_tests::{go, grpcurl, suite, test_cases};
 

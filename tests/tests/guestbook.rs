@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::{pod, replica_set};
 use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::curl::curl;

@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::registry::{PASSWORD, Registry, RegistryOptions, USERNAME};

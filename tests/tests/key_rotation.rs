@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::child_process::{expect_failure, expect_success};
 use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;

@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
 use expect_test::{Expect, expect};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::masters::Masters;
 

@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::masters::Masters;
 use xebec_tests::{suite, test_cases};

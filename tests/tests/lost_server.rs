@@ -55,7 +55,7 @@ fn a_restored_cluster_fills_its_claims(demo: &Demo) {
     eventually("the claim and then the objects to be saved", TIMEOUT, || {
         let status = demo.xctl_json(&["backups", "status"])?;
         ensure!(status["dueClaims"] == 0 && status["objectsSavedAt"] != "", "{status:#}");
-        assert_eq!(status["problems"], serde_json::json!([]));
+        assert_eq!(status["problems"], xebec_json::json!([]));
         Ok(())
     });
     drop(writer);

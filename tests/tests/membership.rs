@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use anyhow::{Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::child_process::{expect_failure, run_command_line};
 use xebec_tests::curl::curl;
 use xebec_tests::masters::Masters;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::{event, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{condition, items};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 use xebec_schema::{protobuf, schema_table};
 
 const MODULE: &str = "k8s.io/api@v0.37.3";
@@ -86,7 +86,7 @@ fn strip_unset(value: &mut Value) {
             let kept = std::mem::take(map)
                 .into_iter()
                 .filter(|(name, value)| !(value.is_null() || name == "divisor" && value == "0"));
-            *map = kept.collect::<Map<String, Value>>();
+            *map = kept.collect::<Map>();
             map.values_mut().for_each(strip_unset);
         }
         Value::Array(items) => items.iter_mut().for_each(strip_unset),

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::ensure;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::grpcurl;
 use xebec_tests::masters::Masters;

@@ -10,7 +10,7 @@ use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::pod;
 use xebec_tests::curl::curl_with_timeout;
 use xebec_tests::demo::Demo;

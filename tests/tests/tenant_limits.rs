@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::ensure;
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::masters::Masters;
 

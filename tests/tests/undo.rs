@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, ExitCode};
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::folder_content::contains;
 use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;

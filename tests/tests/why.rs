@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{suite, test_cases};

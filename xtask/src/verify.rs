@@ -4,7 +4,6 @@
 mod folder_scheme;
 mod idioms;
 mod json_keys;
-mod json_reading;
 mod layering;
 mod licenses;
 mod links;
@@ -26,7 +25,6 @@ const CHECKS: &[(&str, Check)] = &[
     ("file headers and folder scheme", folder_scheme::check),
     ("string paths", string_paths::check),
     ("JSON keys", json_keys::check),
-    ("JSON reading", json_reading::check),
     ("idioms", idioms::check),
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),

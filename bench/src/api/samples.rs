@@ -1,6 +1,6 @@
 //! The objects that the API benchmark writes.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 /// With its metadata, a ConfigMap then has 0.8 KB.
 const VALUE_BYTES: usize = 400;

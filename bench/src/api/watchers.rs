@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use serde_json::Value;
 use tokio::task::JoinSet;
+use xebec_json::Value;
 
 use super::connection::{ApiConnection, ApiRequest};
 use crate::masters::POLL_INTERVAL;

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use anyhow::Result;
 use http::Method;
-use serde_json::{Value, json};
 use tokio::task::JoinSet;
+use xebec_json::{Value, json};
 use xebec_schema::protobuf;
 
 use super::connection::{ApiConnection, ApiEndpoint, ApiRequest, JSON};

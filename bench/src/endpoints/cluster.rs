@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::timeout;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client, Patch};
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 use xebec_model::well_known::SERVICE_NAME;
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
 use tempfile::TempDir;
+use xebec_json::{Value, json};
 
 use super::cluster::{Certificate, HOST};
 use super::{LOAD_CORE, PROXY_CORE};

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use serde_json::{Value, json};
 use tempfile::TempDir;
+use xebec_json::{Value, json};
 
 use super::{PROXY_CORE, baselines};
 use crate::BenchOptions;

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_tests::go::kubernetes_program;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use serde_json::json;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
 use xebec_client::{Client, Event, ListParams, Patch, Reason, WatchParams};
+use xebec_json::json;
 use xebec_model::object::metadata::DELETION_TIMESTAMP;
 use xebec_model::{BuiltInKind, PodPhase, condition, namespace, node, pod};
 

@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use serde_json::{Value, json};
 use xebec_client::Client;
+use xebec_json::{Value, json};
 
 use super::observer::ClusterObserver;
 use crate::node::pod_spec;

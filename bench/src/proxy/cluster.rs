@@ -1,8 +1,8 @@
 //! The proxy under test: a real master, a Service with its endpoint, and `xebec proxy` on the node.
 
 use anyhow::{Result, ensure};
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_network_policy::{NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 
 use super::topology::PORTS;

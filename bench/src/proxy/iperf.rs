@@ -1,7 +1,7 @@
 //! iperf3 as a load generator.
 
 use anyhow::{Context, Result};
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::hosts;
 

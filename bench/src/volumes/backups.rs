@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use serde_json::Value;
 use tempfile::TempDir;
+use xebec_json::Value;
 
 use super::cluster::VolumeCluster;
 use super::database::BenchDatabase;

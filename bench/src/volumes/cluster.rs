@@ -5,9 +5,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
-use serde_json::json;
 use tempfile::TempDir;
 use xebec_client::Client;
+use xebec_json::json;
 use xebec_tests::waiting::try_eventually;
 
 use crate::BenchOptions;

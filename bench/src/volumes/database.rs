@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::postgres;
 
 use super::cluster::VolumeCluster;

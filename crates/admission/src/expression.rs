@@ -1,10 +1,10 @@
 //! The CEL expressions of webhooks and policies, and the names that they can use.
 
-use serde_json::Value;
 use xebec_cel::{
     AccessCheck, AccessDecision, Activation, CostBudget, Environment, EvalError, MATCH_CONDITIONS_BUDGET,
     Program, Type,
 };
+use xebec_json::Value;
 use xebec_model::field::Items;
 use xebec_model::{AdmissionRequest, MatchCondition, admission_request, match_condition};
 

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_cel::Type;
+use xebec_json::{Value, json};
 use xebec_schema::{openapi_schemas, schema_table};
 
 use crate::expression::Expression;

@@ -157,7 +157,7 @@ fn any_matches(patterns: &[String], name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::Operation;

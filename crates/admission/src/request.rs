@@ -1,6 +1,6 @@
 //! A request as webhooks and policies see it.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::admission_request::{NAME, NAMESPACE, REQUEST_SUB_RESOURCE, SUB_RESOURCE};
 use xebec_model::object::{API_VERSION, KIND};
 

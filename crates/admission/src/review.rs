@@ -2,9 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::json_tree::JsonTree;
+use xebec_json::{Value, json};
 use xebec_model::admission_review::{self, request, response};
 use xebec_model::{AdmissionReview, Status, status, status_cause, status_details};
 
@@ -130,9 +129,9 @@ fn decode_patch(review: &AdmissionReview) -> Result<Option<Value>, String> {
     // Go's decoder skips the line breaks that some encoders write.
     let json = patch.as_str().and_then(|text| STANDARD.decode(text.replace(['\r', '\n'], "")).ok());
     let operations =
-        serde_json::from_slice::<Option<Vec<JsonTree>>>(&json.ok_or("response.patch is not base64")?)
+        serde_json::from_slice::<Option<Vec<Value>>>(&json.ok_or("response.patch is not base64")?)
             .map_err(|error| format!("response.patch is not a JSON patch: {error}"))?;
-    let operations: Vec<Value> = operations.into_iter().flatten().map(|operation| operation.0).collect();
+    let operations = operations.unwrap_or_default();
     Ok((!operations.is_empty()).then_some(Value::Array(operations)))
 }
 
@@ -150,7 +149,7 @@ impl WebhookResponse {
         let mut error = ApiError::new(denial_reason(status), message);
         let details = status::DETAILS.get(status);
         for field in [status_details::NAME, status_details::GROUP, status_details::KIND] {
-            error.details.extend(field.find(details).map(|text| (field.name().into(), text.into())));
+            error.details.extend(field.find(details).map(|text| (field.name(), text.into())));
         }
         for cause in status_details::CAUSES.get(details) {
             let [reason, field, message] = [status_cause::REASON, status_cause::FIELD, status_cause::MESSAGE]

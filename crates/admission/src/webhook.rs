@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_cel::Type;
+use xebec_json::Value;
 use xebec_model::{FailurePolicy, ReinvocationPolicy, webhook, webhook_configuration};
 
 use crate::expression::{MatchConditions, request_environment};

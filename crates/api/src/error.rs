@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::excerpt::shorten;
 
@@ -192,7 +192,7 @@ pub struct ApiError {
     /// The invalid fields, for [`Reason::Invalid`].
     pub causes: Vec<FieldError>,
     /// More details, such as `{"name": "web", "group": "apps", "kind": "deployments"}`.
-    pub details: serde_json::Map<String, Value>,
+    pub details: xebec_json::Map,
 }
 
 /// The error for a malformed request.
@@ -204,7 +204,7 @@ impl ApiError {
     /// An error without details.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
         let message = shorten(message.into(), MAX_MESSAGE_BYTES);
-        Self { reason, message, causes: Vec::new(), details: serde_json::Map::new() }
+        Self { reason, message, causes: Vec::new(), details: xebec_json::Map::new() }
     }
 
     /// The error `pods "web" not found`, with details.
@@ -245,7 +245,7 @@ impl ApiError {
         let mut error = Self::new(reason, format!("{plural}{dot}{group} {name:?} {why}"));
         for (key, value) in [("name", name), ("group", group), ("kind", plural)] {
             if !value.is_empty() {
-                error.details.insert(key.into(), value.into());
+                error.details.insert(key, value.into());
             }
         }
         error
@@ -260,7 +260,7 @@ impl ApiError {
                 .causes
                 .iter()
                 .map(|cause| json!({"reason": cause.reason, "field": cause.field, "message": cause.message}));
-            details.insert("causes".into(), causes.collect());
+            details.insert("causes", causes.collect());
         }
         let status = json!({
             "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
@@ -273,7 +273,7 @@ impl ApiError {
     /// Parses the output of [`ApiError::to_status_json`]; `None` for anything else.
     #[must_use]
     pub fn from_status_json(json: &[u8]) -> Option<Self> {
-        let status = crate::json_tree::parse(json).ok()?;
+        let status = xebec_json::parse(json).ok()?;
         let text = |value: &Value, key: &str| Some(value.get(key)?.as_str()?.to_owned());
         let mut details = status.get("details")?.as_object()?.clone();
         let causes = match details.remove("causes") {

@@ -9,7 +9,7 @@ pub use template::JsonPathTemplate;
 
 use std::cell::Cell;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::object::Object;
 
@@ -91,7 +91,7 @@ impl JsonPath {
 /// Formats a string without quotes, and other values as JSON.
 pub fn scalar(value: &Value) -> String {
     match value {
-        Value::String(text) => text.clone(),
+        Value::String(text) => text.to_string(),
         Value::Null => String::new(),
         other => other.to_string(),
     }

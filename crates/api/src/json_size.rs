@@ -4,19 +4,19 @@
 use std::io;
 
 use serde::Serialize;
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use crate::object::Object;
 
 /// The memory of a value without its text and children.
 pub const VALUE_BYTES: usize = size_of::<Value>();
-/// The memory that the first entry of a map allocates: a B-tree node with room for eleven.
+/// What a map counts for its first entries: a node of the B-tree that a large map is. A small one takes less.
 pub const MAP_BYTES: usize = 640;
 
 /// All nodes of a B-tree but its root are about half full.
 const ENTRIES_PER_NODE: usize = 6;
 
-/// The approximate memory of a value.
+/// The approximate memory of a value that shares nothing.
 #[must_use]
 pub fn tree_bytes(value: &Value) -> usize {
     let parts = match value {
@@ -34,7 +34,7 @@ pub fn object_tree_bytes(object: &Object) -> usize {
     map_tree_bytes(object.as_map())
 }
 
-fn map_tree_bytes(map: &Map<String, Value>) -> usize {
+fn map_tree_bytes(map: &Map) -> usize {
     // The nodes hold the values themselves.
     let entries: usize = map.iter().map(|(key, value)| key.len() + tree_bytes(value) - VALUE_BYTES).sum();
     map.len().div_ceil(ENTRIES_PER_NODE) * MAP_BYTES + entries
@@ -106,7 +106,7 @@ impl io::Write for ByteCounter {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -9,7 +9,6 @@ pub mod excerpt;
 pub mod ip;
 pub mod json_path;
 pub mod json_size;
-pub mod json_tree;
 pub mod name;
 pub mod object;
 pub mod quantity;

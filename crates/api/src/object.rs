@@ -1,12 +1,8 @@
 //! [`Object`]: a Kubernetes object as a JSON map that keeps all fields, including unknown ones.
 //! Keys are sorted, so equal objects have equal bytes.
 
-use std::sync::Arc;
-
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Map, Value};
-
-use crate::json_tree;
+use serde::{Deserialize, Serialize};
+use xebec_json::{Map, Value};
 
 /// The maximum size of all annotation keys and values together, in bytes.
 pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
@@ -14,16 +10,10 @@ pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// A Kubernetes object, with cheap accessors for `metadata`. The crate `xebec_model` has the other
-/// fields of each kind. Clones share the map until one of them changes it.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize)]
+/// fields of each kind. Clones share all parts that neither has changed.
+#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Object(Arc<Map<String, Value>>);
-
-impl<'de> Deserialize<'de> for Object {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        json_tree::deserialize_map(deserializer).map(Self::from_map)
-    }
-}
+pub struct Object(Map);
 
 /// The input is not a JSON object.
 #[derive(Debug, thiserror::Error)]
@@ -48,8 +38,8 @@ impl ObjectError {
 impl Object {
     /// Creates an object from a map.
     #[must_use]
-    pub fn from_map(map: Map<String, Value>) -> Self {
-        Self(Arc::new(map))
+    pub fn from_map(map: Map) -> Self {
+        Self(map)
     }
 
     /// Parses JSON.
@@ -67,7 +57,7 @@ impl Object {
     /// deeply. Input that is no JSON object at all gives an empty object.
     #[must_use]
     pub fn from_json_lossy(json: &[u8]) -> Self {
-        Self::from_json(json).unwrap_or_else(|_| match json_tree::salvage(&String::from_utf8_lossy(json)) {
+        Self::from_json(json).unwrap_or_else(|_| match xebec_json::salvage(&String::from_utf8_lossy(json)) {
             Value::Object(map) => Self::from_map(map),
             _ => Self::default(),
         })
@@ -75,7 +65,7 @@ impl Object {
 
     /// Converts a value that serializes to a map, such as a `json!` literal.
     pub fn from_typed<T: Serialize>(value: &T) -> Self {
-        match serde_json::to_value(value) {
+        match xebec_json::to_value(value) {
             Ok(Value::Object(map)) => Self::from_map(map),
             other => unreachable!("an object serializes to a map: {other:?}"),
         }
@@ -89,26 +79,26 @@ impl Object {
 
     /// The underlying map.
     #[must_use]
-    pub fn as_map(&self) -> &Map<String, Value> {
+    pub fn as_map(&self) -> &Map {
         &self.0
     }
 
     /// The underlying map, mutable.
-    pub fn as_map_mut(&mut self) -> &mut Map<String, Value> {
-        Arc::make_mut(&mut self.0)
+    pub fn as_map_mut(&mut self) -> &mut Map {
+        &mut self.0
     }
 
     /// Converts the object to a JSON value.
     #[must_use]
     pub fn into_value(self) -> Value {
-        Value::Object(Arc::unwrap_or_clone(self.0))
+        Value::Object(self.0)
     }
 
     /// The value at a path of keys, such as `["spec", "replicas"]`.
     #[must_use]
     pub fn get(&self, path: &[&str]) -> Option<&Value> {
         let (first, rest) = path.split_first()?;
-        rest.iter().try_fold(self.0.get(*first)?, |value, key| value.get(key))
+        rest.iter().try_fold(self.0.get(first)?, |value, key| value.get(key))
     }
 
     /// The string at a path, `""` if there is none.
@@ -126,13 +116,9 @@ impl Object {
         let (last, parents) = path.split_last().expect("a path has at least one key");
         let mut map = self.as_map_mut();
         for key in parents {
-            let slot = map.entry(*key).or_insert_with(|| Value::Object(Map::new()));
-            if !slot.is_object() {
-                *slot = Value::Object(Map::new());
-            }
-            map = slot.as_object_mut().expect("the value was just set to a map");
+            map = map.entry(*key).or_default().make_object();
         }
-        map.insert((*last).to_owned(), value.into());
+        map.insert(*last, value.into());
     }
 
     /// Removes the value at a path.
@@ -142,9 +128,9 @@ impl Object {
         self.get(path)?;
         let mut map = self.as_map_mut();
         for key in parents {
-            map = map.get_mut(*key)?.as_object_mut()?;
+            map = map.get_mut(key)?.as_object_mut()?;
         }
-        map.remove(*last)
+        map.remove(last)
     }
 
     /// `apiVersion`, such as `apps/v1`.

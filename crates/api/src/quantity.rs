@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 const NANOS: i128 = 1_000_000_000;
 

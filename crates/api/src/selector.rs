@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::name;
 use crate::object::Object;
@@ -66,7 +66,7 @@ impl LabelSelector {
         for (key, value) in selector.get("matchLabels").and_then(Value::as_object).into_iter().flatten() {
             let value = value.as_str().unwrap_or_default().to_owned();
             requirements
-                .push(LabelRequirement { key: key.clone(), operator: LabelOperator::In(vec![value]) });
+                .push(LabelRequirement { key: key.to_string(), operator: LabelOperator::In(vec![value]) });
         }
         for expression in selector.get("matchExpressions").and_then(Value::as_array).into_iter().flatten() {
             requirements.push(from_expression(expression));
@@ -239,7 +239,7 @@ fn parse_values(values: &str) -> Result<Vec<String>, String> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

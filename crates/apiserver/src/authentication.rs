@@ -24,7 +24,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::de::DeserializeOwned;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::json_tree::JsonTree;
+use xebec_json::Value;
 use xebec_state::State;
 
 use crate::authentication::certificate_revocation::CertificateExpiry;
@@ -144,7 +144,7 @@ pub(crate) fn bearer_token(header: &str) -> Option<&str> {
 /// The issuer that a JWT names. This does not verify it.
 #[allow(clippy::disallowed_methods, reason = "a JWT is no Kubernetes object")]
 fn claimed_issuer(token: &str) -> Option<String> {
-    unverified_claims::<JsonTree>(token)?.get("iss")?.as_str().map(str::to_owned)
+    unverified_claims::<Value>(token)?.get("iss")?.as_str().map(str::to_owned)
 }
 
 fn unverified_claims<T: DeserializeOwned>(token: &str) -> Option<T> {

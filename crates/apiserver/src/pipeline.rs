@@ -144,7 +144,7 @@ fn forbidden_with_details(message: String, group: &str, resource: &str, name: &s
     let mut error = ApiError::new(Reason::Forbidden, message);
     for (key, value) in [("name", name), ("group", group), ("kind", resource)] {
         if !value.is_empty() {
-            error.details.insert(key.into(), value.into());
+            error.details.insert(key, value.into());
         }
     }
     error

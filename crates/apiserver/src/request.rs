@@ -7,9 +7,9 @@ pub(crate) mod target;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_state::ObjectEntry;
 
 use crate::store::codec;

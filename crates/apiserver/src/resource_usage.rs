@@ -178,7 +178,7 @@ async fn measured(
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use serde_json::json;
+    use xebec_json::json;
     use xebec_rpc::node::v1::usage_response;
     use xebec_rpc::v1::Usage;
 
@@ -211,7 +211,7 @@ mod tests {
     async fn usage_and_failed_nodes_are_reported() {
         let server = FakeApiServer::new().await.server;
         let admin = RequestContext::internal("test");
-        let make = async |object: serde_json::Value| {
+        let make = async |object: xebec_json::Value| {
             let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
             let target = Target::from_object(&object).expect("a kind");
             let target = Target::collection(&target.row, object.namespace());

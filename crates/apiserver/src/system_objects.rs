@@ -7,9 +7,9 @@ mod reconciliation;
 mod role_rules;
 
 use futures::future::{BoxFuture, join_all};
-use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::pod::SYSTEM_PRIORITIES;
 
 use crate::store::codec;

@@ -38,9 +38,8 @@ mod versions;
 mod volume_claims;
 mod warnings;
 
-use serde_json::Value;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use std::sync::Arc;

@@ -266,7 +266,7 @@ impl ApiServer {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
     use xebec_model::storage::LOCAL_PATH_NODE;
 
     use super::*;

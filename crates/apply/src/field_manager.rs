@@ -3,9 +3,9 @@
 mod last_applied;
 mod schemaless_entries;
 
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 
 use crate::conflicts;

@@ -9,8 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
-use xebec_api::json_tree;
+use xebec_json::{Map, Value};
 
 use crate::merge_schema::TypeCursor;
 
@@ -53,15 +52,15 @@ impl FieldSet {
     fn decode_node(fields: Value) -> Option<Self> {
         let Value::Object(mut map) = fields else { return None };
         let is_member = map.is_empty() || map.remove(SELF_STEP).is_some();
-        let children =
-            map.into_iter().map(|(step, child)| Some((canonical_step(step)?, Self::decode_node(child)?)));
+        let children = map
+            .into_iter()
+            .map(|(step, child)| Some((canonical_step(step.into())?, Self::decode_node(child)?)));
         Some(Self { is_member, children: children.collect::<Option<_>>()? })
     }
 
     /// Writes `fieldsV1`.
     pub(crate) fn encode(self) -> Value {
-        let mut map: Map<_, _> =
-            self.children.into_iter().map(|(step, child)| (step, child.encode())).collect();
+        let mut map: Map = self.children.into_iter().map(|(step, child)| (step, child.encode())).collect();
         if self.is_member && !map.is_empty() {
             map.insert(SELF_STEP.to_owned(), Map::new().into());
         }
@@ -173,7 +172,7 @@ fn canonical_step(step: String) -> Option<String> {
     match step.split_at_checked(2)? {
         ("f:" | "i:", _) => Some(step),
         (prefix @ ("k:" | "v:"), json) => {
-            Some(format!("{prefix}{}", json_tree::parse(json.as_bytes()).ok()?))
+            Some(format!("{prefix}{}", xebec_json::parse(json.as_bytes()).ok()?))
         }
         _ => None,
     }
@@ -185,7 +184,7 @@ pub(crate) fn describe_step(step: &str) -> String {
         ("f:", name) => format!(".{name}"),
         ("v:", json) => format!("[={json}]"),
         ("k:", json) => {
-            let keys = json_tree::parse(json.as_bytes()).unwrap_or_default();
+            let keys = xebec_json::parse(json.as_bytes()).unwrap_or_default();
             let keys: Vec<_> = keys
                 .as_object()
                 .into_iter()
@@ -201,7 +200,7 @@ pub(crate) fn describe_step(step: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{SmolStr, Value, json};
 use xebec_model::ManagedFieldsEntry;
 use xebec_model::managed_fields_entry::{
     API_VERSION, FIELDS_TYPE, FIELDS_V1, MANAGER, OPERATION, SUBRESOURCE, TIME,
@@ -134,20 +134,20 @@ pub fn is_unchanged(old: &Object, new: &Object) -> bool {
     let (Some(old_metadata), Some(new_metadata)) = (METADATA.json(old), METADATA.json(new)) else {
         return old == new;
     };
-    let is_content = |(name, _): &(&String, &Value)| *name != METADATA.name();
+    let is_content = |(name, _): &(&SmolStr, &Value)| *name != METADATA.name();
     old.as_map().iter().filter(is_content).eq(new.as_map().iter().filter(is_content))
         && fields_except(old_metadata, MANAGED_FIELDS.name())
             == fields_except(new_metadata, MANAGED_FIELDS.name())
         && timeless_entries(old) == timeless_entries(new)
 }
 
-fn timeless_entries(object: &Object) -> Vec<Vec<(&String, &Value)>> {
+fn timeless_entries(object: &Object) -> Vec<Vec<(&SmolStr, &Value)>> {
     let mut entries: Vec<_> = MANAGED_FIELDS.get(object).collect();
     entries
         .sort_by_key(|&entry| [MANAGER, OPERATION, SUBRESOURCE, API_VERSION].map(|field| field.find(entry)));
     entries.into_iter().map(|entry| fields_except(entry.json(), TIME.name())).collect()
 }
 
-fn fields_except<'a>(map: &'a Value, skipped: &str) -> Vec<(&'a String, &'a Value)> {
+fn fields_except<'a>(map: &'a Value, skipped: &str) -> Vec<(&'a SmolStr, &'a Value)> {
     map.as_object().into_iter().flatten().filter(|(name, _)| *name != skipped).collect()
 }

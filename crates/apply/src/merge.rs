@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use crate::merge_schema::{MergeSchema, TypeCursor};
 use crate::typed_value::item_steps;
@@ -20,13 +20,9 @@ pub fn merge_configuration(schema: &MergeSchema, live: &Value, patch: &Value) ->
     Ok(merge_values(schema.root(), live.clone(), patch))
 }
 
-pub(crate) fn merge_entries(
-    cursor: TypeCursor<'_>,
-    live: &mut Map<String, Value>,
-    patch: &Map<String, Value>,
-) {
+pub(crate) fn merge_entries(cursor: TypeCursor<'_>, live: &mut Map, patch: &Map) {
     for (name, value) in patch {
-        let slot = live.entry(name).or_insert(Value::Null);
+        let slot = live.entry(name.clone()).or_insert(Value::Null);
         *slot = merge_values(cursor.field(name), slot.take(), value);
     }
 }
@@ -80,7 +76,7 @@ fn merge_items(cursor: TypeCursor<'_>, live: Vec<Value>, patch: &[Value]) -> Opt
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 /// How the objects of one version of a kind merge. Clones share their types.
 #[derive(Clone, Debug)]

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 
 use crate::field_set::{FieldSet, field_step};
 use crate::kind_versions::{KindVersions, in_version};
@@ -83,7 +83,7 @@ fn without(schema: &MergeSchema, mut object: Object, paths: &FieldSet) -> Object
     object
 }
 
-fn remove_entries(cursor: TypeCursor<'_>, map: &mut Map<String, Value>, paths: &FieldSet) {
+fn remove_entries(cursor: TypeCursor<'_>, map: &mut Map, paths: &FieldSet) {
     map.retain(|name, value| trim(cursor.field(name), value, paths.children.get(&field_step(name))));
 }
 

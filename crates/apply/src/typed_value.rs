@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 
 use crate::field_set::{FieldSet, field_step};
 use crate::merge_schema::{ItemIdentity, MergeSchema, TypeCursor};
@@ -15,7 +15,7 @@ pub(crate) struct TypedValue<'a> {
 
 #[derive(PartialEq)]
 pub(crate) enum Content<'a> {
-    Object(&'a Map<String, Value>),
+    Object(&'a Map),
     Value(&'a Value),
     /// List items with the same identity. Updates can store them, and they are owned as one.
     Duplicates(Vec<&'a Value>),
@@ -54,7 +54,7 @@ impl<'a> TypedValue<'a> {
         }
     }
 
-    fn entries(&self, map: &'a Map<String, Value>) -> Parts<'a> {
+    fn entries(&self, map: &'a Map) -> Parts<'a> {
         let typed = |name, value| Self { cursor: self.cursor.field(name), content: Content::Value(value) };
         map.iter().map(|(name, value)| (Step::Field(name), typed(name, value))).collect()
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use crate::field_set::describe_step;
 use crate::merge_schema::{ItemIdentity, MergeSchema, ScalarType, TypeCursor, ValueType};
@@ -20,11 +20,7 @@ pub(crate) enum AtomicValues {
 }
 
 /// The error names each problem with its path.
-pub(crate) fn check(
-    schema: &MergeSchema,
-    object: &Map<String, Value>,
-    atomic: AtomicValues,
-) -> Result<(), String> {
+pub(crate) fn check(schema: &MergeSchema, object: &Map, atomic: AtomicValues) -> Result<(), String> {
     let mut validator = Validator { atomic, path: Vec::new(), problems: Vec::new() };
     validator.check_entries(schema.root(), object);
     match validator.problems.as_slice() {
@@ -60,7 +56,7 @@ impl<'a> Validator<'a> {
         }
     }
 
-    fn check_entries(&mut self, cursor: TypeCursor<'_>, map: &'a Map<String, Value>) {
+    fn check_entries(&mut self, cursor: TypeCursor<'_>, map: &'a Map) {
         let is_open = cursor.forms().map.as_ref().is_some_and(|map| map.additional.is_some());
         for (name, value) in map {
             self.path.push(Step::Field(name));

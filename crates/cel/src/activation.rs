@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use xebec_json::Value as Json;
 
 use crate::cost::CostBudget;
 use crate::error::{EvalError, EvalResult};

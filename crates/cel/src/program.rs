@@ -138,7 +138,7 @@ impl Program {
         &self,
         activation: &Activation<'_>,
         budget: &mut CostBudget,
-    ) -> Result<serde_json::Value, EvalError> {
+    ) -> Result<xebec_json::Value, EvalError> {
         budget
             .for_expression(|budget| evaluator::evaluate(&self.root, activation, budget, 0)?.to_json(budget))
     }

@@ -5,7 +5,7 @@ mod limits;
 mod policies;
 mod typing;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::{Activation, CostBudget, Environment, REQUEST_BUDGET, Type};
 

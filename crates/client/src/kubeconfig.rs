@@ -79,7 +79,7 @@ impl Kubeconfig {
     /// Formats the file, with all data embedded.
     #[must_use]
     pub fn to_yaml(&self) -> String {
-        yaml::to_string(&serde_json::json!(KubeconfigFile::from_config(self)))
+        yaml::to_string(&xebec_json::json!(KubeconfigFile::from_config(self)))
     }
 
     /// Writes the file atomically, readable only by its owner.

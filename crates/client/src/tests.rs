@@ -6,9 +6,9 @@ mod failover;
 mod lost_responses;
 mod tls;
 
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_rpc::v1;

@@ -1,8 +1,8 @@
 //! Maintains objects that the cluster itself defines: creates missing ones and corrects changed
 //! fields. Fields that defaulting or other writers added are kept.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::{endpoints, service};
 
 use crate::plan::Plan;

@@ -1,8 +1,8 @@
 //! Ownership: owner references, and how owners adopt and release objects by their selector.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::{Value, json};
 use xebec_model::field::Items;
 use xebec_model::object::metadata;
 use xebec_model::{OwnerReference, object, owner_reference, replication_controller, workload};

@@ -6,8 +6,8 @@ mod custom_kinds;
 mod event_cost;
 mod plan_size;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 
 pub(crate) use cluster::TestCluster;
 

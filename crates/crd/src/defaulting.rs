@@ -1,6 +1,6 @@
 //! Fills in defaults from the top down, so a default gets the defaults of its own fields.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::schema_node::SchemaNode;
 

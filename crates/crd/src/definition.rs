@@ -5,9 +5,9 @@ mod expressions;
 mod list_types;
 mod structure;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
+use xebec_json::Value;
 use xebec_model::JsonSchema;
 use xebec_model::field::{self, Part};
 use xebec_model::json_schema::{

@@ -1,7 +1,7 @@
 //! Field errors in the words of Kubernetes. Their number and their length are bounded.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
+use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;
 
 /// The maximum number of reported errors, and of reported unknown fields.

@@ -17,8 +17,8 @@ mod schema_node;
 mod tests;
 mod validation;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
+use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;
 
 pub use definition::check_schema;

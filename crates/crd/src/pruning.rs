@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_schema::field_path::{FieldPath, PathSegment};
 
 use crate::embedded;

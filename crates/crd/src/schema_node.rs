@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use xebec_cel::Type;
+use xebec_json::Value;
 use xebec_model::JsonSchema;
 use xebec_model::field::{Field, Json};
 use xebec_model::json_schema::{

@@ -3,8 +3,8 @@
 mod definitions;
 mod objects;
 
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
+use xebec_json::{Value, json};
 
 fn yaml(text: &str) -> Value {
     xebec_schema::text_format::yaml::parse(text, None, 1 << 20).expect("valid YAML").value

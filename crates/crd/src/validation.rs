@@ -6,9 +6,9 @@ mod formats;
 mod openapi;
 pub(crate) mod rules;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
+use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;
 
 use crate::findings::{Findings, Violation};

@@ -19,10 +19,10 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use expect_test::Expect;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::Client;
 use xebec_client::fake::{FakeMaster, client_for};
+use xebec_json::Value;
 
 use crate::output::{Output, error_hints};
 use crate::session::Session;

@@ -65,9 +65,9 @@ impl TenantDirectory {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_api::object::Object;
     use xebec_client::fake::{FakeMaster, client_for};
+    use xebec_json::json;
 
     use super::*;
 

@@ -12,8 +12,8 @@ use std::sync::{Arc, LazyLock};
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name, RecordType};
 use ipnet::IpNet;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_service_routes::dns::{self, ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 
 use crate::forward::Forwarder;

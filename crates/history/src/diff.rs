@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value};
 use xebec_api::excerpt::shorten;
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_json::{Map, Value};
 use xebec_model::object::metadata::ANNOTATIONS;
 
 use crate::answers::{FieldChange, ObjectDiff};
@@ -124,7 +124,7 @@ fn excerpt(text: &str, other: &str) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -95,7 +95,7 @@ fn rules(role: &Object) -> BTreeSet<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::object_reference::{API_VERSION, KIND, NAME, NAMESPACE, RESOURCE_VERSION, UID};
 use xebec_model::persistent_volume::spec::{CLAIM_REF, claim_ref};

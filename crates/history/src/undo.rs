@@ -8,8 +8,8 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 use xebec_model::object::metadata::{
     CREATION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, OWNER_REFERENCES, RESOURCE_VERSION, UID,
 };
@@ -72,8 +72,8 @@ pub fn revert(object: Option<&Bytes>, change: &HistoryRecord) -> Option<Bytes> {
     change.before.clone()
 }
 
-fn revert_fields(present: &mut Map<String, Value>, after: &Map<String, Value>, before: &Map<String, Value>) {
-    for key in before.keys().chain(after.keys().filter(|key| !before.contains_key(*key))) {
+fn revert_fields(present: &mut Map, after: &Map, before: &Map) {
+    for key in before.keys().chain(after.keys().filter(|key| !before.contains_key(key))) {
         match (present.get_mut(key), after.get(key), before.get(key)) {
             (_, new, old) if new == old => {}
             (Some(Value::Object(fields)), Some(Value::Object(new)), Some(Value::Object(old))) => {

@@ -191,7 +191,7 @@ fn named_hosts(object: &Object) -> Vec<NamedHost> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::tests::ingress;

@@ -9,8 +9,8 @@ mod restrictions;
 mod sizes;
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::ingress_class::{CONTROLLER, is_served};
 use xebec_model::tls_secret::SecretName;
 

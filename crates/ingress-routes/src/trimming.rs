@@ -17,7 +17,7 @@ pub fn trim_ingress(mut ingress: Object) -> Object {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

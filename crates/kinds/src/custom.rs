@@ -16,8 +16,8 @@ mod version_schema;
 
 use std::sync::{Arc, OnceLock};
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::{
     CustomResourceDefinitionNames, CustomResourceDefinitionVersion, ResourceScope,
     custom_resource_definition as crd, custom_resource_definition_names as names,

@@ -1,9 +1,9 @@
 //! Decodes a client's object as its kind, before defaulting and validation. Errors never quote the
 //! values of a Secret.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::object;
 use xebec_schema::{schema_table, strict_decoding};
 
@@ -89,7 +89,7 @@ fn without_secrets(row: &Resource, error: FieldError) -> FieldError {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Map, json};
+    use xebec_json::{Map, json};
 
     use super::*;
     use crate::resource_table;
@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn reports_of_unknown_fields_are_limited() {
         let fields = (0..1000).map(|number| format!("name{number}")).chain(["metadata".repeat(100_000)]);
-        let more: Map<String, Value> = fields.map(|field| (field, json!(1))).collect();
+        let more: Map = fields.map(|field| (field, json!(1))).collect();
         let mut value = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
         value.as_object_mut().expect("a map").extend(more);
         let mut map = Object::from_json(value.to_string().as_bytes()).expect("an object");

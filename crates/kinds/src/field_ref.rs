@@ -5,13 +5,13 @@
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::excerpt::shorten;
 use xebec_api::json_size;
 use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::Value;
 use xebec_model::field::{self, Choice, Field, FieldType, HasZero, Json, List, Map, Part};
 
 /// How much of a value an error quotes.
@@ -132,7 +132,7 @@ impl<'a, T> FieldRef<'a, T> {
         Quantity::parse(self.value.as_str()?).ok()
     }
 
-    pub(crate) fn map(&self) -> Option<&'a serde_json::Map<String, Value>> {
+    pub(crate) fn map(&self) -> Option<&'a xebec_json::Map> {
         self.value.as_object()
     }
 
@@ -285,7 +285,7 @@ impl<'a, T> FieldRef<'a, T> {
 
     /// Rejects a list or a map with more than `max` items.
     pub(crate) fn validate_max_items(&self, max: usize, errors: &mut Vec<FieldError>) {
-        let count = self.value.as_array().map(Vec::len).or(self.map().map(serde_json::Map::len)).unwrap_or(0);
+        let count = self.value.as_array().map(Vec::len).or(self.map().map(xebec_json::Map::len)).unwrap_or(0);
         if count > max {
             let message = format!("Too many: {count}: must have at most {max} items");
             errors.push(FieldError::new("FieldValueTooMany", self.path.clone(), message));

@@ -181,7 +181,7 @@ fn unescape(value: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::resource_table;

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::{list, object};
 use xebec_schema::schema_table;
 use xebec_schema::text_format::{ParsedValue, json, yaml};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
 use xebec_api::quantity::Quantity;
+use xebec_json::Value;
 use xebec_model::{container_metrics, list, metric_value, object, pod_metrics};
 
 /// One request for the values of a metric.
@@ -137,8 +137,8 @@ fn millis(quantity: Quantity) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_api::time;
+    use xebec_json::json;
 
     use super::*;
 

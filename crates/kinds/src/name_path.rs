@@ -1,8 +1,8 @@
 //! Paths without positions, such as `spec.containers.image`. They pass through all items of a list, and `*` stands for
 //! all keys of a map.
 
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 
 const ANY_KEY: &str = "*";
 
@@ -14,7 +14,7 @@ pub(crate) fn values_at<'a>(object: &'a Object, path: &[impl AsRef<str>]) -> Vec
 }
 
 #[allow(clippy::disallowed_methods, reason = "the names come from tables")]
-fn collect_at<'a>(map: &'a Map<String, Value>, path: &[impl AsRef<str>], values: &mut Vec<&'a Value>) {
+fn collect_at<'a>(map: &'a Map, path: &[impl AsRef<str>], values: &mut Vec<&'a Value>) {
     let [name, rest @ ..] = path else { return };
     let enter = |value: &'a Value| {
         if rest.is_empty() {
@@ -32,7 +32,7 @@ fn collect_at<'a>(map: &'a Map<String, Value>, path: &[impl AsRef<str>], values:
 }
 
 /// Removes all values at a path.
-pub(crate) fn remove_at(map: &mut Map<String, Value>, path: &[&str]) {
+pub(crate) fn remove_at(map: &mut Map, path: &[&str]) {
     match path {
         [] => {}
         [name] => map.retain(|key, _| !is_named(key, name)),

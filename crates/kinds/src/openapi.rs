@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 use xebec_api::release;
+use xebec_json::{Map, Value, json};
 
 use crate::registry::KindRegistry;
 use crate::resource::Resource;
@@ -85,7 +85,7 @@ pub fn v2<T>(
             [("paths", &mut paths, encode_path), ("definitions", &mut definitions, encode_schema)]
         {
             for (name, value) in part[key].as_object().into_iter().flatten() {
-                encoded.entry(name.clone()).or_insert_with(|| encode(value));
+                encoded.entry(name.to_string()).or_insert_with(|| encode(value));
             }
         }
     }
@@ -101,7 +101,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use expect_test::expect;
-    use serde_json::Value;
+    use xebec_json::Value;
 
     use super::*;
 
@@ -224,8 +224,7 @@ mod tests {
             .filter_map(|parameter| parameter["name"].as_str())
             .collect();
         assert_eq!(queries, ["dryRun", "fieldManager", "fieldValidation", "force"]);
-        let types: Vec<&String> =
-            patch["requestBody"]["content"].as_object().expect("types").keys().collect();
+        let types: Vec<_> = patch["requestBody"]["content"].as_object().expect("types").keys().collect();
         assert_eq!(
             types,
             [

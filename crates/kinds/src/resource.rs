@@ -6,10 +6,10 @@
 use std::sync::OnceLock;
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::object::METADATA;
 use xebec_model::{HasResourceName, ResourceName, workload};
 use xebec_schema::schema_table::{self, TypeSchema};

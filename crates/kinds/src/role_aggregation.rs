@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::Value;
 use xebec_model::cluster_role::RULES;
 use xebec_model::cluster_role::aggregation_rule::CLUSTER_ROLE_SELECTORS;
 use xebec_model::{LabelSelectorSpec, PolicyRule};

@@ -1,9 +1,9 @@
 //! The `autoscaling/v1` Scale of an object: for every kind with `spec.replicas`, and for custom kinds
 //! whose definition names the fields.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::Value;
 use xebec_model::object::metadata;
 use xebec_model::{object, replication_controller, scale, workload};
 

@@ -19,9 +19,9 @@ mod struct_walk;
 #[cfg(test)]
 mod tests;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::object::STATUS;
 use xebec_schema::field_path::{FieldPath, PathSegment};
 use xebec_schema::schema_table::{Shape, TypeSchema};
@@ -68,7 +68,7 @@ impl ViolationSearch<'_> {
             if self.errors.len() <= MAX_ERRORS {
                 self.visit_fields(
                     schema,
-                    part.value.as_object().unwrap_or(&serde_json::Map::new()),
+                    part.value.as_object().unwrap_or(&xebec_json::Map::new()),
                     part.path,
                 );
                 relations::check_part(schema.short_name(), part, self.object, &mut self.errors);
@@ -77,12 +77,7 @@ impl ViolationSearch<'_> {
     }
 
     #[allow(clippy::disallowed_methods, reason = "the names come from the schema table")]
-    fn visit_fields(
-        &mut self,
-        schema: &TypeSchema,
-        map: &serde_json::Map<String, Value>,
-        parent: &FieldPath<'_>,
-    ) {
+    fn visit_fields(&mut self, schema: &TypeSchema, map: &xebec_json::Map, parent: &FieldPath<'_>) {
         let all_rules = rule_table::rules_for(schema);
         for rules in all_rules {
             let field = rules.field;

@@ -13,8 +13,8 @@ mod storage_fields;
 #[cfg(test)]
 mod tests;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_schema::schema_table;
 
 pub use self::dropped_fields::drop_fields;
@@ -139,7 +139,7 @@ impl ReportedValues {
             Value::Array(items) => return !items.is_empty(),
             Value::Object(map) => return !map.is_empty() && matches!(self, Self::NonZero),
             Value::String(text) => text.clone(),
-            other => other.to_string(),
+            other => other.to_string().into(),
         };
         match self {
             Self::NonZero => !text.is_empty() && text != "0",

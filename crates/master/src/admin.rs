@@ -172,8 +172,8 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use jiff::SignedDuration;
-    use serde_json::Value;
     use xebec_apiserver::clock::{Clock as _, SystemClock};
+    use xebec_json::Value;
     use xebec_schema::text_format::yaml;
 
     use super::*;

@@ -9,7 +9,6 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
@@ -17,6 +16,7 @@ use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::EventRecord;
 use xebec_controllers::message::shorten;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::event::{COUNT, LAST_TIMESTAMP, MESSAGE};
 use xebec_state::Key;

@@ -67,9 +67,9 @@ impl ReferenceLookup for RecordingLookup<'_> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_apiserver::fake::FakeApiServer;
     use xebec_apiserver::{ApiServer, ApiServerSettings, MASTERS_GROUP, RequestContext, Target, User};
+    use xebec_json::json;
     use xebec_kinds::resource_table;
 
     use super::*;

@@ -15,7 +15,7 @@ mod scalars;
 use std::fmt;
 use std::marker::PhantomData;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 pub use collections::{Entries, Items, List, Map};
 pub use part::{Parent, Part};
@@ -217,11 +217,11 @@ pub fn is_empty(value: &Value) -> bool {
     }
 }
 
-type JsonMap = serde_json::Map<String, Value>;
+type JsonMap = xebec_json::Map;
 
 fn lookup<'a>(map: &'a JsonMap, path: &[&str]) -> Option<&'a Value> {
     let (first, rest) = path.split_first()?;
-    rest.iter().try_fold(map.get(*first)?, |value, key| value.get(key))
+    rest.iter().try_fold(map.get(first)?, |value, key| value.get(key))
 }
 
 /// The value at a path, which is inserted as null if it is absent.
@@ -233,8 +233,8 @@ fn slot<'a>(map: &'a mut JsonMap, path: &[&str]) -> &'a mut Value {
 
 /// Removes `key` from the map at `path`. It creates no map, and copies no shared object in vain.
 fn remove_at(parent: &mut impl Parent, path: &[&str], key: &str) -> Option<Value> {
-    path.iter().try_fold(parent.entries()?, |map, key| map.get(*key)?.as_object())?.get(key)?;
-    path.iter().try_fold(parent.entries_mut(), |map, key| map.get_mut(*key)?.as_object_mut())?.remove(key)
+    path.iter().try_fold(parent.entries()?, |map, key| map.get(key)?.as_object())?.get(key)?;
+    path.iter().try_fold(parent.entries_mut(), |map, key| map.get_mut(key)?.as_object_mut())?.remove(key)
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 //!
 //! `xctl` creates the record before it sends anything, and adds the images' names when it has finished.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 
 use crate::config_map;
 

@@ -173,7 +173,7 @@ impl NodeSelectorRequirement {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

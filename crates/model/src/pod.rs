@@ -188,7 +188,7 @@ pub fn find_container<'a>(pod: &'a Object, name: &str) -> Option<&'a Container> 
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -198,7 +198,7 @@ pub fn qos_class(pod: &Object) -> QosClass {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -202,7 +202,7 @@ pub fn find_mismatch(volume: &Object, claim: &Object) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -157,10 +157,10 @@ mod tests {
     #[test]
     fn only_pods_with_requests_tolerate_memory_pressure() {
         let taint = Taint::new(MEMORY_PRESSURE, TaintEffect::NoSchedule);
-        for (requests, expected) in [(serde_json::json!({}), false), (serde_json::json!({"cpu": "1m"}), true)]
+        for (requests, expected) in [(xebec_json::json!({}), false), (xebec_json::json!({"cpu": "1m"}), true)]
         {
             let pod = Object::from_typed(
-                &serde_json::json!({"spec": {"containers": [{"resources": {"requests": requests}}]}}),
+                &xebec_json::json!({"spec": {"containers": [{"resources": {"requests": requests}}]}}),
             );
             assert_eq!(placement_tolerations(&pod).iter().any(|it| it.tolerates(&taint)), expected);
         }

@@ -84,7 +84,7 @@ fn read_field<T>(
 mod tests {
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -95,7 +95,7 @@ fn is_scratch_of(pod: &Object, volume: &Object) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::volume_move::place_on_node;

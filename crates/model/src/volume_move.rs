@@ -9,8 +9,8 @@
 //! if the volume has not changed since it was closed to pods.
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 
 use crate::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};
 use crate::object::metadata::{ANNOTATIONS, LABELS};

@@ -5,10 +5,9 @@
 
 use ipnet::IpNet;
 use serde::Deserialize;
-use serde_json::Value;
-use xebec_api::json_tree::JsonTree;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::Value;
 
 use crate::identity::PortName;
 use crate::network_policy::protocol_number;
@@ -28,9 +27,9 @@ struct ClusterPolicy {
 struct PolicySpec {
     tier: String,
     priority: i64,
-    subject: JsonTree,
-    ingress: Vec<JsonTree>,
-    egress: Vec<JsonTree>,
+    subject: Value,
+    ingress: Vec<Value>,
+    egress: Vec<Value>,
 }
 
 #[derive(Default, Deserialize)]
@@ -40,21 +39,21 @@ struct RuleSpec {
     _name: String,
     action: RuleAction,
     #[serde(alias = "from")]
-    to: Vec<JsonTree>,
-    protocols: Vec<JsonTree>,
+    to: Vec<Value>,
+    protocols: Vec<Value>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 enum PeerSpec {
-    Namespaces(JsonTree),
+    Namespaces(Value),
     Pods {
         #[serde(default)]
-        namespace_selector: JsonTree,
+        namespace_selector: Value,
         #[serde(default)]
-        pod_selector: JsonTree,
+        pod_selector: Value,
     },
-    Nodes(JsonTree),
+    Nodes(Value),
     Networks(Vec<String>),
 }
 
@@ -86,13 +85,13 @@ impl NetworkPolicy {
     pub fn from_cluster_object(policy: Object) -> Self {
         let name = policy.name().to_owned();
         let revision = policy.resource_version().parse().unwrap_or_default();
-        let spec = ClusterPolicy::deserialize(policy.into_value()).unwrap_or_default().spec;
+        let spec = ClusterPolicy::deserialize(policy.as_map()).unwrap_or_default().spec;
         let subjects = match read_peer(&spec.subject).as_deref() {
             Some([PeerMatch::Pods(group)]) => Some(group.clone()),
             _ => None,
         };
         let mut has_unknown_parts = subjects.is_none();
-        let mut read_rules = |rules: &[JsonTree]| {
+        let mut read_rules = |rules: &[Value]| {
             if rules.is_empty() || subjects.is_none() {
                 return None;
             }
@@ -139,8 +138,8 @@ fn read_rule(rule: &Value, has_unknown_parts: &mut bool) -> PolicyRule {
     }
 }
 
-fn read_peer(peer: &JsonTree) -> Option<Vec<PeerMatch>> {
-    let selector = match PeerSpec::deserialize(&peer.0).ok()? {
+fn read_peer(peer: &Value) -> Option<Vec<PeerMatch>> {
+    let selector = match PeerSpec::deserialize(peer).ok()? {
         PeerSpec::Namespaces(namespaces) => select_pods(&namespaces, &Value::Null),
         PeerSpec::Pods { namespace_selector, pod_selector } => {
             select_pods(&namespace_selector, &pod_selector)
@@ -165,8 +164,8 @@ fn select_pods(namespaces: &Value, pods: &Value) -> GroupSelector {
     }
 }
 
-fn read_ports(protocol: &JsonTree) -> Option<Vec<PortMatch>> {
-    let (protocol, ports) = match ProtocolSpec::deserialize(&protocol.0).ok()? {
+fn read_ports(protocol: &Value) -> Option<Vec<PortMatch>> {
+    let (protocol, ports) = match ProtocolSpec::deserialize(protocol).ok()? {
         ProtocolSpec::Tcp(ports) => ("TCP", ports),
         ProtocolSpec::Udp(ports) => ("UDP", ports),
         ProtocolSpec::Sctp(ports) => ("SCTP", ports),

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use proptest::prelude::*;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::*;
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::Deserialize;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::Reason;
 use xebec_history::answers::UndoPlan;
+use xebec_json::Value;
 use xebec_kinds::manifest;
 use xebec_model::object::metadata::{GENERATION, RESOURCE_VERSION};
 use xebec_model::pod;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Zoned;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::{BuiltInKind, pod, self_subject_review, subject_access_review};

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response, StatusCode};
-use serde_json::json;
 use tokio::net::TcpStream;
+use xebec_json::json;
 use xebec_service_routes::HealthReport;
 
 const CONNECTION_LIFETIME: Duration = Duration::from_secs(5);

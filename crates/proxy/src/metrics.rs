@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use http::{Response, StatusCode};
-use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_api::ip::DualStackCidr;
 use xebec_client::Cache;
+use xebec_json::json;
 use xebec_metrics::{Counter, Gauge, Labels, LatencyHistogram, MetricsPage, PROXY_PORT, server};
 use xebec_service_routes::NodeNetwork;
 

@@ -289,7 +289,7 @@ impl ReplicatedVolume {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
     use xebec_model::local_disk::disk_node_labels;
     use xebec_model::object::metadata::RESOURCE_VERSION;
     use xebec_model::storage::folder_node;

@@ -57,8 +57,8 @@ impl Message for EncodedStruct {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_api::object::Object;
+    use xebec_json::json;
 
     use super::*;
     use crate::{object, v1};

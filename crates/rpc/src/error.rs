@@ -84,8 +84,10 @@ fn truncate_for_trailers(error: &ApiError) -> ApiError {
     let mut error = error.clone();
     truncate(&mut error.message, MAX_TEXT_BYTES);
     for detail in error.details.values_mut() {
-        if let serde_json::Value::String(text) = detail {
-            truncate(text, MAX_TEXT_BYTES / 2);
+        if let xebec_json::Value::String(text) = detail {
+            let mut shortened = text.to_string();
+            truncate(&mut shortened, MAX_TEXT_BYTES / 2);
+            *text = shortened.into();
         }
     }
     let mut remaining_bytes = MAX_TEXT_BYTES;

@@ -2,10 +2,9 @@
 //! that is integral and within 2^53 becomes an integer.
 
 use prost_types::{ListValue, Struct, Value as ProtoValue, value::Kind};
-use serde_json::{Map, Number, Value};
 use xebec_api::error::{ApiError, bad_request};
-use xebec_api::json_tree;
 use xebec_api::object::Object;
+use xebec_json::{Map, Number, Value};
 
 use crate::encoded_struct::EncodedStruct;
 use crate::v1::{self, object::Body};
@@ -43,7 +42,7 @@ pub fn decode(object: Option<v1::Object>) -> Result<Object, ApiError> {
 pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
     match object.and_then(|object| object.body) {
         Some(Body::Json(json)) => {
-            json_tree::parse(&json).map_err(|error| bad_request(format!("object.json: {error}")))
+            xebec_json::parse(&json).map_err(|error| bad_request(format!("object.json: {error}")))
         }
         Some(Body::Struct(encoded)) => match encoded.to_struct() {
             Ok(fields) => Ok(Value::Object(from_struct(fields))),
@@ -53,8 +52,8 @@ pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
     }
 }
 
-fn to_struct(map: &Map<String, Value>) -> Struct {
-    let fields = map.iter().map(|(k, v)| (k.clone(), to_proto(v))).collect();
+fn to_struct(map: &Map) -> Struct {
+    let fields = map.iter().map(|(k, v)| (k.to_string(), to_proto(v))).collect();
     Struct { fields }
 }
 
@@ -63,14 +62,14 @@ fn to_proto(value: &Value) -> ProtoValue {
         Value::Null => Kind::NullValue(0),
         Value::Bool(b) => Kind::BoolValue(*b),
         Value::Number(n) => Kind::NumberValue(n.as_f64().unwrap_or_default()),
-        Value::String(s) => Kind::StringValue(s.clone()),
+        Value::String(s) => Kind::StringValue(s.to_string()),
         Value::Array(items) => Kind::ListValue(ListValue { values: items.iter().map(to_proto).collect() }),
         Value::Object(map) => Kind::StructValue(to_struct(map)),
     };
     ProtoValue { kind: Some(kind) }
 }
 
-fn from_struct(fields: Struct) -> Map<String, Value> {
+fn from_struct(fields: Struct) -> Map {
     fields.fields.into_iter().map(|(k, v)| (k, from_proto(v))).collect()
 }
 
@@ -79,7 +78,7 @@ fn from_proto(value: ProtoValue) -> Value {
         None | Some(Kind::NullValue(_)) => Value::Null,
         Some(Kind::BoolValue(b)) => Value::Bool(b),
         Some(Kind::NumberValue(n)) => to_json_number(n),
-        Some(Kind::StringValue(s)) => Value::String(s),
+        Some(Kind::StringValue(s)) => Value::String(s.into()),
         Some(Kind::ListValue(list)) => list.values.into_iter().map(from_proto).collect(),
         Some(Kind::StructValue(fields)) => Value::Object(from_struct(fields)),
     }
@@ -97,7 +96,7 @@ fn to_json_number(n: f64) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     #[test]
     fn both_encodings_round_trip() {

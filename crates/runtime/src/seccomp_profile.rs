@@ -7,7 +7,7 @@ use std::io::Read;
 use std::path::Path;
 
 use libcontainer::oci_spec::runtime::{LinuxSeccomp, LinuxSeccompAction};
-use serde_json::Value;
+use xebec_json::Value;
 
 /// The maximum size of a profile. Docker's default profile has 17 KB.
 const MAX_PROFILE_BYTES: u64 = 1 << 20;
@@ -35,7 +35,7 @@ fn parse(text: &[u8]) -> Result<Value, String> {
     if profile.listener_path().is_some() || actions.any(|it| it == LinuxSeccompAction::ScmpActNotify) {
         return Err("listenerPath and SCMP_ACT_NOTIFY are not supported: use another action".into());
     }
-    serde_json::to_value(profile).map_err(|error| error.to_string())
+    xebec_json::to_value(profile).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

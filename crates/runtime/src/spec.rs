@@ -342,7 +342,7 @@ pub struct ContainerSecurity {
     pub seccomp_unconfined: bool,
     /// Replaces the default seccomp profile; see [`crate::read_seccomp_profile`].
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub seccomp_profile: Option<serde_json::Value>,
+    pub seccomp_profile: Option<xebec_json::Value>,
     /// Ignore groups in the image's /etc/group (`supplementalGroupsPolicy: Strict`).
     #[serde(skip_serializing_if = "is_false")]
     pub only_given_groups: bool,

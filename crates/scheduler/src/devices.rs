@@ -14,8 +14,8 @@ mod resource_slice;
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::AllocationResult;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata::FINALIZERS;

@@ -1,8 +1,8 @@
 //! A label selector whose cost does not depend on how many labels a pod has.
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::json;
 use xebec_model::label_selector_spec::{MATCH_EXPRESSIONS, MATCH_LABELS};
 use xebec_model::{LabelSelectorSpec, label_selector_requirement, object};
 

@@ -3,20 +3,18 @@
 //! A client may omit empty fields or write them out, and stored objects may predate the normal form. So
 //! whatever asks "did this change?" compares here.
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use crate::normal_form::{canonical_time, rounded_amount};
 use crate::schema_table::{self, FieldSchema, Scalar, Shape, TypeSchema};
-
-type JsonMap = Map<String, Value>;
 
 /// An empty selector selects everything, and a missing one nothing.
 const LABEL_SELECTOR: &str = "apimachinery.pkg.apis.meta.v1.LabelSelector";
 
 /// Whether two values of a type decode to the same Go value.
 #[must_use]
-pub fn is_equivalent(schema: &TypeSchema, one: &JsonMap, other: &JsonMap) -> bool {
-    let mut only_in_other = other.iter().filter(|(name, _)| !one.contains_key(*name));
+pub fn is_equivalent(schema: &TypeSchema, one: &Map, other: &Map) -> bool {
+    let mut only_in_other = other.iter().filter(|(name, _)| !one.contains_key(name));
     one.iter().all(|(name, value)| is_same_field(schema.field(name), Some(value), other.get(name)))
         && only_in_other.all(|(name, value)| is_zero(schema.field(name), value))
 }
@@ -121,7 +119,7 @@ fn equals_missing(field: Option<&FieldSchema>, value: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -5,21 +5,19 @@
 
 use std::borrow::Cow;
 
-use serde_json::{Map, Value};
 use xebec_api::quantity::Quantity;
 use xebec_api::time;
+use xebec_json::{Map, Value};
 
 use crate::equality::{is_same_field, is_zero};
 use crate::schema_table::{FieldSchema, MICRO_TIME, QUANTITY, Shape, TIME, TypeSchema};
-
-type JsonMap = Map<String, Value>;
 
 /// How many levels of structs [`keep_unchanged`] searches for unchanged parts. The deepest part that matters
 /// is the pod template of a CronJob, `spec.jobTemplate.spec.template`.
 const MAX_PART_DEPTH: usize = 4;
 
 /// Brings a value of a type into the normal form. Unknown fields and embedded JSON stay as they are.
-pub fn normalize(schema: &TypeSchema, map: &mut JsonMap) {
+pub fn normalize(schema: &TypeSchema, map: &mut Map) {
     map.retain(|name, value| {
         let Some(field) = schema.field(name) else { return true };
         normalize_value(&field.shape, value);
@@ -45,7 +43,7 @@ fn normalize_value(shape: &Shape, value: &mut Value) {
         }
         (Shape::Type(name), Value::String(text)) => {
             if let Cow::Owned(canonical) = canonical_time(name, text) {
-                *text = canonical;
+                *text = canonical.into();
             }
         }
         _ => {}
@@ -84,7 +82,7 @@ pub(crate) fn canonical_time<'t>(type_name: &str, text: &'t str) -> Cow<'t, str>
 ///
 /// An update without effect then equals the stored object, and one that only scales a Deployment keeps the
 /// bytes of its template. Controllers hash those, and masters of earlier releases compare them.
-pub fn keep_unchanged(schema: &TypeSchema, new: &mut JsonMap, old: &JsonMap) {
+pub fn keep_unchanged(schema: &TypeSchema, new: &mut Map, old: &Map) {
     new.retain(|name, value| old.contains_key(name) || !is_zero(schema.field(name), value));
     for (name, value) in old {
         if !new.contains_key(name) && is_zero(schema.field(name), value) {
@@ -94,7 +92,7 @@ pub fn keep_unchanged(schema: &TypeSchema, new: &mut JsonMap, old: &JsonMap) {
     keep_unchanged_parts(schema, new, old, MAX_PART_DEPTH);
 }
 
-fn keep_unchanged_parts(schema: &TypeSchema, new: &mut JsonMap, old: &JsonMap, levels: usize) {
+fn keep_unchanged_parts(schema: &TypeSchema, new: &mut Map, old: &Map, levels: usize) {
     for (name, value) in new {
         let Some(stored) = old.get(name).filter(|stored| *stored != value) else { continue };
         let field = schema.field(name);
@@ -111,7 +109,7 @@ fn keep_unchanged_parts(schema: &TypeSchema, new: &mut JsonMap, old: &JsonMap, l
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::equality::is_equivalent;
@@ -121,11 +119,11 @@ mod tests {
         schema_table::for_kind("apps/v1", "ReplicaSet").expect("a schema")
     }
 
-    fn map(value: Value) -> JsonMap {
-        serde_json::from_value(value).expect("a map")
+    fn map(value: Value) -> Map {
+        xebec_json::from_value(&value).expect("a map")
     }
 
-    fn verbose() -> JsonMap {
+    fn verbose() -> Map {
         map(json!({
             "metadata": {"annotations": {}, "labels": {"a": ""}, "creationTimestamp": "2026-11-24T11:00:00.5+01:00"},
             "spec": {"replicas": 0, "minReadySeconds": 0, "template": {"spec": {
@@ -136,7 +134,7 @@ mod tests {
         }))
     }
 
-    fn normal() -> JsonMap {
+    fn normal() -> Map {
         map(json!({
             "metadata": {"labels": {"a": ""}, "creationTimestamp": "2026-11-24T10:00:00Z"},
             "spec": {"replicas": 0, "template": {"spec": {

@@ -7,8 +7,7 @@ pub mod v2_schema;
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value, json};
-use xebec_api::json_tree;
+use xebec_json::{Map, Value, json};
 
 use crate::schema_table::{self, FieldSchema, GroupVersionKind, ListType, Scalar, Shape, TypeSchema};
 
@@ -19,7 +18,7 @@ pub const GROUP_VERSION_KIND: &str = "x-kubernetes-group-version-kind";
 
 /// The schemas of these types and of all types that they refer to, by name.
 #[must_use]
-pub fn reachable_from(roots: Vec<&TypeSchema>) -> Map<String, Value> {
+pub fn reachable_from(roots: Vec<&TypeSchema>) -> Map {
     let mut pending = roots;
     let mut schemas = Map::new();
     let mut seen = BTreeSet::new();
@@ -47,7 +46,7 @@ pub fn kind(kind: GroupVersionKind) -> Value {
 }
 
 /// Visits the schemas directly below a schema.
-fn for_each_child(keywords: &mut Map<String, Value>, visit: fn(&mut Value)) {
+fn for_each_child(keywords: &mut Map, visit: fn(&mut Value)) {
     for (keyword, value) in keywords {
         match (keyword.as_str(), value) {
             ("properties", Value::Object(fields)) => fields.values_mut().for_each(visit),
@@ -96,7 +95,7 @@ fn scalar_type(definition: &TypeSchema, shape: &Shape) -> Value {
 
 fn property(definition: &TypeSchema, field: &FieldSchema) -> Value {
     let mut keywords = Map::new();
-    let default = field.default.and_then(|json| json_tree::parse(json.as_bytes()).ok());
+    let default = field.default.and_then(|json| xebec_json::parse(json.as_bytes()).ok());
     let values: Vec<&str> = field.values().collect();
     for (key, value) in [
         ("description", descriptions::for_field(definition, field).map(Value::from)),
@@ -119,7 +118,7 @@ fn property(definition: &TypeSchema, field: &FieldSchema) -> Value {
         property = json!({"allOf": [property]});
     }
     if let Value::Object(map) = &mut property {
-        map.append(&mut keywords);
+        map.extend(keywords);
     }
     property
 }

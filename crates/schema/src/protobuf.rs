@@ -14,7 +14,7 @@ mod tests;
 mod wire;
 mod writer;
 
-use serde_json::{Map, Value};
+use xebec_json::Map;
 
 pub use self::encoder::{ListEncoder, encode, watch_frame};
 use self::wire::{FieldReader, Payload};
@@ -69,7 +69,7 @@ fn prefix(path: &str) -> String {
 ///
 /// # Errors
 /// The body is invalid or of an unknown kind.
-pub fn decode(body: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
+pub fn decode(body: &[u8]) -> Result<Map, ProtobufError> {
     decode_within(body, usize::MAX)
 }
 
@@ -77,15 +77,15 @@ pub fn decode(body: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
 ///
 /// # Errors
 /// The body is invalid, too large or of an unknown kind.
-pub fn decode_within(body: &[u8], max_bytes: usize) -> Result<Map<String, Value>, ProtobufError> {
+pub fn decode_within(body: &[u8], max_bytes: usize) -> Result<Map, ProtobufError> {
     let unknown = body.strip_prefix(MAGIC).ok_or_else(|| ProtobufError::new("does not begin with k8s\\0"))?;
     let RuntimeUnknown { api_version, kind, raw } = RuntimeUnknown::read(unknown)?;
     let schema = message_type(api_version, kind).ok_or_else(|| {
         ProtobufError::new(format!("no kind {kind:?} is registered for version {api_version:?}"))
     })?;
     let mut object = message::decode(schema, raw, ByteBudget::for_tree(max_bytes))?;
-    object.insert("apiVersion".into(), api_version.into());
-    object.insert("kind".into(), kind.into());
+    object.insert("apiVersion", api_version.into());
+    object.insert("kind", kind.into());
     Ok(object)
 }
 

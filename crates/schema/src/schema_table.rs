@@ -13,7 +13,7 @@ mod parse;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 /// The type of quantities: a number with a suffix.
 pub const QUANTITY: &str = "apimachinery.pkg.api.resource.Quantity";

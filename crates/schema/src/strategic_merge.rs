@@ -25,7 +25,7 @@ mod shared_keys;
 #[cfg(test)]
 mod tests;
 
-use serde_json::{Map, Value};
+use xebec_json::Map;
 
 use crate::schema_table::TypeSchema;
 
@@ -56,11 +56,7 @@ impl PatchError {
 ///
 /// # Errors
 /// The invalid part of the patch.
-pub fn apply(
-    object_type: &'static TypeSchema,
-    object: Map<String, Value>,
-    patch: &Map<String, Value>,
-) -> Result<Map<String, Value>, PatchError> {
+pub fn apply(object_type: &'static TypeSchema, object: Map, patch: &Map) -> Result<Map, PatchError> {
     let manifests = manifest::AppliedManifests::read(&object, patch);
     maps::merge(object, patch, merge_schema::MergeSchema::Struct(object_type), manifests.root())
 }

@@ -7,8 +7,8 @@
 mod bytes;
 mod leaf_values;
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
+use xebec_json::{Map, Value};
 
 pub use self::leaf_values::NOT_BASE64;
 use self::leaf_values::wrong_type;
@@ -81,7 +81,7 @@ impl StrictDecoder {
     fn decode_fields(
         &mut self,
         schema: &TypeSchema,
-        map: &mut Map<String, Value>,
+        map: &mut Map,
         path: &FieldPath<'_>,
     ) -> Result<(), FieldError> {
         map.retain(|name, value| {
@@ -138,7 +138,7 @@ fn closest_field(key: &str, schema: &TypeSchema) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

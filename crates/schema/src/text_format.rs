@@ -6,7 +6,7 @@ mod duplicates;
 pub mod json;
 pub mod yaml;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 /// A parsed document.
 #[derive(Debug, Default, PartialEq)]

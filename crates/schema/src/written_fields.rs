@@ -7,8 +7,8 @@
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 
 use crate::schema_table::{
     self, FieldSchema, INT_OR_STRING, JSON_SCHEMA, QUANTITY, Scalar, Shape, TypeSchema,
@@ -79,7 +79,7 @@ impl WrittenFields {
         &self.0
     }
 
-    fn add_to(&self, map: &mut Map<String, Value>) {
+    fn add_to(&self, map: &mut Map) {
         for field in &self.0 {
             match (map.get_mut(field.name), &field.zero, &field.inner) {
                 (None, Some(zero), _) => drop(map.insert(field.name.to_owned(), zero.value.clone())),
@@ -162,7 +162,7 @@ fn zero_value(field: &FieldSchema, inner: Option<&WrittenFields>) -> Option<Valu
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::equality::is_equivalent;

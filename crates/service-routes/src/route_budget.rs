@@ -85,7 +85,7 @@ pub(crate) fn left_out<N: Ord + Clone>(routes: &BTreeMap<N, usize>) -> Vec<N> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
     use xebec_model::well_known::SERVICE_NAME;
 
     use super::*;

@@ -28,7 +28,7 @@ pub(crate) fn source_ranges(service: &Object, family: IpFamily) -> Vec<IpNet> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -3,8 +3,8 @@
 //! Annotations, labels and field owners may be far larger than the rest. Without them, a change of
 //! one also rebuilds no table.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::built_in_ingress::{AUTH_NAMESPACES, TRAEFIK_SERVICE_PREFIX, is_ingress_service};
 use xebec_model::field::{Field, Map, Parent as _, Text};
 use xebec_model::well_known::{SERVICE_NAME, SOURCE_RANGES};
@@ -86,7 +86,7 @@ pub fn replace_metadata(object: &mut Object, field: Field<ObjectMeta, Map<Text>>
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::{ProxyNode, build_route_table};

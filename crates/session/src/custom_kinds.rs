@@ -5,12 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
-use xebec_api::json_tree;
 use xebec_api::object::Object;
 use xebec_client::ApiError;
+use xebec_json::{Value, json};
 use xebec_kinds::custom::{self, CustomKind};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
@@ -187,6 +186,6 @@ fn version_entry(version: &CustomVersion, preferred: &str) -> Value {
         "storage": version.name == preferred,
         "subresources": version.subresources.iter().map(|name| (name, paths.clone())).collect::<Value>(),
         "additionalPrinterColumns": columns.collect::<Value>(),
-        "schema": {"openAPIV3Schema": json_tree::parse(version.schema.as_bytes()).unwrap_or_default()},
+        "schema": {"openAPIV3Schema": xebec_json::parse(version.schema.as_bytes()).unwrap_or_default()},
     })
 }

@@ -74,8 +74,8 @@ mod tests {
         assert!(
             render(&error).ends_with("; check that a majority of the masters is running, then try again")
         );
-        error.details.insert("kind".into(), "nodes".into());
-        error.details.insert("name".into(), "n1".into());
+        error.details.insert("kind", "nodes".into());
+        error.details.insert("name", "n1".into());
         assert_eq!(
             render(&error),
             "node n1 has no session with any master; `xctl why node/n1` explains the problem"

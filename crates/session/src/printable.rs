@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_schema::text_format::yaml;
 
 /// Unicode's format characters, line and paragraph separators, and default ignorable code points. The two
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn json_escapes_and_keeps_the_value() {
-        let value = serde_json::json!({"a": "x\u{7f}y\u{85}z\u{9b}5m\u{1b}[2J ü 🎉 \u{2028}\u{e0041}"});
+        let value = xebec_json::json!({"a": "x\u{7f}y\u{85}z\u{9b}5m\u{1b}[2J ü 🎉 \u{2028}\u{e0041}"});
         let text = printable_json(&value);
         assert_eq!(
             text,

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, anyhow};
 use futures::future::BoxFuture;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table::find_review;
 use xebec_model::object;
 

@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use futures::future::BoxFuture;
-use serde_json::json;
 use xebec_client::Patch;
+use xebec_json::json;
 use xebec_kinds::resource::Resource;
 
 use crate::Session;

@@ -3,8 +3,8 @@
 
 use std::fmt::Display;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use crate::evidence::cluster_facts::LogKey;
 use crate::wording::{kind_and_name, uncapitalized};

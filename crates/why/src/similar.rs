@@ -65,11 +65,11 @@ fn nearest_pairs<'a>(selector: &[(&str, &str)], object: &'a Object) -> Vec<(&'a 
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 
-    fn pod(name: &str, labels: &serde_json::Value) -> Object {
+    fn pod(name: &str, labels: &xebec_json::Value) -> Object {
         let mut pod = Object::default();
         pod.set(&["metadata"], json!({"name": name, "labels": labels}));
         pod

@@ -17,8 +17,8 @@ mod volume_claims;
 mod workloads;
 
 use expect_test::Expect;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::{ClusterFacts, explain};
 

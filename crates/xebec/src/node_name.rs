@@ -4,8 +4,8 @@
 //! refused. Nobody could delete the Node either, because the master stops with its node.
 
 use anyhow::Result;
-use serde_json::json;
 use xebec_client::{Client, Patch};
+use xebec_json::json;
 use xebec_master::NODE_KEY;
 
 const NODES: (&str, &str) = ("", "nodes");

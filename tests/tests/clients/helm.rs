@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::child_process::{expect_failure, expect_success};
 use xebec_tests::demo::Demo;
 use xebec_tests::go;

@@ -1,7 +1,7 @@
 //! A client-go informer in a pod (`informer.go`) resumes its watch on another master when its own dies.
 
 use anyhow::ensure;
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::demo::Demo;
 use xebec_tests::go;
 use xebec_tests::waiting::eventually;

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::demo_hosts::BRIDGE;
 use xebec_tests::s3_server::S3Server;
 use xebec_tests::small_disk::SmallDisk;

@@ -79,7 +79,7 @@ pub(crate) fn fill_disks(run: &EventRun, roles: &[HostRole]) -> Result<()> {
 pub(crate) fn fill_store(run: &EventRun) -> Result<()> {
     let manifest = run.cluster.dir.join("filler.json");
     for size_bytes in [1_000_000, 100_000, 10_000, 0] {
-        let filler = serde_json::json!({
+        let filler = xebec_json::json!({
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": {"generateName": "filler-", "labels": {"filler": ""}},

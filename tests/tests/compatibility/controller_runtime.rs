@@ -56,7 +56,7 @@ fn uses_ginkgo(program: &Path) -> bool {
 }
 
 fn passed_specs(report: &Path) -> Vec<String> {
-    let report: serde_json::Value =
+    let report: xebec_json::Value =
         serde_json::from_slice(&fs::read(report).expect("a report")).expect("JSON");
     let specs = report[0]["SpecReports"].as_array().into_iter().flatten();
     let passed = specs.filter(|spec| spec["State"] == "passed" && spec["LeafNodeType"] == "It");

@@ -12,7 +12,7 @@ use std::process::Command;
 use rand::SeedableRng as _;
 use rand::distr::{Alphanumeric, SampleString as _};
 use rand::rngs::StdRng;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::python_packages::python_with;

@@ -1,7 +1,7 @@
 //! Valid objects of most kinds. None of them starts a container or changes what other requests may do.
 
 use serde::Deserialize as _;
-use serde_json::Value;
+use xebec_json::Value;
 
 /// The namespace of all that have one. It is the first of them.
 pub(crate) const NAMESPACE: &str = "samples";

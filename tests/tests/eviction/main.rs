@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::{event, node, pod};
 use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;

@@ -5,8 +5,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use serde_json::{Value, json};
 use tempfile::TempDir;
+use xebec_json::{Value, json};
 use xebec_tests::sandbox::downloading_command;
 
 use crate::change_watcher::Changes;

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use http::{Method, Request, header};
 use http_body_util::{BodyExt as _, Full};
-use serde_json::Value;
 use tokio::time::timeout;
 use tonic::{ConnectError, Status, body::Body};
 use tower::ServiceExt as _;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::{Channel, Client, ClientSettings, Kubeconfig};
+use xebec_json::Value;
 use xebec_rpc::error::{STATUS_TRAILER, from_status};
 use xebec_rpc::v1::resources_client::ResourcesClient;
 use xebec_rpc::v1::{self, Encoding};

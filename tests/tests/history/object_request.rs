@@ -1,6 +1,6 @@
 //! A request for one object, independent of the protocol.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_rpc::v1::Target;
 
 /// All writes use the same field manager, so that equal writes are byte-identical.

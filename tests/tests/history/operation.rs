@@ -1,8 +1,8 @@
 //! One operation of a history: the request, its result, and their times.
 
 use serde::Serialize;
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
+use xebec_json::{Value, json};
 
 use crate::master_connection::RequestError;
 use crate::object_request::{ObjectRequest, Verb, config_map_with, data_with_value};

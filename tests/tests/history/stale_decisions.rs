@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
 use tokio::runtime::Runtime;
+use xebec_json::{Value, json};
 use xebec_rpc::v1::Target;
 use xebec_tests::masters::Masters;
 

@@ -11,8 +11,8 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 use tempfile::TempDir;
+use xebec_json::Value;
 use xebec_tests::child_process::run_command_line;
 use xebec_tests::objects::is_ready;
 use xebec_tests::skips::root_or_skip;

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::waiting::eventually;
 

@@ -1,7 +1,7 @@
 //! Certificates from pebble. For DNS-01 it asks Knot.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::demo_hosts::BRIDGE;
 use xebec_tests::pebble::{ACCOUNT_KEY, DIRECTORY, Pebble, PebbleOptions};

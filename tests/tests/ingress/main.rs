@@ -19,7 +19,7 @@ use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use raw_http::{RawConnection, send_until_closed};
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{deployment, pod};
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::objects::items;

@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::{node, pod};
 use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::child_process::expect_success;

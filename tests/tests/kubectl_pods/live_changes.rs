@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::ensure;
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::demo::Demo;
 use xebec_tests::terminal::Terminal;
 use xebec_tests::waiting::eventually;
@@ -20,7 +20,7 @@ fn pod_without_shell(demo: &Demo) -> (String, String) {
     let pods =
         demo.kubectl().json(&["get", "pods", "-n", "kube-system", "--field-selector=status.phase=Running"]);
     let pod = &pods.expect("the get succeeds")["items"][0];
-    let text = |name: &serde_json::Value| name.as_str().expect("a name").to_owned();
+    let text = |name: &xebec_json::Value| name.as_str().expect("a name").to_owned();
     (text(&pod["metadata"]["name"]), text(&pod["spec"]["containers"][0]["name"]))
 }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use expect_test::expect;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::suite::SharedCluster as _;

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::{Value, json};
 use xebec_api::time;
+use xebec_json::{Value, json};
 use xebec_tests::masters::Masters;
 use xebec_tests::objects::items;
 use xebec_tests::xctl::Xctl;

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::{deployment, endpoint_slice, pod, service};
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};

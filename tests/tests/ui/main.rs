@@ -6,9 +6,9 @@ use std::fs;
 use std::net::TcpStream;
 use std::process::{Command, ExitCode};
 
-use serde_json::json;
 use tokio_tungstenite::tungstenite::{self, ClientRequestBuilder, Message};
 use xebec_client::{Identity, Kubeconfig};
+use xebec_json::json;
 use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::go::kubernetes_program;

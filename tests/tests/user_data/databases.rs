@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tests::demo::Demo;
 use xebec_tests::postgres::{self, pack_and_import_postgres};
 use xebec_tests::program_image;

@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::ensure;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 

@@ -1,7 +1,7 @@
 //! An autoscaler with real pods and the agent's figures.
 
 use anyhow::{Context, ensure};
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{deployment, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{is_ready, items};

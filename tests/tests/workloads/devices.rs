@@ -1,7 +1,7 @@
 //! A device that a pod requests as an extended resource, and loses to a taint.
 
 use anyhow::ensure;
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{pod, resource_claim};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;

@@ -1,7 +1,7 @@
 //! Jobs and CronJobs with real pods.
 
 use anyhow::{Context, ensure};
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{job, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::{is_ready, items};

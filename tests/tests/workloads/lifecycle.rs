@@ -1,7 +1,7 @@
 //! The container lifecycle: how each kind of termination is reported, and sidecars.
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::pod;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;

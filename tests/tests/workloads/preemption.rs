@@ -1,6 +1,6 @@
 //! Preemption for an extended resource that is patched into a node's status.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{node, pod};
 use xebec_tests::api_reader::CLUSTER_WIDE;
 use xebec_tests::demo::Demo;

@@ -1,7 +1,7 @@
 //! Rollouts of Deployments and DaemonSets: revision history, undo, pausing and the progress deadline.
 
 use anyhow::ensure;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::{controller_revision, daemon_set, deployment, pod, replica_set};
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::condition;

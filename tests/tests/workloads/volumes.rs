@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use anyhow::ensure;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::{persistent_volume_claim, pod};
 use xebec_tests::demo::Demo;
 use xebec_tests::postgres::{self, pack_and_import_postgres};

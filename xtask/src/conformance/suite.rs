@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::demo_cluster::DemoCluster;
 use super::storage_classes;

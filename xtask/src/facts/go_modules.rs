@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
-use serde_json::Value;
+use xebec_json::Value;
 
 /// Returns the folder of a module, after downloading it if necessary.
 ///

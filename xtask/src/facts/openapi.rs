@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use serde_json::Value;
+use xebec_json::Value;
 
 /// The prefix of all type names. The table omits it.
 const PREFIX: &str = "io.k8s.";

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use xebec_json::Value;
 
 use self::trial_master::{NAMESPACE, TrialMaster};
 use crate::checklist::Checklist;
@@ -175,7 +175,7 @@ fn find_loss(old: &Value, new: &Value, path: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -7,11 +7,12 @@ use cargo_metadata::{Dependency, DependencyKind, Metadata};
 use super::fail_if_any;
 
 /// The libraries that all others may depend on. Names omit the prefix `xebec-`.
-const BASE_CRATES: &[&str] = &["files", "api", "model"];
+const BASE_CRATES: &[&str] = &["files", "json", "api", "model"];
 
 /// Each library, and the other libraries that it may depend on.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("files", &[]),
+    ("json", &[]),
     ("api", &[]),
     ("model", &[]),
     ("schema", &[]),

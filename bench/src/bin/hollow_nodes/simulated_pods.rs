@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Cache, CacheSelection, Client, DeleteParams, Reason};
+use xebec_json::{Value, json};
 use xebec_model::{PodPhase, config_map, container, event, pod, service_account, volume, volume_mount};
 
 use crate::simulated_watches;

@@ -1,7 +1,7 @@
 //! The mutations of a MutatingAdmissionPolicy: expressions that return a patch.
 
-use serde_json::Value;
 use xebec_cel::{CostBudget, Environment, REQUEST_BUDGET};
+use xebec_json::Value;
 use xebec_model::mutation::{PATCH_TYPE, apply_configuration, json_patch};
 
 use crate::expression::Expression;

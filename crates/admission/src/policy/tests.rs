@@ -1,7 +1,7 @@
 //! Verdicts of validating policies on an object with one replica.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use crate::{AccessDecision, ExpressionInput, Policy, PolicyBinding, PolicyVerdict, RequestView};
 

@@ -1,8 +1,8 @@
 //! The validations and audit annotations of a ValidatingAdmissionPolicy.
 
-use serde_json::Value;
 use xebec_api::error::Reason;
 use xebec_cel::{Activation, CostBudget, Environment, Type};
+use xebec_json::Value;
 use xebec_model::audit_annotation::{KEY, VALUE_EXPRESSION};
 use xebec_model::field::{Field, Text};
 use xebec_model::validation::{EXPRESSION, MESSAGE, MESSAGE_EXPRESSION, REASON};

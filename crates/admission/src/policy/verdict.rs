@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
+use xebec_json::{Value, json};
 
 use crate::review::to_warning;
 use crate::{ExpressionInput, Policy, PolicyBinding};

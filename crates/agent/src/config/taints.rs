@@ -1,7 +1,7 @@
 //! The taints with which a node registers.
 
-use serde_json::json;
 use xebec_api::name;
+use xebec_json::json;
 use xebec_model::{TaintEffect, TaintSpec, taint_spec};
 
 /// Reads taints of the form `KEY[=VALUE]:EFFECT`. The API would refuse the Node for an invalid one at every attempt.

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use serde_json::Value;
 use tokio::sync::watch;
 use xebec_files::write_durably;
+use xebec_json::Value;
 
 use super::DeviceError;
 use super::plugin_client::PluginClient;

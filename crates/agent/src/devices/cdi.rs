@@ -11,9 +11,8 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::sys::stat::{Mode, SFlag, makedev, mknod};
-use serde_json::Value;
-use xebec_api::json_tree;
 use xebec_files::text_file;
+use xebec_json::Value;
 use xebec_runtime::{BlockDevice, ContainerHook, ContainerSpec, Mount};
 use xebec_schema::text_format::yaml;
 
@@ -52,7 +51,7 @@ pub(crate) fn apply(
 fn read_spec(path: &Path) -> Option<Value> {
     let is_small = fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= MAX_SPEC_BYTES);
     match path.extension()?.to_str()? {
-        "json" if is_small => json_tree::parse(&fs::read(path).ok()?).ok(),
+        "json" if is_small => xebec_json::parse(&fs::read(path).ok()?).ok(),
         "yaml" if is_small => yaml::deserialize(&fs::read(path).and_then(text_file::decode).ok()?).ok(),
         _ => None,
     }

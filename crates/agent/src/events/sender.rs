@@ -1,10 +1,10 @@
 //! Sends queued events to the API. An event that cannot be sent is dropped.
 
-use serde_json::json;
 use tokio::sync::mpsc;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Client, Patch, Reason};
+use xebec_json::json;
 use xebec_model::event;
 
 use super::AgentEvent;

@@ -41,7 +41,7 @@ pub(super) fn exceeded_limit(pod: &Object, usage: &PodUsage) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -121,7 +121,7 @@ fn message(shortage: &ResourceShortage, excess_usage: &[ExcessUsage]) -> String 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::node::eviction_signal::EvictionSignal;

@@ -17,12 +17,12 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{RootCertStore, ServerConfig};
-use serde_json::json;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_json::json;
 use xebec_model::certificate_signing_request::{KIND as REQUESTS, status};
 use xebec_rpc::{pinned, tls};
 

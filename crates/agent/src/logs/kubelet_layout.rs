@@ -159,7 +159,7 @@ fn file_name(start: &str, pod: &str, end: &str) -> String {
 mod tests {
     use std::io::Write as _;
 
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

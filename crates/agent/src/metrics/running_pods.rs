@@ -1,6 +1,6 @@
 //! `/runningpods`: the pods as the runtime knows them, whatever the API says.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::Sandbox;
 
 use crate::pod::container_run::{is_running, parse_run_id};

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use xebec_api::time::rfc3339;
+use xebec_json::{Value, json};
 use xebec_runtime::RuntimeError;
 
 use super::NodeMetrics;

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::watch;
 use xebec_client::{ApiError, Cache, Client, Patch};
+use xebec_json::json;
 use xebec_model::node;
 use xebec_netlink::nftables::matches::{TCP, UDP};
 use xebec_netlink::{NetlinkError, list_host_sockets};

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use xebec_api::quantity::Quantity;
+use xebec_json::Value;
 use xebec_runtime::NodeLimits;
 
 use super::eviction_signal::EvictionSignal;

@@ -131,9 +131,9 @@ fn pod_network(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_client::CacheSelection;
     use xebec_client::fake::{FakeMaster, client_for};
+    use xebec_json::json;
     use xebec_runtime::fake::FakeRuntime;
 
     use super::*;

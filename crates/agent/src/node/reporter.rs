@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use tokio::sync::watch;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Cache, Client, Patch, Reason};
 use xebec_files::boot_id;
+use xebec_json::{Value, json};
 use xebec_model::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
 use xebec_model::local_disk::LOCAL_DISK_ROOM;
 use xebec_model::messages::oversized_claim::OversizedClaim;

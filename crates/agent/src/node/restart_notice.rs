@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -12,6 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Cache, Client, Patch};
 use xebec_files::boot_id;
+use xebec_json::json;
 use xebec_model::node;
 use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
 

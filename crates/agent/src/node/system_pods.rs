@@ -100,7 +100,7 @@ fn is_outdated(pod: &Object, digest: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::UpgradeStep::{Done, Restart, Wait};
     use super::*;

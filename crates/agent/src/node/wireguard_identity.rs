@@ -8,11 +8,11 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use xebec_api::object::Object;
 use xebec_client::{Cache, Client, Patch};
+use xebec_json::json;
 use xebec_model::node;
 use xebec_runtime::WireGuardKey;
 

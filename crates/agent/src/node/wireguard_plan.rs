@@ -112,7 +112,7 @@ fn hide_private_nodes(nodes: &mut [WireGuardNode<'_>]) {
 #[cfg(test)]
 mod tests {
     use base64::Engine as _;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn only_new_runs_get_hex_ids() {
         let status =
-            serde_json::json!({"status": {"containerStatuses": [{"containerID": "xebec://u/web.0"}]}});
+            xebec_json::json!({"status": {"containerStatuses": [{"containerID": "xebec://u/web.0"}]}});
         let pod = Object::from_typed(&status);
         assert_eq!(container_id(&pod, "u", "web.0"), "xebec://u/web.0");
         assert_eq!(

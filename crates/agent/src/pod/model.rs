@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::{Container, Volume, container, pod, volume};
 use xebec_runtime::Sandbox;

@@ -35,7 +35,7 @@ pub(crate) fn drain_stage(pod: &Object) -> DrainStage {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -9,8 +9,8 @@ mod merge;
 pub(crate) mod reporter;
 mod size;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::{PodPhase, PodStatus, object, owner_reference, pod, pod_status, stateful_set};
 
 use self::container::{ContainerSummary, container_status, ephemeral_status};

@@ -21,11 +21,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use serde_json::json;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, Span};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::pod::STATUS_LISTS;
 use xebec_model::{PodPhase, PodStatus, container_status, pod};
 use xebec_runtime::Sandbox;

@@ -51,7 +51,7 @@ pub(super) fn derive_secret(identity: &CopyIdentity, peer: &CopyMember) -> Optio
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
     use xebec_runtime::WireGuardNetwork;
 
     use super::*;

@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use tokio::task::JoinSet;
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 use xebec_tests::csi_driver::{DRIVER, TestDriver};
 

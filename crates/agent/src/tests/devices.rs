@@ -4,12 +4,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use serde_json::{Value, json};
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::claims::{delete_pod, until_refused};

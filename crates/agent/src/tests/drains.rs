@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tokio::time::Instant;
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};

@@ -1,6 +1,6 @@
 //! Ephemeral containers.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};

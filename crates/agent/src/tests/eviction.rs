@@ -1,7 +1,7 @@
 //! A node under pressure evicts pods and rejects new ones. Any node evicts pods that exceed their limits.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::condition;
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;

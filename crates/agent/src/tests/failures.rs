@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::MountSource;
 use xebec_runtime::fake::Behavior;
 

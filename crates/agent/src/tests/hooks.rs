@@ -1,6 +1,6 @@
 //! Lifecycle hooks of containers.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;

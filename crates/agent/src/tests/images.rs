@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use expect_test::expect;
-use serde_json::{Value, json};
 use tokio::time::Instant;
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 use xebec_runtime::image::{Credentials, PullError, PullErrorKind};
 

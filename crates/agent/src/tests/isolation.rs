@@ -3,15 +3,15 @@
 use std::fs;
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
 /// A spec of one container, with additional fields of the pod and of the container.
-fn spec_with(mut pod: Value, container: Value) -> Value {
+fn spec_with(pod: Value, container: Value) -> Value {
     let mut spec = single_container("nginx", "Always");
-    spec.as_object_mut().expect("a map").append(pod.as_object_mut().expect("a map"));
+    spec.as_object_mut().expect("a map").extend(pod.as_object().expect("a map").clone());
     let fields = spec["containers"][0].as_object_mut().expect("a map");
     fields.extend(container.as_object().cloned().expect("a map"));
     spec

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::MountSource;
 use xebec_runtime::fake::Behavior;
 use xebec_tests::allocations::AllocationMeter;

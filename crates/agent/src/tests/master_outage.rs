@@ -3,10 +3,10 @@
 use std::fs;
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::fake::Fault;
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;

@@ -1,9 +1,9 @@
 //! The Node object.
 
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{Cache, CacheSelection};
+use xebec_json::json;
 use xebec_model::condition;
 use xebec_model::well_known::AGENT_RESTARTS_UNTIL;
 use xebec_runtime::fake::Behavior;

@@ -1,6 +1,6 @@
 //! Resizing pods in place.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::condition;
 use xebec_runtime::fake::Behavior;
 

@@ -1,6 +1,6 @@
 //! What a node gives to its containers: CPUs of their own, huge pages and log files.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 use xebec_runtime::{HugePageLimit, LogRotation, Resources};
 

@@ -1,7 +1,7 @@
 //! The spec of a pod's sandbox.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 use xebec_runtime::SandboxSpec;
 use xebec_runtime::fake::Behavior;
 

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::fencing::fence_delay;
 use xebec_model::taint::UNREACHABLE;
 use xebec_runtime::Runtime as _;

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
 
-fn pretty(value: &serde_json::Value) -> String {
+fn pretty(value: &xebec_json::Value) -> String {
     serde_json::to_string_pretty(value).expect("json")
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::well_known::MIRROR_POD;
 use xebec_rpc::node::v1::node_server::Node as _;
 use xebec_rpc::v1::LogsRequest;

@@ -1,8 +1,8 @@
 //! Statuses reach the API despite failures and conflicts.
 
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_client::fake::Fault;
+use xebec_json::json;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};

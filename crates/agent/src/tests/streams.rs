@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::transport::{Channel, Endpoint, Server};
+use xebec_json::json;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::v1::exec_response::Message as Output;

@@ -1,6 +1,6 @@
 //! The upgrade and the replacement of system pods. No controller runs, so a deleted pod gets no successor.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::well_known::SYSTEM_IMAGE_TAG;
 use xebec_runtime::fake::Behavior;
 use xebec_runtime::image::system_image_name;

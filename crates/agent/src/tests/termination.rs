@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -13,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::fake::{FakeMaster, client_for};
 use xebec_client::{Cache, Client};
+use xebec_json::{Value, json};
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::FakeRuntime;
 

@@ -1,7 +1,7 @@
 //! A worker that panics, or cannot read its pod, costs only that pod.
 
-use serde_json::{Value, json};
 use tokio::time::Instant;
+use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};

@@ -119,14 +119,14 @@ async fn run_in_pod(runtime: &dyn Runtime, pod: &Object, phase: HookPhase) -> Re
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 
     fn read(annotations: &[(&str, &str)]) -> Result<Option<BackupHook>> {
         let annotations =
             annotations.iter().map(|(key, value)| (format!("hook.backup.velero.io/{key}"), json!(value)));
-        let pod = json!({"metadata": {"annotations": serde_json::Map::from_iter(annotations)},
+        let pod = json!({"metadata": {"annotations": xebec_json::Map::from_iter(annotations)},
             "spec": {"containers": [{"name": "db"}, {"name": "tools"}]}});
         BackupHook::from_pod(&Object::from_typed(&pod), HookPhase::Pre)
     }

@@ -40,10 +40,10 @@ impl DiskRoom {
     }
 
     /// The value of the Node's annotation, as in a merge patch. `None` leaves it as it is.
-    pub(crate) fn annotation(self) -> Option<serde_json::Value> {
+    pub(crate) fn annotation(self) -> Option<xebec_json::Value> {
         match self {
             Self::Unknown => None,
-            Self::Unsupported => Some(serde_json::Value::Null),
+            Self::Unsupported => Some(xebec_json::Value::Null),
             Self::Mebibytes(room) => {
                 Some(Quantity::from_bytes(i64::try_from(room << 20).ok()?).to_string().into())
             }

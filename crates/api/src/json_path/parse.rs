@@ -1,7 +1,7 @@
 //! Parses JSONPath expressions. A `\` escapes the next character, as in
 //! `.metadata.annotations.example\.com/owner`.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::{Comparison, FilterExpression, JsonPath, PathStep};
 
@@ -183,10 +183,10 @@ impl<'a> PathParser<'a> {
         };
         self.skip_spaces();
         let expected = match self.quoted()? {
-            Some(text) => Value::String(text),
+            Some(text) => Value::String(text.into()),
             None => {
                 let word = self.word(|c| c != ')' && c != ' ');
-                crate::json_tree::parse(word.as_bytes()).map_err(|_| {
+                xebec_json::parse(word.as_bytes()).map_err(|_| {
                     format!("{:?}: {word:?} is not a valid value: put it in quotes", self.source)
                 })?
             }

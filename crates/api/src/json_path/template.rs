@@ -1,7 +1,7 @@
 //! `-o jsonpath=…`: text with paths in braces. `{range PATH}…{end}` repeats its content for each result of
 //! the path.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::{JsonPath, parse, scalar};
 

@@ -1,7 +1,7 @@
 //! Paths and templates from kubectl's documentation.
 
 use proptest::prelude::*;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;

@@ -3,9 +3,8 @@
 
 use futures::future::BoxFuture;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
-use xebec_api::json_tree;
 use xebec_api::name;
+use xebec_json::Value;
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSubject};
 
 use super::RemoteApi;
@@ -51,7 +50,7 @@ async fn ask_remote(outbound: &Outbound, remote: &RemoteApi, query: &MetricQuery
     let destination = destination.map_err(|error| format!("{service}: {error}"))?;
     let body =
         remote.fetch(outbound, destination, &path).await.map_err(|error| format!("{service}: {error}"))?;
-    json_tree::parse(&body).map_err(|error| format!("{service} sent no JSON: {error}"))
+    xebec_json::parse(&body).map_err(|error| format!("{service} sent no JSON: {error}"))
 }
 
 /// Users choose the names, and the request has the master's rights. So no name may lead out of the namespace.

@@ -7,9 +7,8 @@ use bytes::Bytes;
 use http::header::{ACCEPT, HOST};
 use http::{Method, Request, Response};
 use hyper::body::Incoming;
-use serde_json::Value;
-use xebec_api::json_tree;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::resource_table;
 use xebec_model::api_service::spec;
 use xebec_model::{ConditionStatus, condition};
@@ -116,7 +115,7 @@ impl RemoteApi {
                 self.fetch(outbound, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
             // Some clients read every document, and fail if one is broken.
             #[allow(clippy::disallowed_methods, reason = "an OpenAPI document is no Kubernetes object")]
-            let is_valid = json_tree::parse(&body).ok()?.get("openapi")?.is_string();
+            let is_valid = xebec_json::parse(&body).ok()?.get("openapi")?.is_string();
             is_valid.then(|| RemoteDocument { fingerprint: xxh3_64(&body), json: body })
         };
         if self.outage.is_none() { self.openapi.get(Box::pin(fetch)).await } else { None }
@@ -151,7 +150,7 @@ impl RemoteApi {
             Availability::failed("FailedDiscoveryCheck", message)
         })?;
         // As in Kubernetes, any successful answer shows that the server is there.
-        Ok(json_tree::parse(&body).unwrap_or_default())
+        Ok(xebec_json::parse(&body).unwrap_or_default())
     }
 
     pub(super) async fn fetch(

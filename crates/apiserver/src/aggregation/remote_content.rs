@@ -8,10 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_model::list::ITEMS;
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 /// Adapters for custom metrics list thousands of resources. More are left out.
 const MAX_RESOURCES: usize = 20_000;

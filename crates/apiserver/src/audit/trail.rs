@@ -13,9 +13,9 @@ use axum::response::Response;
 use http::header::USER_AGENT;
 use http::request::Parts;
 use http_body_util::BodyExt as _;
-use serde_json::{Map, Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::{Map, Value, json};
 use xebec_state::ObjectEntry;
 
 use super::AuditLog;
@@ -221,7 +221,7 @@ impl Drop for PendingEvent {
     }
 }
 
-fn object_reference(request: &AccessRequest<'_>, version: &str) -> Map<String, Value> {
+fn object_reference(request: &AccessRequest<'_>, version: &str) -> Map {
     let (resource, subresource) = request.resource.split_once('/').unwrap_or((request.resource, ""));
     let fields = [
         ("apiGroup", request.group),

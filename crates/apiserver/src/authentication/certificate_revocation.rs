@@ -149,7 +149,7 @@ pub fn check(der: &[u8], user: &User, state: &State) -> Result<(), ApiError> {
 #[cfg(test)]
 mod tests {
     use rcgen::{CertificateParams, DnType, KeyPair};
-    use serde_json::json;
+    use xebec_json::json;
     use xebec_state::{Operation, Transaction};
 
     use super::*;
@@ -165,7 +165,7 @@ mod tests {
         let admin =
             User { groups: vec![NODES_GROUP.to_owned(), "system:masters".to_owned()], ..node.clone() };
         let mut state = State::default();
-        let mut accepted_after = |key: Key, value: serde_json::Value| {
+        let mut accepted_after = |key: Key, value: xebec_json::Value| {
             let operations = vec![Operation::Put(key, value.to_string().into())];
             state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applied");
             [&node, &admin].map(|user| check(der, user, &state).is_ok())

@@ -8,8 +8,8 @@ use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
+use xebec_json::{Value, json};
 
 use super::verified_tokens::{TokenDigest, VerifiedTokens};
 

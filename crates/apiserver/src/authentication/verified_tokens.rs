@@ -46,7 +46,7 @@ impl VerifiedTokens {
 #[cfg(test)]
 mod tests {
     use jiff::Timestamp;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::authentication::service_account::TokenKeys;

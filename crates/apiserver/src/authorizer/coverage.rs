@@ -173,7 +173,7 @@ fn steps(value: &str) -> usize {
 mod tests {
     use proptest::prelude::*;
     use proptest::sample::subsequence;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::AccessRequest;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::custom::conversion_review::ConversionReview;
 use xebec_kinds::custom::{CustomVersion, KindDefinition};
 use xebec_kinds::resource::Resource;

@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_crd::StructuralSchema;
+use xebec_json::Value;
 use xebec_kinds::custom::SchemaRules;
 use xebec_model::custom_resource_definition::spec::VERSIONS;
 use xebec_model::custom_resource_definition_version::schema::OPEN_API_V3_SCHEMA;

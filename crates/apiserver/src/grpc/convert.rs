@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_rpc::object;
 use xebec_rpc::v1;

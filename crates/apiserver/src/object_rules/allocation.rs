@@ -11,9 +11,9 @@ mod service_ranges;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::service::spec;
 use xebec_model::{Protocol, ServicePort, ServiceType, service_port};
 use xebec_service_routes::load_balancer::{health_check_port, needs_health_check};

@@ -5,9 +5,9 @@
 //! and starts five levels below the root, and lists and watch events nest their objects three
 //! levels deep.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
+use xebec_json::Value;
 
 /// The maximum number of nested lists and maps, including the object's own map.
 pub(crate) const MAX_LEVELS: usize = 100;
@@ -41,7 +41,7 @@ pub(crate) fn too_deep() -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     #[test]
     fn depth_counts_lists_and_maps() {

@@ -5,11 +5,11 @@
 
 use std::sync::{Arc, LazyLock};
 
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apply::{Conversion, FieldManager, FieldSet, KindVersions, MergeSchema, WriteScope};
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::object::metadata::MANAGED_FIELDS;

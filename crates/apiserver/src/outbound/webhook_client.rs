@@ -195,7 +195,7 @@ mod tests {
     fn repeated_slashes_of_a_url_count_once() {
         let ca = rcgen::generate_simple_self_signed([]).expect("a certificate").cert.pem();
         let bundle = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, ca);
-        let config = serde_json::json!({"url": "https://a.test//all///pods", "caBundle": bundle});
+        let config = xebec_json::json!({"url": "https://a.test//all///pods", "caBundle": bundle});
         assert_eq!(WebhookClient::from_client_config(&config.into()).0.expect("valid").path, "/all/pods");
     }
 }

@@ -7,9 +7,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::json_tree;
+use xebec_json::json;
 
 /// How long the tokens of a list are valid after its first page.
 pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(5);
@@ -40,9 +39,9 @@ impl ContinueToken {
 
     pub(crate) fn decode(text: &str) -> Result<Self, ApiError> {
         let parse = || {
-            let value = json_tree::parse(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
+            let value = xebec_json::parse(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
             (value.get("v")? == 1).then_some(())?;
-            serde_json::from_value(value).ok()
+            xebec_json::from_value(&value).ok()
         };
         parse().ok_or_else(|| bad_request("continue: invalid token"))
     }
@@ -58,7 +57,7 @@ impl ContinueToken {
                        this response to retrieve the remainder of the results at the current revision.";
         let mut error = ApiError::new(Reason::Expired, message);
         let next = Self { revision: None, started_at: None, remaining: None, ..self }.encode();
-        error.details.insert("continue".into(), next.into());
+        error.details.insert("continue", next.into());
         error
     }
 }

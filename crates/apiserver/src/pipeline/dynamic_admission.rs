@@ -23,13 +23,13 @@ mod webhook_call;
 
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_admission::{
     AccessCheck, AccessDecision, AdmissionRequest, ExpressionInput, Operation, RequestMatcher, RequestView,
     SelectedObjects,
 };
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 
 pub use failure_reports::WebhookFailure;

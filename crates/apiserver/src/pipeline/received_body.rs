@@ -5,10 +5,10 @@
 
 use std::borrow::Borrow;
 
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::json_size::has_more_values;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 
 use crate::Patch;

@@ -1,8 +1,8 @@
 //! Finds the pod and container of a stream and authorizes the user.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::field::{Field, List};
 use xebec_model::pod::{self, spec, status};
 use xebec_model::{Container, ContainerState, container, container_state, container_status};
@@ -158,7 +158,7 @@ fn waiting(state: &ContainerState) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     #[test]
     fn container_defaults_to_the_only_one() {

@@ -5,8 +5,8 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use serde_json::{Value, json};
 use xebec_api::excerpt::shorten;
+use xebec_json::{Value, json};
 use xebec_model::user_info;
 
 use crate::audit::AuditTrail;

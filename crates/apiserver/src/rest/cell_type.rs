@@ -1,7 +1,7 @@
 //! The columns of built-in kinds whose cells are numbers or booleans in a Table, as in Kubernetes.
 //! Dashboards sort by them.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 const INTEGER_COLUMNS: &[(&str, &[&str])] = &[
     ("ConfigMap", &["DATA"]),

@@ -189,8 +189,8 @@ fn search_field<'a>(
 mod tests {
     use rand::rngs::StdRng;
     use rand::{Rng as _, SeedableRng as _};
-    use serde_json::{Value, json};
     use xebec_api::object::Object;
+    use xebec_json::{Value, json};
     use xebec_kinds::resource_table;
     use xebec_schema::schema_table::Shape;
     use xebec_schema::written_fields;

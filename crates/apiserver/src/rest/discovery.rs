@@ -17,7 +17,7 @@ use axum::routing::get;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::StatusCode;
 use ring::digest::{SHA256, digest};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_kinds::category::categories;
 use xebec_kinds::custom::CustomKind;
 use xebec_kinds::registry::KindRegistry;

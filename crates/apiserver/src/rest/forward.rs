@@ -131,7 +131,7 @@ pub(super) fn unreachable(detail: impl std::fmt::Display) -> ApiError {
 /// A 503 without `Retry-After`, which would make clients repeat even a write that has arrived.
 pub(super) fn unavailable(message: String) -> ApiError {
     let mut error = ApiError::new(Reason::ServiceUnavailable, message);
-    error.details.insert("retryAfterSeconds".into(), 0.into());
+    error.details.insert("retryAfterSeconds", 0.into());
     error
 }
 

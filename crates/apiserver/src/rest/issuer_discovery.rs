@@ -8,7 +8,7 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::routing::get;
-use serde_json::json;
+use xebec_json::json;
 
 use super::{Reply, RestApi};
 use crate::authentication::service_account::DISCOVERY_PATH;

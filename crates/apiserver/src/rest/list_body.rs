@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 use xebec_schema::protobuf::ListEncoder;
 use xebec_schema::text_format::yaml;
 use xebec_schema::written_fields::WrittenFields;
@@ -26,7 +26,7 @@ pub(super) struct ListBody {
     target: Target,
     representation: Representation,
     /// The fields apart from the items.
-    head: Map<String, Value>,
+    head: Map,
     items_key: &'static str,
     page: Page<ObjectEntry>,
     /// The fields that the items get, if they are whole objects of a built-in kind.
@@ -75,7 +75,7 @@ impl ListBody {
     /// The whole list as a tree.
     pub(super) fn into_value(mut self) -> Value {
         let items = self.page.items.iter().map(|entry| self.item_tree(entry).into_value()).collect();
-        self.head.insert(self.items_key.into(), items);
+        self.head.insert(self.items_key, items);
         self.head.into()
     }
 

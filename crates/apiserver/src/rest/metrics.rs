@@ -11,8 +11,8 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
-use serde_json::Value;
 use xebec_api::error::{ApiError, bad_request};
+use xebec_json::Value;
 use xebec_model::{list, object};
 
 use super::negotiate::{self, MediaType};

@@ -17,8 +17,8 @@ use http::header::{
     LOCATION, VARY,
 };
 use http::{HeaderMap, StatusCode};
-use serde_json::{Map, Value, json};
 use xebec_api::error::{ApiError, Reason};
+use xebec_json::{Map, json};
 use xebec_kinds::registry::KindRegistry;
 
 pub(super) use self::documents::DocumentCache;
@@ -52,7 +52,7 @@ async fn v2_document(State(api): State<Arc<RestApi>>, request: Request) -> Respo
 
 async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     let reply = Reply::for_request(&request);
-    let paths = with_documents(&api, |cache, kinds| -> Map<String, Value> {
+    let paths = with_documents(&api, |cache, kinds| -> Map {
         let link = |(path, hash): (&str, &str)| {
             (path.to_owned(), json!({"serverRelativeURL": format!("/openapi/v3/{path}?hash={hash}")}))
         };

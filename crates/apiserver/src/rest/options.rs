@@ -124,8 +124,8 @@ fn forbidden(detail: &str) -> ApiError {
 mod tests {
     use super::*;
     use crate::Propagation;
-    use serde_json::{Value, json};
     use xebec_api::error::Reason;
+    use xebec_json::{Value, json};
 
     fn query(text: &str) -> Query {
         Query::from_uri(&format!("/x?{text}").parse().expect("a target"))

@@ -14,9 +14,9 @@ use axum::response::{IntoResponse, Response};
 use http::header::{ACCEPT_ENCODING, HOST, LOCATION};
 use http::{HeaderName, Method, StatusCode};
 use percent_encoding::percent_decode_str;
-use serde_json::json;
 use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::{container, container_port, pod};
 
 use super::forward::{self, ForwardedRequest, unavailable};

@@ -11,8 +11,8 @@ use futures::{FutureExt, StreamExt, stream};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, USER_AGENT, VARY};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::{Status, status};
 use xebec_schema::protobuf;
@@ -73,7 +73,7 @@ impl Reply {
         let (content_type, bytes) = match self.media {
             MediaType::Json => ("application/json", self.json(value)),
             MediaType::Protobuf => {
-                let object = serde_json::to_value(value).unwrap_or_default();
+                let object = xebec_json::to_value(value).unwrap_or_default();
                 match object.as_object().and_then(protobuf::encode) {
                     Some(bytes) => (protobuf::MEDIA_TYPE, bytes),
                     // Documents such as `/version` have no protobuf form.
@@ -81,7 +81,7 @@ impl Reply {
                 }
             }
             MediaType::Yaml => {
-                let value = serde_json::to_value(value).unwrap_or_default();
+                let value = xebec_json::to_value(value).unwrap_or_default();
                 ("application/yaml", yaml::to_string(&value).into_bytes())
             }
         };
@@ -218,7 +218,7 @@ mod tests {
         let mut error = ApiError::new(Reason::TooManyRequests, "too much");
         let output = |error: &ApiError| Reply::default().fail(error).headers().get(RETRY_AFTER).cloned();
         assert_eq!(output(&error), Some(HeaderValue::from(1_u64)));
-        error.details.insert("retryAfterSeconds".into(), 0.into());
+        error.details.insert("retryAfterSeconds", 0.into());
         assert_eq!(output(&error), None);
     }
 }

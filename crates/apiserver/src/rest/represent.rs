@@ -2,8 +2,8 @@
 //! metadata only.
 
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value, json};
 use xebec_model::{ListMeta, list_meta, object};
 use xebec_schema::written_fields::completed;
 use xebec_state::ObjectEntry;
@@ -68,23 +68,19 @@ impl Representation {
     }
 
     /// The fields of a list apart from its items, and the key of the items.
-    pub(super) fn list_head(
-        &self,
-        target: &Target,
-        page: &Page<ObjectEntry>,
-    ) -> (Map<String, Value>, &'static str) {
+    pub(super) fn list_head(&self, target: &Target, page: &Page<ObjectEntry>) -> (Map, &'static str) {
         let mut head = Map::new();
         let (kind, version, items_key) = match self.form {
             ObjectForm::Whole => (target.row.list_kind(), target.row.api_version(), "items"),
             ObjectForm::Metadata(version) => ("PartialObjectMetadataList".into(), version.into(), "items"),
             ObjectForm::Table(version) => {
-                head.insert("columnDefinitions".into(), table_response::columns(&target.row).into());
+                head.insert("columnDefinitions", table_response::columns(&target.row).into());
                 ("Table".into(), version.into(), "rows")
             }
         };
-        head.insert("kind".into(), kind.into());
-        head.insert("apiVersion".into(), version.into());
-        head.insert("metadata".into(), list_metadata(page).into());
+        head.insert("kind", kind.into());
+        head.insert("apiVersion", version.into());
+        head.insert("metadata", list_metadata(page).into());
         (head, items_key)
     }
 

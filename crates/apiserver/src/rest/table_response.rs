@@ -3,9 +3,9 @@
 use std::iter::once;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::custom::PrinterColumn;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;

@@ -3,8 +3,8 @@
 use axum::extract::Request;
 use axum::response::Response;
 use http::StatusCode;
-use serde_json::json;
 use xebec_api::release;
+use xebec_json::json;
 
 use super::Reply;
 

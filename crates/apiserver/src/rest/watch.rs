@@ -10,9 +10,9 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
-use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_schema::protobuf;
 
 use super::negotiate::{self, ObjectForm};

@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 use serde::ser::{Serialize, SerializeMap as _, Serializer};
-use serde_json::{Map, Value};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_state::{Key, ObjectEntry, Operation};
 
@@ -47,7 +47,7 @@ pub(crate) fn encode(object: &Object) -> Bytes {
 }
 
 /// Serializes a map without the field at a path. Removing the field would copy the whole tree.
-struct WithoutField<'a>(&'a Map<String, Value>, &'a [&'a str]);
+struct WithoutField<'a>(&'a Map, &'a [&'a str]);
 
 impl Serialize for WithoutField<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

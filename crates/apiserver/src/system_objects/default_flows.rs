@@ -1,7 +1,7 @@
 //! The default FlowSchemas and priority levels, with the numbers of Kubernetes.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::flow_schema_spec;
 
 use crate::{AUTHENTICATED_GROUP, MASTERS_GROUP, NODES_GROUP};

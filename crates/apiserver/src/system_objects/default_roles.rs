@@ -1,7 +1,7 @@
 //! Builds the default roles and their bindings. `role_rules.rs` has the rules.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::cluster_role::{RULES, aggregation_rule};
 use xebec_model::cluster_role_binding::{ROLE_REF, SUBJECTS};
 use xebec_model::object::metadata::{LABELS, NAMESPACE};

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 
 use super::tokens::{authenticate, with_keys};
 use super::{admin, object, target};
@@ -43,7 +43,7 @@ async fn secret_tokens_end_with_their_secret() {
 
     let claims = token.split('.').nth(1).expect("three parts");
     let claims = base64::engine::general_purpose::URL_SAFE_NO_PAD.decode(claims).expect("base64");
-    let claims: serde_json::Value = serde_json::from_slice(&claims).expect("JSON");
+    let claims: xebec_json::Value = serde_json::from_slice(&claims).expect("JSON");
     let expected = json!({
         "iss": "kubernetes/serviceaccount", "sub": "system:serviceaccount:default:bot",
         "kubernetes.io/serviceaccount/namespace": "default",

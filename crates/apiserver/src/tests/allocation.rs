@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_state::{Key, Operation, Precondition, Transaction};
 
 use super::{TestServer, admin, api, object, target};

@@ -1,6 +1,6 @@
 //! What a cluster grants without being asked: the default roles, and a token for every pod.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::cluster_role::RULES;
 
 use super::rbac::{binding, person, put, role};

@@ -1,8 +1,8 @@
 //! Deletion: grace periods, propagation, namespaces and evictions; and the subresource `scale`.
 
-use serde_json::{Value, json};
 use xebec_api::error::{FieldError, Reason};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use super::{TestServer, admin, api, config_map, object, pod, target};

@@ -1,6 +1,6 @@
 //! Who may reach other claims' devices, and who may write which part of a claim's status.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::rbac::{binding, person, put, role};
 use super::{admin, api, object, target, user};

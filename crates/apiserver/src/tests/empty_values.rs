@@ -1,6 +1,6 @@
 //! Nulls and empty values, as templates leave them, mean what they mean to Kubernetes.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{admin, api, object, target};
 use crate::Patch;

@@ -1,11 +1,11 @@
 //! The gRPC API, called as tonic calls it.
 
 use futures::StreamExt;
-use serde_json::json;
 use tokio::time::Instant;
 use tonic::{Code, Request};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_network_policy::PodIdentity;
 use xebec_rpc::error::from_status;
 use xebec_rpc::object::{decode, encode};

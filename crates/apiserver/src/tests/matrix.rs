@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 

@@ -3,8 +3,8 @@
 mod related_objects;
 mod replicated_volumes;
 
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
+use xebec_json::json;
 use xebec_kinds::resource_table;
 
 use super::{TestServer, admin, api, certificate, object, target, user};

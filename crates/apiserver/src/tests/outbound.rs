@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::Request;
 use axum::response::Redirect;
 use axum::routing::any;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::streams::cluster;
 use super::tls_server::TlsServer;

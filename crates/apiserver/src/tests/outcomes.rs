@@ -1,8 +1,8 @@
 //! Faults of the store during a write: a lost response, a lost proposal, a stale state, a change of
 //! leader.
 
-use serde_json::json;
 use xebec_api::error::Reason;
+use xebec_json::json;
 use xebec_state::{Key, Operation, Transaction, TransactionReply};
 
 use super::{admin, config_map, object, pod, target};

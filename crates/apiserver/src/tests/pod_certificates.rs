@@ -5,8 +5,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
-use serde_json::{Value, json};
 use xebec_api::error::ApiError;
+use xebec_json::{Value, json};
 
 use super::{admin, api, object, target, user};
 use crate::Patch;
@@ -25,7 +25,7 @@ fn request_spec(key: &KeyPair) -> Value {
 
 fn with_changes(original: &Value, changes: &Value) -> Value {
     let mut changed = original.clone();
-    json_patch::merge(&mut changed, changes);
+    xebec_json::merge_patch(&mut changed, changes);
     changed
 }
 

@@ -1,8 +1,8 @@
 //! Pod Security on every way by which a pod gets an AppArmor annotation.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
+use xebec_json::{Value, json};
 
 use super::{TestServer, admin, api, object, pod, target};
 use crate::Patch;

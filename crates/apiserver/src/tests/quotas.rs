@@ -1,7 +1,7 @@
 //! What a ResourceQuota counts, and what that costs.
 
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value, json};
 use xebec_kinds::admission::quota::EXTENDED_CLAIM;
 use xebec_tests::allocations::AllocationMeter;
 
@@ -21,7 +21,7 @@ async fn used(api: &TestServer) -> Value {
 async fn a_write_does_not_decode_its_namespace() {
     const KEYS: usize = 4_000;
     let api = api().await;
-    let keys: Map<_, _> = (0..KEYS).map(|number| (format!("k{number}"), json!("v"))).collect();
+    let keys: Map = (0..KEYS).map(|number| (format!("k{number}"), json!("v"))).collect();
     for (plural, mut large) in [("configmaps", config_map("large", "1")), ("pods", pod("large"))] {
         large.set(&["metadata", "annotations"], keys.clone());
         api.create(plural, large).await;

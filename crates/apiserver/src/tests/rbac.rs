@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use super::{TestServer, admin, api, object, pod, target, user};

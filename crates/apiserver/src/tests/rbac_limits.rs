@@ -1,8 +1,8 @@
 //! What the owner of one namespace can make RBAC cost.
 
-use serde_json::{Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use super::rbac::{binding, person, put, role};

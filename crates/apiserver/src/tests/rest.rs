@@ -39,8 +39,8 @@ use bytes::Bytes;
 use futures::StreamExt;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
-use serde_json::Value;
 use tower::ServiceExt;
+use xebec_json::Value;
 
 use super::{TestServer, api, certificate};
 use crate::fake::MemoryStore;

@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;
 use http::HeaderMap;
 use rcgen::{CertificateParams, DnType, KeyPair};
-use serde_json::json;
 use tokio::time::timeout;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_state::{Operation, Transaction};
 

@@ -3,8 +3,8 @@
 use std::sync::LazyLock;
 
 use rcgen::KeyPair;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 
 use super::object;

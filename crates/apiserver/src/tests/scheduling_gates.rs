@@ -1,7 +1,7 @@
 //! A pod with scheduling gates, until they are removed.
 
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
+use xebec_json::{Value, json};
 
 use super::{admin, api, object, pod, target};
 use crate::{Binding, Patch};

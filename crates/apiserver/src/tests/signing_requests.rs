@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{CertificateParams, DnType, KeyPair};
-use serde_json::json;
+use xebec_json::json;
 
 use super::rbac::{binding, person, put, role};
 use super::{admin, api, object, target, user};

@@ -1,6 +1,6 @@
 //! Objects that an earlier release has accepted, and that break a rule of Kubernetes, go on working.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use serde_json::json;
 use tokio::time::{Instant, timeout};
 use xebec_api::error::{ApiError, Reason};
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_rpc::v1::{self, attach_request, exec_request};
 
@@ -22,7 +22,7 @@ const PERMISSIONS: [(&str, &str); 4] =
     [("create", "exec"), ("create", "attach"), ("create", "portforward"), ("get", "log")];
 
 /// Allows `subject` to open one kind of stream.
-async fn allow(api: &TestServer, name: &str, verb: &str, subresource: &str, subject: serde_json::Value) {
+async fn allow(api: &TestServer, name: &str, verb: &str, subresource: &str, subject: xebec_json::Value) {
     let rules = json!([{"apiGroups": [""], "resources": [format!("pods/{subresource}")], "verbs": [verb]}]);
     put(api, role("Role", name, rules)).await;
     put(api, binding("RoleBinding", name, ("Role", name), subject)).await;

@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex};
 
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
+use xebec_json::json;
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::node_server::{Node, NodeServer};
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};

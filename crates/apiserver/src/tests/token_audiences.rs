@@ -1,7 +1,7 @@
 //! The audiences for which a node gets the tokens of its pods.
 
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
+use xebec_json::{Value, json};
 use xebec_state::{Key, Operation, Transaction};
 
 use super::rbac::{binding, put, role};

@@ -1,9 +1,9 @@
 //! ServiceAccount tokens and client certificates: which user they authenticate, and for how long.
 
 use rcgen::{CertificateParams, DnType, KeyPair};
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::{admin, object, pod, target, user};
 use crate::authentication::Credentials;

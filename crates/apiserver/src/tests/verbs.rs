@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use serde_json::json;
 use xebec_api::error::Reason;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 
 use super::{admin, api, config_map, object, pod, target, user};

@@ -1,7 +1,7 @@
 //! Kinds that are served in two versions and stored in one.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use super::{admin, api, events, object, target};

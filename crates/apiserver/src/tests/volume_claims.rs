@@ -1,6 +1,6 @@
 //! Admission of claims: the default class, the protection finalizer and changes of size.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{admin, api, object, target};
 use crate::Patch;

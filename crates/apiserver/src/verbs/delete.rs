@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_model::object::metadata::{
     DELETION_GRACE_PERIOD_SECONDS, DELETION_TIMESTAMP, FINALIZERS, GENERATION,

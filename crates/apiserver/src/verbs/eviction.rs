@@ -4,9 +4,9 @@
 //! transaction that deletes the pod also writes them to the budget's status, so the second of two
 //! concurrent evictions is decided again.
 
-use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_model::object::metadata;
 use xebec_model::pod::{self, is_active, is_ready, phase};
@@ -126,6 +126,6 @@ fn refused(detail: String) -> ApiError {
     let mut error = ApiError::new(Reason::TooManyRequests, message);
     error.causes.push(FieldError::new("DisruptionBudget", "", detail));
     // With a retry delay clients retry silently. Without one they print the reason.
-    error.details.insert("retryAfterSeconds".into(), 0.into());
+    error.details.insert("retryAfterSeconds", 0.into());
     error
 }

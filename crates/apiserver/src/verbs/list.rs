@@ -213,7 +213,7 @@ impl ApiServer {
                 let current = self.state().revision();
                 let message = format!("Too large resource version: {revision}, current: {current}");
                 let mut error = ApiError::new(Reason::Timeout, message);
-                error.details.insert("retryAfterSeconds".into(), 1.into());
+                error.details.insert("retryAfterSeconds", 1.into());
                 // By this message informers detect that the server is behind, and list again.
                 let detail = "Too large resource version";
                 error.causes.push(FieldError::new("ResourceVersionTooLarge", "", detail));

@@ -10,9 +10,9 @@ use std::borrow::{Borrow, Cow};
 use std::future::ready;
 
 use futures::future::BoxFuture;
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
+use xebec_json::{SmolStr, Value};
 use xebec_model::object;
 use xebec_model::workload::spec::selector::MATCH_LABELS;
 use xebec_schema::{schema_table, strategic_merge, written_fields};
@@ -89,11 +89,13 @@ fn apply(base: Object, patch: &Patch, current: &str, warnings: &Warnings) -> Res
     let mut value =
         if matches!(patch, Patch::Json(_)) { written_fields::completed(base) } else { base.into_value() };
     match patch {
-        Patch::Merge(patch) if patch.is_object() && facts.is_none() => json_patch::merge(&mut value, patch),
+        Patch::Merge(patch) if patch.is_object() && facts.is_none() => {
+            xebec_json::merge_patch(&mut value, patch)
+        }
         Patch::Merge(patch) if patch.is_object() => {
             let mut patch = patch.clone();
             prune_nulls_in_lists(&mut patch, false, warnings);
-            json_patch::merge(&mut value, &patch);
+            xebec_json::merge_patch(&mut value, &patch);
         }
         Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object")),
         Patch::Json(patch) => operations::apply(&mut value, patch)?,
@@ -106,7 +108,7 @@ fn apply(base: Object, patch: &Patch, current: &str, warnings: &Warnings) -> Res
                 facts.ok_or_else(|| ApiError::new(Reason::UnsupportedMediaType, NO_STRATEGIC_MERGE))?;
             // Kubernetes ignores the type in such a patch. Ansible sends a Deployment's to its `scale`.
             let mut patch = Cow::Borrowed(patch);
-            let is_type = |key: &String| key == object::API_VERSION.name() || key == object::KIND.name();
+            let is_type = |key: &SmolStr| key == object::API_VERSION.name() || key == object::KIND.name();
             if patch.keys().any(is_type) {
                 patch.to_mut().retain(|key, _| !is_type(key));
             }
@@ -151,7 +153,7 @@ fn prune_nulls_in_lists(patch: &mut Value, is_in_list: bool, warnings: &Warnings
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     fn json_value() -> impl Strategy<Value = Value> {
         let leaf =
@@ -165,14 +167,14 @@ mod tests {
         })
     }
 
-    fn map() -> impl Strategy<Value = serde_json::Map<String, Value>> {
+    fn map() -> impl Strategy<Value = xebec_json::Map> {
         prop::collection::btree_map("[a-d]", json_value(), 0..4).prop_map(|map| map.into_iter().collect())
     }
 
     /// RFC 7386, section 2, literally.
     fn merged(target: Value, patch: &Value) -> Value {
         let Value::Object(patch) = patch else { return patch.clone() };
-        let mut target = if let Value::Object(map) = target { map } else { serde_json::Map::new() };
+        let mut target = if let Value::Object(map) = target { map } else { xebec_json::Map::new() };
         for (name, value) in patch {
             if value.is_null() {
                 target.remove(name);
@@ -197,7 +199,7 @@ mod tests {
 
     #[test]
     fn invalid_patches_are_rejected() {
-        let base = || Object::from_map(serde_json::Map::new());
+        let base = || Object::from_map(xebec_json::Map::new());
         for (patch, expected) in [
             (Patch::Merge(json!([1])), "a merge patch must be a JSON object"),
             (Patch::Json(json!({"a": 1})), "a JSON patch must be a list of operations"),
@@ -216,9 +218,9 @@ mod tests {
 
     #[test]
     fn a_strategic_patch_keeps_the_type() {
-        let scale = |replicas| serde_json::json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": replicas}});
+        let scale = |replicas| xebec_json::json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": replicas}});
         let patch = Patch::Strategic(
-            serde_json::json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}}),
+            xebec_json::json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": 3}}),
         );
         assert_eq!(
             apply(Object::from_typed(&scale(1)), &patch, "1", &Warnings::default()).map(Object::into_value),

@@ -5,9 +5,9 @@ mod access;
 mod rules;
 mod token;
 
-use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object;
 
 use super::method_not_allowed;

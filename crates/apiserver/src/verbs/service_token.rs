@@ -4,10 +4,10 @@
 mod node_request;
 
 use jiff::SignedDuration;
-use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::field::Field;
 use xebec_model::token_request::spec::{self, bound_object_ref};

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::FutureExt;
-use serde_json::json;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_state::{Key, Operation, Transaction};
 

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-use serde_json::Value;
-use xebec_api::json_tree;
+use xebec_json::Value;
 use xebec_schema::schema_table::{self, FieldSchema, Scalar, Shape};
 
 use super::{ItemIdentity, ListType, MapType, MergeSchema, SchemaBuilder, TypeRef, ValueType};
@@ -98,7 +97,7 @@ fn item_identity(field: &FieldSchema) -> Option<ItemIdentity> {
 fn key_default(key: &FieldSchema) -> Option<Value> {
     let is_optional_text = key.omit_empty && !key.pointer && key.shape == Shape::Scalar(Scalar::String);
     match key.default {
-        Some(json) => json_tree::parse(json.as_bytes()).ok(),
+        Some(json) => xebec_json::parse(json.as_bytes()).ok(),
         None => is_optional_text.then(|| "".into()),
     }
 }

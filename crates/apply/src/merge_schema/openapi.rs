@@ -1,6 +1,6 @@
 //! The merge schemas of custom kinds, compiled from their `openAPIV3Schema`.
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::JsonSchema;
 use xebec_model::json_schema::{
     self, ADDITIONAL_PROPERTIES, DEFAULT, EMBEDDED_RESOURCE, LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE,

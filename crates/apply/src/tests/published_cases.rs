@@ -9,8 +9,8 @@ mod recorded_kind;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::FutureExt;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{SmolStr, Value, json};
 use xebec_tests::sandbox::downloading_command;
 
 use self::recorded_kind::{RecordedKind, decode_schema};
@@ -108,7 +108,7 @@ fn decode_owners(owners: &Value) -> Owners {
         time: String::new(),
         fields: field_set(&owned["fields"]),
     };
-    entries(owners).map(|(name, owned)| (manager(name.clone()), decode(owned))).collect()
+    entries(owners).map(|(name, owned)| (manager(name.to_string()), decode(owned))).collect()
 }
 
 fn encode_owners(owners: Owners) -> Value {
@@ -127,7 +127,7 @@ fn text(value: &Value) -> String {
     value.as_str().expect("a string").to_owned()
 }
 
-fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+fn entries(value: &Value) -> impl Iterator<Item = (&SmolStr, &Value)> {
     value.as_object().into_iter().flatten()
 }
 

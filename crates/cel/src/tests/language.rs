@@ -1,6 +1,6 @@
 //! The syntax, the operators and the libraries.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{assert_fails, evaluate};
 

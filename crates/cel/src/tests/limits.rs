@@ -1,6 +1,6 @@
 //! No expression hangs, fills the memory or overflows the stack.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{assert_fails, evaluate};
 use crate::syntax::parser::MAX_NESTING;

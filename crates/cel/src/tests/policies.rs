@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{assert_fails, evaluate, evaluate_in};
 use crate::{AccessCheck, AccessDecision, Activation, Environment, Type};

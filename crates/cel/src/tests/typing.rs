@@ -1,6 +1,6 @@
 //! What a schema changes: type errors, and the reading of JSON.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{assert_fails, evaluate_in};
 use crate::{Activation, Environment, Type};

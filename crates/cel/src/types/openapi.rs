@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::JsonSchema;
 use xebec_model::json_schema::{
     self, ALL_OF, DEFAULT, EMBEDDED_RESOURCE, FORMAT, INT_OR_STRING, LIST_MAP_KEYS, LIST_TYPE, MAX_ITEMS,

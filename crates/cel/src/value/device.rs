@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{Map, Value as Json};
+use xebec_json::Map;
 use xebec_model::{device_attribute, device_capacity};
 
 use super::Value;
@@ -48,7 +48,7 @@ impl Type {
 
 /// The value of an attribute or a capacity.
 #[allow(clippy::disallowed_methods, reason = "the value is an attribute or a capacity")]
-pub(super) fn entry<'a>(fields: &'a Map<String, Json>, budget: &mut CostBudget) -> EvalResult<Value<'a>> {
+pub(super) fn entry<'a>(fields: &'a Map, budget: &mut CostBudget) -> EvalResult<Value<'a>> {
     for (field, constructor) in
         [(device_attribute::VERSION.name(), "semver"), (device_capacity::VALUE.name(), "quantity")]
     {

@@ -1,7 +1,7 @@
 //! Conversion between JSON and values. JSON is read one level at a time.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use serde_json::{Number, Value as Json};
+use xebec_json::{Number, Value as Json};
 
 use super::Value;
 use super::list::ListValue;
@@ -67,7 +67,7 @@ impl<'a> Value<'a> {
             Self::Uint(number) => Some((*number).into()),
             Self::Double(number) => Number::from_f64(*number).map(Json::Number),
             Self::Bytes(bytes) => Some(BASE64_STANDARD.encode(bytes).into()),
-            _ => conversions::to_text(self).map(Json::String),
+            _ => conversions::to_text(self).map(Json::from),
         }
     }
 }
@@ -82,7 +82,7 @@ fn list_to_json(list: &ListValue<'_>, budget: &mut CostBudget) -> EvalResult<Jso
 
 fn map_to_json(map: &MapValue<'_>, budget: &mut CostBudget) -> EvalResult<Json> {
     budget.charge(MAP_UNITS)?;
-    let mut fields = serde_json::Map::new();
+    let mut fields = xebec_json::Map::new();
     for (key, value) in map.entries(budget)? {
         let Json::String(key) = key.to_json(budget)? else {
             return Err(EvalError::failed("JSON keys must be strings"));

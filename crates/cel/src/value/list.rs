@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use xebec_json::Value as Json;
 
 use super::comparison::equals;
 use super::{Value, enclosing_depth};

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value as Json;
-
 use super::comparison::equals;
 use super::{Value, enclosing_depth};
 use crate::cost::CostBudget;
@@ -19,7 +17,7 @@ pub(crate) type MapEntry<'a> = (Value<'a>, Value<'a>);
 
 #[derive(Clone, Debug)]
 pub(crate) enum MapValue<'a> {
-    Json(&'a serde_json::Map<String, Json>, &'a Type),
+    Json(&'a xebec_json::Map, &'a Type),
     Built(Arc<BuiltMap<'a>>),
 }
 
@@ -75,7 +73,7 @@ impl<'a> MapValue<'a> {
         budget.charge_scan(key.text_bytes())?;
         match (self, key) {
             (Self::Json(fields, ty), Value::String(name)) => {
-                fields.get(&**name).map(|json| Value::from_json(json, ty.field(name), budget)).transpose()
+                fields.get(name).map(|json| Value::from_json(json, ty.field(name), budget)).transpose()
             }
             (Self::Json(..), _) => Ok(None),
             (Self::Built(map), _) => {

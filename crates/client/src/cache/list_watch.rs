@@ -191,7 +191,7 @@ fn replace<T: PartialEq>(objects: &mut CachedObjects<T>, items: Vec<CacheEntry<T
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

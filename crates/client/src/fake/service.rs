@@ -4,12 +4,12 @@ use std::pin::Pin;
 use std::sync::{Arc, PoisonError};
 
 use futures::Stream;
-use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::Value;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_kinds::resource_table;
 use xebec_rpc::error::to_status;
@@ -195,7 +195,7 @@ impl Resources for FakeResources {
         let version = patch.pointer("/metadata/resourceVersion").and_then(Value::as_str);
         check_precondition(&target, version.unwrap_or_default(), old.resource_version())?;
         let mut value = old.into_value();
-        json_patch::merge(&mut value, &patch);
+        xebec_json::merge_patch(&mut value, &patch);
         let Value::Object(map) = value else {
             return Err(Status::invalid_argument("the patched value is not an object"));
         };
@@ -229,7 +229,7 @@ fn token(request: &Object) -> Object {
     static NEXT_NUMBER: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(1);
     let number = NEXT_NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     let mut token_object = request.clone();
-    token_object.set(&["status"], serde_json::json!({"token": format!("token-{number}")}));
+    token_object.set(&["status"], xebec_json::json!({"token": format!("token-{number}")}));
     token_object
 }
 
@@ -283,7 +283,7 @@ fn review(mut review: Object) -> Object {
     let allowed =
         review.text(&["spec", "user"]) == review.text(&["spec", "resourceAttributes", "subresource"]);
     let status =
-        serde_json::json!({"authenticated": user.is_some(), "user": {"username": user}, "allowed": allowed});
+        xebec_json::json!({"authenticated": user.is_some(), "user": {"username": user}, "allowed": allowed});
     review.set(&["status"], status);
     review
 }

@@ -4,9 +4,9 @@
 //! object it is for. Otherwise a repetition could overwrite a later change or delete a new object
 //! with the same name, so the caller gets an error that the outcome is unknown.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_rpc::v1::delete_request::Propagation as WirePropagation;
 use xebec_rpc::v1::object::Body;
@@ -35,7 +35,7 @@ impl Patch {
     /// Sets these annotations; `null` removes one.
     #[must_use]
     pub fn annotations(annotations: &Value) -> Self {
-        Self::Merge(serde_json::json!({"metadata": {"annotations": annotations}}))
+        Self::Merge(xebec_json::json!({"metadata": {"annotations": annotations}}))
     }
 }
 
@@ -79,7 +79,7 @@ impl Patch {
     fn is_satisfied_by(&self, object: &Value) -> bool {
         let (Self::Merge(value) | Self::Strategic(value)) = self else { return false };
         let mut patched = object.clone();
-        json_patch::merge(&mut patched, value);
+        xebec_json::merge_patch(&mut patched, value);
         patched == *object
     }
 }

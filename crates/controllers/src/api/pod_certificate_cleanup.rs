@@ -44,7 +44,7 @@ impl Controller for PodCertificateCleanup {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::tests::TestCluster;

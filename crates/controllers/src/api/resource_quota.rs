@@ -81,7 +81,7 @@ impl CountedObjects for ViewedNamespace<'_> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::resources::PODS;

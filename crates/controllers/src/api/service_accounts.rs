@@ -2,8 +2,8 @@
 //! Pods use them to identify themselves and to verify the API server.
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP as ROOT_CA;
 
 use crate::controller::{Controller, ObjectKey};

@@ -4,9 +4,9 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::{node, node_address, service};
 use xebec_service_routes::HostPortRoute;
 use xebec_service_routes::load_balancer::{

@@ -2,8 +2,8 @@
 //! cluster reads them. They exist for users and older clients.
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::{
     Endpoint, EndpointAddress, EndpointSubset, endpoint, endpoint_address, endpoint_port, endpoint_subset,

@@ -97,7 +97,7 @@ impl Controller for Ingress {
         // new controller.
         for ingress in others.into_iter().filter(|ingress| has_status_from(ingress, self.name())) {
             let mut new = ingress.clone();
-            ingress::status::LOAD_BALANCER.set(&mut new, serde_json::json!({}));
+            ingress::status::LOAD_BALANCER.set(&mut new, xebec_json::json!({}));
             plan.update_status(ingress, new);
         }
         let table = build_table(view, &ingresses, &classes, &services);

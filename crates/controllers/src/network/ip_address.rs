@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
 use xebec_model::{ServiceType, ip_address, service};

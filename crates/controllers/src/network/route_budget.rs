@@ -79,7 +79,7 @@ fn most_routes(view: &dyn ClusterView, namespace: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::tests::TestCluster;

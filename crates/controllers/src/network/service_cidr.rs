@@ -142,7 +142,7 @@ fn check_range(view: &dyn ClusterView, range: IpNet) -> Option<(&'static str, St
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::network::ip_address::IpAddress;

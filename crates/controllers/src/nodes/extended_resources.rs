@@ -4,8 +4,8 @@
 //! Nodes that advertise such a resource themselves come first: a pod gets a claim only if it fits on none.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::admission::quota::{CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM};
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;

@@ -84,8 +84,8 @@ fn delete_pods(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
     use xebec_api::time::rfc3339;
+    use xebec_json::json;
 
     use super::*;
     use crate::tests::TestCluster;

@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_json::json;
 use xebec_model::ConditionStatus::{False, True, Unknown};
 use xebec_model::object::metadata;
 use xebec_model::taint::{MEMORY_PRESSURE, NOT_READY, Taint, UNREACHABLE, taints};

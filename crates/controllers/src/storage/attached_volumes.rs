@@ -1,8 +1,8 @@
 //! Lists the attached CSI volumes of each node in its `status.volumesAttached`.
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::pod::node_name;
 use xebec_model::storage::CSI_VOLUME_PREFIX;
 use xebec_model::{AttachedVolume, attached_volume, node, volume_attachment as attachment};

@@ -4,9 +4,9 @@
 //! and a CSI volume by its driver's controller and by its node. Both report their progress with the functions here.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::Value;
 use xebec_model::ConditionStatus::True;
 use xebec_model::local_disk::is_local_disk;
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes};

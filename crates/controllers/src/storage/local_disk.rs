@@ -1,9 +1,9 @@
 //! What the class `local-disk` adds to a local-path volume: an image, whose size must fit on its node.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::Value;
 use xebec_model::local_disk::{FORMATTED, disk_bytes, image_bytes, room_bytes};
 use xebec_model::object::metadata;
 use xebec_model::storage::{

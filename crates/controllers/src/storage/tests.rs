@@ -6,8 +6,8 @@ mod csi_calls;
 mod provisioners;
 mod replicated;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::api::garbage_collector::GarbageCollector;

@@ -2,7 +2,7 @@
 //! each other's changes.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::pod;
 
 use super::TestCluster;

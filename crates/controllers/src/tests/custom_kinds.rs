@@ -1,7 +1,7 @@
 //! The life of CustomResourceDefinitions, and custom objects in the controllers that handle every kind.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_kinds::custom::{CLEANUP_FINALIZER, DEFINITIONS};
 
 use super::TestCluster;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::TestCluster;
 use crate::plan::Plan;

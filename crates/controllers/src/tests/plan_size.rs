@@ -1,7 +1,7 @@
 //! Small objects that ask for many large ones.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::{condition, pod};
 
 use super::TestCluster;

@@ -92,7 +92,7 @@ fn with_current_status(view: &dyn ClusterView, budget: &Object, now: Timestamp) 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::tests::TestCluster;

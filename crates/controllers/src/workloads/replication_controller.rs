@@ -46,7 +46,7 @@ mod tests {
     use super::*;
     use crate::tests::TestCluster;
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     #[test]
     fn pods_are_selected_by_labels() {

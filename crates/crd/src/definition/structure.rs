@@ -1,7 +1,7 @@
 //! What makes a schema structural: every value has a type, and resources keep their implicit fields.
 
-use serde_json::Value;
 use xebec_cel::EvalError;
+use xebec_json::Value;
 use xebec_model::JsonSchema;
 use xebec_model::json_schema::{
     self, ADDITIONAL_ITEMS, ADDITIONAL_PROPERTIES, DEFAULT, DEFINITIONS, DEPENDENCIES, DESCRIPTION,

@@ -1,7 +1,7 @@
 //! Which schemas a definition may have.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::{lines, with_properties, yaml};
 use crate::{StructuralSchema, check_schema};

@@ -1,7 +1,7 @@
 //! What a schema does to custom objects.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::{lines, with_properties, yaml};
 use crate::defaulting::MAX_ADDED_BYTES;

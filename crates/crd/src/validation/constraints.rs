@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use serde_json::{Number, Value};
 use xebec_cel::{CostBudget, EvalError};
+use xebec_json::{Number, Value};
 use xebec_model::JsonSchema;
 use xebec_model::field::{Boolean, Field};
 use xebec_model::json_schema::{EXCLUSIVE_MAXIMUM, EXCLUSIVE_MINIMUM, TYPE};

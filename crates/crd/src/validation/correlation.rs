@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use serde_json::{Map, Value};
 use xebec_cel::{CostBudget, EvalError};
+use xebec_json::{Map, Value};
 use xebec_schema::field_path::PathSegment;
 
 use crate::schema_node::{SchemaNode, array};
@@ -81,8 +81,6 @@ pub(super) fn identity(item: &Value, keys: &[String], budget: &mut CostBudget) -
 
 /// The JSON of a value. The number `1.0` is `1`.
 pub(super) fn canonical_json(value: &Value) -> String {
-    match value.as_f64() {
-        Some(number) if value.is_f64() => number.to_string(),
-        _ => value.to_string(),
-    }
+    let float = value.as_number().filter(|number| number.is_f64()).and_then(xebec_json::Number::as_f64);
+    float.map_or_else(|| value.to_string(), |float| float.to_string())
 }

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use serde_json::{Map, Value};
 use xebec_cel::{CostBudget, EvalError};
+use xebec_json::{Map, Value};
 use xebec_schema::field_path::{FieldPath, PathSegment};
 
 use super::correlation::{CorrelatedValue, identity};
@@ -61,18 +61,14 @@ impl OpenApiPass<'_> {
     }
 
     #[allow(clippy::disallowed_methods, reason = "the user's schema names the fields")]
-    fn check_fields(
-        &mut self,
-        node: &SchemaNode,
-        fields: &Map<String, Value>,
-        path: &FieldPath<'_>,
-    ) -> PassResult {
+    fn check_fields(&mut self, node: &SchemaNode, fields: &Map, path: &FieldPath<'_>) -> PassResult {
         self.budget.charge(node.required.len())?;
-        for name in node.required.iter().filter(|name| !fields.contains_key(*name)) {
+        for name in node.required.iter().filter(|name| !fields.contains_key(name)) {
             self.report(&path.child(PathSegment::Field(name)), Violation::required(""))?;
         }
-        for name in
-            fields.keys().filter(|name| node.forbids_additional && !node.properties.contains_key(*name))
+        for name in fields
+            .keys()
+            .filter(|name| node.forbids_additional && !node.properties.contains_key(name.as_str()))
         {
             let detail = format!("{}.{name} in body is a forbidden property", path.to_text());
             self.report(path, Violation::invalid(&name.as_str().into(), &detail))?;

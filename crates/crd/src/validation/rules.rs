@@ -1,7 +1,7 @@
 //! Evaluates `x-kubernetes-validations`. On an unchanged value, only the rules that use `oldSelf` run.
 
-use serde_json::Value;
 use xebec_cel::{Activation, CompileError, CostBudget, EvalError, Program};
+use xebec_json::Value;
 use xebec_model::JsonSchema;
 use xebec_model::field::{Field, Text};
 use xebec_model::json_schema::{ADDITIONAL_PROPERTIES, PROPERTIES};

@@ -163,7 +163,7 @@ pub(super) fn encode_string_data(resource: &Resource, manifest: &Object) -> Obje
     if resource.kind() != "Secret" || !resource.group().is_empty() {
         return manifest;
     }
-    if let Some(serde_json::Value::Object(texts)) = secret::STRING_DATA.remove(&mut manifest) {
+    if let Some(xebec_json::Value::Object(texts)) = secret::STRING_DATA.remove(&mut manifest) {
         for (key, value) in texts {
             match value.as_str() {
                 Some(text) => secret::DATA.insert(&mut manifest, &key, text.as_bytes()),

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::field::{Items, Text};
 use xebec_model::{
     SubjectRulesReviewStatus, non_resource_rule, resource_rule, self_subject_review,

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};

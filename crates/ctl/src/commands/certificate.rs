@@ -4,8 +4,8 @@ mod revocation;
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::{ConditionStatus, condition, object};
 
 use crate::commands::get::FormatArgs;

@@ -10,9 +10,9 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
 use tonic::{Code, Status};
 use xebec_client::{ApiError, Reason};
+use xebec_json::{Value, json};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest, RemoveMasterRequest};

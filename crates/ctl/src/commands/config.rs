@@ -8,7 +8,7 @@ mod view;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use self::files::KubeconfigFiles;
 use crate::cli::GlobalArgs;
@@ -16,7 +16,7 @@ use crate::cli::kubeconfig_paths::KubeconfigPaths;
 use crate::commands::delete::NameFormat;
 use crate::output::Output;
 
-type Mapping = serde_json::Map<String, Value>;
+type Mapping = xebec_json::Map;
 
 #[derive(Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -131,7 +131,7 @@ fn run_on(
             let entry = context_mut(&mut file.content, &name)?;
             for (key, value) in changes {
                 if let Some(value) = value {
-                    entry.insert(key.into(), value.as_str().into());
+                    entry.insert(key, value.as_str().into());
                 }
             }
             files.save()?;
@@ -203,7 +203,7 @@ fn print_names(config: &Mapping, section: &str, out: &mut Output) -> Result<()> 
 /// The entries of a list such as `contexts`. A missing list is created.
 fn entries<'a>(config: &'a mut Mapping, section: &str) -> Result<&'a mut Vec<Value>> {
     if config.get(section).is_none_or(Value::is_null) {
-        config.insert(section.into(), Value::Array(Vec::new()));
+        config.insert(section, Value::Array(Vec::new()));
     }
     let list = config.get_mut(section).and_then(Value::as_array_mut);
     list.ok_or_else(|| anyhow!("{section}: expected a list"))

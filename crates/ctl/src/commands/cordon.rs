@@ -2,8 +2,8 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use serde_json::{Value, json};
 use xebec_client::{ListParams, Patch};
+use xebec_json::{Value, json};
 use xebec_model::node;
 
 use crate::cli::dry_run::DryRunArgs;

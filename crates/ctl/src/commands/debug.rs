@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
-use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::Patch;
+use xebec_json::{Value, json};
 use xebec_model::container_status::state;
 use xebec_model::pod::{self, is_terminal, phase};
 use xebec_model::{ContainerStatus, container, container_status};

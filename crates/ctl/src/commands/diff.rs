@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use serde_json::Value;
 use similar::TextDiff;
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::{Field, FieldType, Map};
 use xebec_model::object::metadata::ANNOTATIONS;

@@ -99,7 +99,7 @@ async fn update_from_text(session: &Session, resource: &'static Resource, text: 
     for field in &parsed.duplicates {
         warning(&format!("{field} appears twice: the last value is used"));
     }
-    let serde_json::Value::Object(map) = parsed.value else { return Err("expected an object".to_owned()) };
+    let xebec_json::Value::Object(map) = parsed.value else { return Err("expected an object".to_owned()) };
     let object = Object::from_map(map);
     session.client.update(resource, &object).await.map(drop).map_err(|error: ApiError| error.to_string())
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::{openapi, resource_table};
 use xebec_schema::openapi_schemas::GROUP_VERSION_KIND;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_kinds::resource::Resource;
 use xebec_model::object::metadata;
 use xebec_model::service::spec;

@@ -3,8 +3,8 @@
 use anyhow::{Result, bail};
 use clap::Args;
 use owo_colors::OwoColorize as _;
-use serde_json::json;
 use xebec_history::answers::{ChangeList, ObjectChange, ObjectDiff};
+use xebec_json::json;
 use xebec_rpc::v1::HistoryRequest;
 use xebec_session::undo::object_reference;
 

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_client::Patch;
+use xebec_json::{Map, Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_model::field::{self, Field, Text};
 use xebec_model::object::metadata::LABELS;
@@ -76,11 +76,11 @@ async fn list_values(
     Ok(())
 }
 
-fn parse_changes(changes: &[String]) -> Result<Map<String, Value>> {
+fn parse_changes(changes: &[String]) -> Result<Map> {
     let mut map = Map::new();
     for change in changes {
         let (key, value) = match change.split_once('=') {
-            Some((key, value)) => (key, Value::String(value.to_owned())),
+            Some((key, value)) => (key, Value::String(value.into())),
             None => (change.trim_end_matches('-'), Value::Null),
         };
         if key.is_empty() {
@@ -97,11 +97,11 @@ async fn label_object(
     args: &LabelArgs,
     resource: &'static Resource,
     object: &Object,
-    changes: &Map<String, Value>,
+    changes: &Map,
     out: &mut Output,
 ) -> Result<()> {
     let name = reference(resource, object.name());
-    let current = |key: &String| field.get(object).json(key);
+    let current = |key: &str| field.get(object).json(key);
     for (key, value) in changes {
         if !args.overwrite && !value.is_null() && current(key).is_some_and(|current| current != value) {
             bail!("{name} already has {key}: use --overwrite to replace its value");

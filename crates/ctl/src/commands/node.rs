@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ListNodeLocksRequest, LockNodeRequest, NodeLock, UnlockNodeRequest};
 

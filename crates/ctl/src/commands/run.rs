@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::DeleteParams;
+use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::pod::{self, phase};
 use xebec_model::{Container, PodPhase, container, container_status, service};

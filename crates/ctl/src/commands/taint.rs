@@ -3,8 +3,8 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::taint_spec::{EFFECT, KEY, VALUE};
 use xebec_model::{TaintEffect, TaintSpec, node};
 
@@ -125,7 +125,7 @@ fn apply_changes(node: &mut Object, changes: &[TaintChange], overwrite: bool) ->
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
+    use xebec_json::Value;
 
     use super::*;
 

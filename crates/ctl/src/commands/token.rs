@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{
     CreateTokenRequest, DeleteTokenRequest, JoinToken, ListTokensRequest, create_token_request::Use,

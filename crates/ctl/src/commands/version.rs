@@ -4,7 +4,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::json;
+use xebec_json::json;
 
 use crate::cli::GlobalArgs;
 use crate::commands::get::print_value;
@@ -56,7 +56,7 @@ mod tests {
         let sink = CapturedOutput::default();
         let mut out = Output::captured(Box::new(sink.clone()), Box::new(sink.clone()));
         run(&cli.global, &args, &mut out).await.expect("command succeeds");
-        let value: serde_json::Value = serde_json::from_str(&sink.text()).expect("valid JSON");
+        let value: xebec_json::Value = serde_json::from_str(&sink.text()).expect("valid JSON");
         let expected = format!("v{}", env!("CARGO_PKG_VERSION"));
         assert_eq!(value, json!({"clientVersion": {"gitVersion": expected}}));
     }

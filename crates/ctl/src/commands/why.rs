@@ -5,7 +5,7 @@ mod kind_suggestion;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_session::diagnosis::{diagnose, fetch_status};
 use xebec_session::why::explain_object;
 use xebec_why::Explanation;

@@ -4,10 +4,9 @@
 //! win. Fields that only the last manifest had are removed. All other fields keep their live values. Lists
 //! merge item by item if their schema has a merge key; other lists are replaced.
 
-use serde_json::{Map, Value};
-use xebec_api::json_tree;
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_history::without_server_fields;
+use xebec_json::{Map, Value};
 use xebec_model::object::{STATUS, metadata};
 use xebec_schema::normal_form;
 use xebec_schema::schema_table::{self, FieldSchema, ListType, Shape, TypeSchema};
@@ -54,8 +53,6 @@ pub(crate) fn three_way_merge(manifest: &Object, live: &Object) -> Object {
     Object::from_map(merged)
 }
 
-type JsonMap = Map<String, Value>;
-
 /// Merges one value. `field` is its schema, if known.
 #[allow(clippy::disallowed_methods, reason = "the keys come from the manifest")]
 fn merge_value(
@@ -68,7 +65,7 @@ fn merge_value(
         |strategy: &str| field.is_some_and(|field| field.patch_strategy.split(',').any(|it| it == strategy));
     match (modified, live) {
         (Value::Object(modified), live) if !has_strategy("replace") => {
-            let mut live = if let Some(Value::Object(live)) = live { live } else { JsonMap::new() };
+            let mut live = if let Some(Value::Object(live)) = live { live } else { Map::new() };
             if has_strategy("retainKeys") && switches_variant(modified, &live) {
                 live.retain(|key, _| modified.contains_key(key));
             }
@@ -86,7 +83,7 @@ fn merge_value(
 /// Returns whether the manifest selects another variant, such as `type: Recreate`. Then the server's defaults
 /// for the old variant, such as `rollingUpdate`, are removed.
 #[allow(clippy::disallowed_methods, reason = "the keys come from the manifest")]
-fn switches_variant(modified: &JsonMap, live: &JsonMap) -> bool {
+fn switches_variant(modified: &Map, live: &Map) -> bool {
     let is_new = |old: &Value, new: &Value| !old.is_object() && old != new;
     modified.iter().any(|(key, new)| live.get(key).is_none_or(|old| is_new(old, new)))
 }
@@ -102,11 +99,11 @@ fn element_type(field: &'static FieldSchema) -> Option<&'static TypeSchema> {
 
 #[allow(clippy::disallowed_methods, reason = "the keys come from the manifest")]
 fn merge_maps(
-    original: Option<&JsonMap>,
-    modified: &JsonMap,
-    mut merged: JsonMap,
+    original: Option<&Map>,
+    modified: &Map,
+    mut merged: Map,
     facts: Option<&'static TypeSchema>,
-) -> JsonMap {
+) -> Map {
     for key in original.into_iter().flat_map(Map::keys) {
         if !modified.contains_key(key) {
             merged.remove(key);
@@ -166,7 +163,7 @@ fn merge_keys(field: &'static FieldSchema) -> Vec<MergeKey> {
     if !field.merge_key.is_empty() && !names.contains(&field.merge_key) {
         names = vec![field.merge_key];
     }
-    let default = |name| json_tree::parse(element_type(field)?.field(name)?.default?.as_bytes()).ok();
+    let default = |name| xebec_json::parse(element_type(field)?.field(name)?.default?.as_bytes()).ok();
     names.into_iter().map(|name| MergeKey { name, default: default(name).unwrap_or_default() }).collect()
 }
 

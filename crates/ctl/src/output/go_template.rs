@@ -4,7 +4,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gtmpl_ng::{Context, FuncError, Limits, ParseError, Template, Value as TemplateValue};
-use serde_json::Value;
+use xebec_json::Value;
 
 /// Maximum size of a template's output and of a function's result.
 const MAX_BYTES: usize = 1 << 30;
@@ -59,7 +59,7 @@ fn to_template_value(value: &Value) -> TemplateValue {
         Value::String(text) => TemplateValue::from(text.as_str()),
         Value::Array(items) => TemplateValue::Array(items.iter().map(to_template_value).collect()),
         Value::Object(fields) => TemplateValue::Map(
-            fields.iter().map(|(key, value)| (key.clone(), to_template_value(value))).collect(),
+            fields.iter().map(|(key, value)| (key.to_string(), to_template_value(value))).collect(),
         ),
     }
 }
@@ -106,7 +106,7 @@ fn base64decode(args: &[TemplateValue]) -> Result<TemplateValue, FuncError> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

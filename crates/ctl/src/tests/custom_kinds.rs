@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use expect_test::expect;
-use serde_json::json;
 use xebec_apiserver::fake::FakeApiServer;
 use xebec_client::Client;
+use xebec_json::json;
 
 use super::test_cluster::{TestCluster, apply_manifest, serve_as};
 use super::{object, run_xctl, test_session};

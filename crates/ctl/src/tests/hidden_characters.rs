@@ -1,6 +1,6 @@
 //! No command prints a user's control characters or invisible characters as they are.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::test_cluster::TestCluster;
 

@@ -5,10 +5,10 @@ mod protections;
 mod references;
 
 use expect_test::expect;
-use serde_json::json;
 use xebec_apiserver::fake::FakeApiServer;
 use xebec_apiserver::{Patch, RequestContext, Store as _, Target};
 use xebec_history::{HistoryQuery, HistoryRecord, RecordScope};
+use xebec_json::json;
 use xebec_session::undo;
 use xebec_state::{Key, Operation, Transaction};
 
@@ -67,7 +67,7 @@ async fn transcript(cluster: &TestCluster, lines: &str) -> String {
         .collect()
 }
 
-async fn patch_as_controller(fixture: &FakeApiServer, subresource: &str, patch: serde_json::Value) {
+async fn patch_as_controller(fixture: &FakeApiServer, subresource: &str, patch: xebec_json::Value) {
     let target = Target::new("apps", "", "deployments", "default", "web", subresource).expect("a target");
     fixture
         .server

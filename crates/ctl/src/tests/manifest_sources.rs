@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use expect_test::expect;
-use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use xebec_client::fake::FakeMaster;
+use xebec_json::json;
 
 use super::{object, xctl};
 
@@ -113,7 +113,7 @@ async fn reads_the_output_of_get_back() {
         let text = xctl(&fake, &format!("get configmap texts -o {variant}")).await;
         std::fs::write(&path, text).expect("file is written");
         let read = xctl(&fake, &format!("create --dry-run=client -o json -f {}", path.display())).await;
-        let read: serde_json::Value = serde_json::from_str(&read).expect("valid JSON");
+        let read: xebec_json::Value = serde_json::from_str(&read).expect("valid JSON");
         assert_eq!(read["data"], data, "{variant}");
     }
 }

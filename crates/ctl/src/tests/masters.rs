@@ -234,7 +234,7 @@ async fn lists_and_removes_tokens_by_id() {
         token 4e5f6a7b revoked
     "#]]
     .assert_eq(&output.concat());
-    let json: serde_json::Value = serde_json::from_str(&xctl("token ls -o json").await).expect("valid JSON");
+    let json: xebec_json::Value = serde_json::from_str(&xctl("token ls -o json").await).expect("valid JSON");
     let spare = &json["tokens"][0];
     assert_eq!(
         (spare["id"].as_str(), spare["for"].as_str(), spare.get("uses")),

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use indicatif::{ProgressDrawTarget, TermLike};
-use serde_json::{Value, json};
 use tokio::time::timeout;
 use xebec_client::Patch;
+use xebec_json::{Value, json};
 
 use super::test_cluster::TestCluster;
 use super::{CapturedOutput, run_xctl_with_output};

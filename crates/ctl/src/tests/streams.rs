@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use futures::stream::{self, Empty};
-use serde_json::json;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_client::Patch;
+use xebec_json::json;
 use xebec_rpc::v1::pods_server::Pods;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_service_routes::load_balancer::TransportPort;
 
@@ -345,6 +345,6 @@ impl GatewayReport<'_, '_> {
     }
 }
 
-fn details<const N: usize>(fields: [(&str, Value); N]) -> Map<String, Value> {
+fn details<const N: usize>(fields: [(&str, Value); N]) -> Map {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }

@@ -2,8 +2,8 @@
 //! of a condition whose status is unchanged.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Map, json};
 use xebec_model::object;
 
 use super::references::GatewayProblem;
@@ -46,8 +46,8 @@ pub struct GatewayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) ancestor_ref: Option<ObjectReference>,
     /// The fields that are simply replaced.
-    #[serde(flatten, deserialize_with = "xebec_api::json_tree::deserialize_map")]
-    pub(super) details: Map<String, Value>,
+    #[serde(flatten)]
+    pub(super) details: Map,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use http::Request;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 
 use super::*;
@@ -86,7 +86,7 @@ fn compile_beside(ingresses: Vec<Object>, held: &PodPorts, objects: &[Object]) -
         objects.iter().chain([&class]).map(|it| GatewayResource::from_object(it).expect("valid")),
     );
     // The ingress saves them for a start without masters.
-    assert_eq!(serde_json::from_value::<Vec<GatewayResource>>(json!(resources)).expect("valid"), resources);
+    assert_eq!(xebec_json::from_value::<Vec<GatewayResource>>(&json!(resources)).expect("valid"), resources);
     let compiled =
         GatewayObjects::new(&resources).compile(&cluster.services, &cluster.slices, &KnownReferences);
     let ports = compiled.assign_ports(held, shared);
@@ -353,7 +353,7 @@ fn ports_stay_with_their_gateway_and_run_out_by_namespace() {
 #[test]
 fn ports_are_stored_as_pairs() {
     let stored = json!({"g": [[{"number": 80, "protocol": "Tcp"}, 11_000]]});
-    let ports: PodPorts = serde_json::from_value(stored.clone()).expect("valid");
+    let ports: PodPorts = xebec_json::from_value(&stored.clone()).expect("valid");
     assert_eq!(ports.of_gateway("g")[0].pod_port, 11_000);
     assert_eq!(json!(ports), stored);
 }

@@ -1,7 +1,7 @@
 //! Access rules keep their paths, hosts keep their owners, and `auth-url` stays within bounds.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::built_in_ingress::AUTH_NAMESPACES;
 use xebec_model::ingress_class::is_served;
 use xebec_service_routes::trimming::trim_service;

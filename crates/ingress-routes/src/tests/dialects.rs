@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use http::Request;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_service_routes::trimming::trim_service;
 
 use super::restrictions::{site, with};

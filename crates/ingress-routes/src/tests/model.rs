@@ -1,8 +1,8 @@
 //! Compares random tables with a slow model: a list of rules that is scanned from start to end.
 
 use proptest::prelude::*;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::super::{IngressSources, IngressTable, build_ingress_table};
 use super::{TestCluster, backend, ingress};

@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use http::{Request, request};
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::ingress_class::IngressDialect;
 
 use super::restrictions::{in_other_namespace, site, with};

@@ -1,8 +1,8 @@
 //! An Ingress that asks for a restriction is refused, and no other rule serves its paths.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::ingress_class::IngressDialect;
 
 use super::super::{annotation_warnings, unenforced_restrictions};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{TestCluster, backend, ingress, web};
 

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
 use xebec_ingress_routes::{IngressSources, build_ingress_table};
+use xebec_json::{Value, json};
 
 use super::*;
 

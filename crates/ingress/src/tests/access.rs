@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::{Value, json};
 use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::access::CredentialCopies;
+use xebec_json::{Value, json};
 
 use super::gateways::{TestIdentity, connect_tls};
 use super::test_endpoint::TestEndpoint;

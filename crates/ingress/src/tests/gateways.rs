@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use rustls::sign::SingleCertAndKey;
-use serde_json::{Value, json};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio_rustls::TlsConnector;
@@ -14,6 +13,7 @@ use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::gateway::{
     GATEWAY_CONTROLLER, GatewayObjects, GatewayResource, ObjectName, PodPorts, ReferenceLookup,
 };
+use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_tls::fake::tls_secret;

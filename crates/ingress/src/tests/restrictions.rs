@@ -1,6 +1,6 @@
 //! An Ingress that asks for a restriction which is not enforced.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{TestIngress, annotated_table, table};

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 use xebec_ingress_routes::{IngressSources, build_ingress_table};
+use xebec_json::json;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 
 use super::test_endpoint::{RunningEndpoint, TestEndpoint};

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 
 use rustls::pki_types::CertificateDer;
-use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use xebec_api::object::Object;
 use xebec_ingress_routes::{IngressSources, IngressTable, build_ingress_table};
+use xebec_json::{Value, json};
 
 use crate::server::{IngressServer, ServerSettings};
 

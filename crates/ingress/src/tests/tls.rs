@@ -6,12 +6,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
-use serde_json::json;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use xebec_api::object::Object;
 use xebec_ingress_routes::{IngressSources, IngressTable, build_ingress_table};
+use xebec_json::json;
 use xebec_tls::fake;
 
 use super::test_endpoint::TestEndpoint;

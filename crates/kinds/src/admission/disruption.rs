@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_json::json;
 use xebec_model::field::IntOrString;
 use xebec_model::pod::is_ready;
 use xebec_model::{
@@ -149,7 +149,7 @@ fn controller(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
+    use xebec_json::Value;
 
     use super::*;
 

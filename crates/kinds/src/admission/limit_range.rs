@@ -186,7 +186,7 @@ fn ratio(limit: Quantity, request: Quantity) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

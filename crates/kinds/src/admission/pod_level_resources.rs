@@ -54,7 +54,7 @@ fn complete(pod: &Object, requests: &mut ResourceList, limits: &mut ResourceList
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -6,9 +6,9 @@ mod meter;
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::json;
 use xebec_model::messages::pod_rejection::MUST_SPECIFY;
 use xebec_model::pod::is_terminal;
 use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};

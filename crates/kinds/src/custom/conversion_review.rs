@@ -2,8 +2,8 @@
 //!
 //! Of the metadata, a webhook can change only labels and annotations.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::{conversion_response as response, conversion_review as review, object, webhook_conversion};
 
 use crate::metadata;

@@ -5,8 +5,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::{
     condition, custom_resource_definition as crd, custom_resource_definition_names as names,
     custom_resource_definition_spec as spec, custom_resource_definition_version as version,

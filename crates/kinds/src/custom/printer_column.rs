@@ -1,9 +1,9 @@
 //! [`PrinterColumn`]: a column that a definition adds to the tables of its kind.
 
-use serde_json::{Value, json};
 use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_json::{Value, json};
 use xebec_model::{
     CustomResourceColumnDefinition, CustomResourceDefinitionVersion,
     custom_resource_column_definition as column, custom_resource_definition_version as version,

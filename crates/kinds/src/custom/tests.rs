@@ -1,6 +1,6 @@
 //! The rows that definitions make, and how the registry finds them.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::registry::KindRegistry;

@@ -7,10 +7,9 @@ use std::any::Any;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::json_tree;
 use xebec_api::object::Object;
+use xebec_json::Value;
 
 use super::DerivedValues;
 use crate::decoding::edit_as_value;
@@ -54,7 +53,7 @@ impl VersionSchema {
     /// Parses the schema. `Null` if the version has none.
     #[must_use]
     pub fn to_value(&self) -> Value {
-        json_tree::parse(&self.json).unwrap_or_default()
+        xebec_json::parse(&self.json).unwrap_or_default()
     }
 
     /// The `T` of this schema. It is kept while it is used.

@@ -1,6 +1,6 @@
 //! [`BodyType`]: how a document names a kind.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_schema::openapi_schemas::{self, PREFIX};
 use xebec_schema::schema_table::{self, TypeSchema};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, Value, json};
 use xebec_schema::openapi_schemas::{GROUP_VERSION_KIND, PREFIX, custom_schema, reachable_from, reference};
 use xebec_schema::schema_table::{self, DELETE_OPTIONS, LIST_META, OBJECT_META, TypeSchema};
 
@@ -19,7 +19,7 @@ const COMMON_TYPES: &[&str] = &[DELETE_OPTIONS, STATUS, LIST_META, OBJECT_META];
 pub(super) const PATCH: &str = "apimachinery.pkg.apis.meta.v1.Patch";
 
 /// The schemas of these resources, their lists and patches, and all types that they refer to.
-pub(super) fn for_resources(rows: &[Arc<Resource>]) -> Map<String, Value> {
+pub(super) fn for_resources(rows: &[Arc<Resource>]) -> Map {
     let mut roots: Vec<&TypeSchema> =
         COMMON_TYPES.iter().filter_map(|name| schema_table::get(name)).collect();
     let mut schemas = Map::new();

@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_schema::openapi_schemas::custom_schema;
 
 use crate::resource::Resource;

@@ -4,7 +4,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, Value, json};
 use xebec_schema::openapi_schemas::{GROUP_VERSION_KIND, reference};
 use xebec_schema::schema_table::DELETE_OPTIONS;
 
@@ -108,5 +108,5 @@ impl Operation<'_> {
 
 fn content(types: &[&str], schema: &Value) -> Value {
     let entries = types.iter().map(|media_type| ((*media_type).to_owned(), json!({"schema": schema})));
-    Value::Object(entries.collect::<Map<String, Value>>())
+    Value::Object(entries.collect::<Map>())
 }

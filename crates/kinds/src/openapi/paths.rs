@@ -2,7 +2,7 @@
 
 // Unchecked keys in this file: OpenAPI.
 
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, Value, json};
 
 use super::body_type::BodyType;
 use super::group_path;
@@ -11,7 +11,7 @@ use crate::resource::Resource;
 use crate::resource_table;
 
 /// Adds the paths of a resource.
-pub(super) fn add(paths: &mut Map<String, Value>, row: &Resource) {
+pub(super) fn add(paths: &mut Map, row: &Resource) {
     let own = BodyType::new(row, row.kind());
     let mut add_path = |path: &str, body: &BodyType, actions: &[&'static str]| {
         let mut item = path_item(path);

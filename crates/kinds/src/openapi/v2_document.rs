@@ -4,7 +4,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, SmolStr, Value, json};
 use xebec_schema::openapi_schemas::v2_schema;
 
 pub(super) fn convert(mut v3: Value) -> Value {
@@ -54,6 +54,6 @@ fn remove(map: &mut Value, key: &str) -> Value {
     map.as_object_mut().and_then(|map| map.remove(key)).unwrap_or_default()
 }
 
-fn entries(map: &mut Value) -> impl Iterator<Item = (&String, &mut Value)> {
+fn entries(map: &mut Value) -> impl Iterator<Item = (&SmolStr, &mut Value)> {
     map.as_object_mut().into_iter().flat_map(Map::iter_mut)
 }

@@ -4,8 +4,8 @@ mod known_fields;
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 
 use super::*;
 

@@ -1,9 +1,9 @@
 //! APIServices.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::field::{Field, Integer};
 use xebec_model::{
     ApiServiceSpec, ConditionStatus, api_service, api_service_spec as spec, condition, object,

@@ -1,8 +1,8 @@
 //! Cell formats that the printer columns of several kinds share.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::Value;
 use xebec_model::field::Field;
 use xebec_model::{condition, object};
 

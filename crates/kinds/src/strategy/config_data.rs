@@ -26,7 +26,7 @@ pub(super) fn validate(
     for &field in fields {
         for (key, value) in FieldRef::in_object(object, field).cast::<Map<Json>>().entries() {
             if let Err(why) = name::config_key(key) {
-                let reported = serde_json::json!(key);
+                let reported = xebec_json::json!(key);
                 errors.push(<FieldRef>::new(value.path.clone(), Some(&reported)).invalid(&why));
             }
             if field != fields[0] && first.get(key).is_some() {

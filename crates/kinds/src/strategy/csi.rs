@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::csi_driver::spec as driver;
 use xebec_model::storage::ATTRIBUTES_CLASS_PROTECTION;
 use xebec_model::{

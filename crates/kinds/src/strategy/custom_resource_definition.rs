@@ -5,9 +5,9 @@ mod defined_names;
 mod defined_versions;
 mod stored_versions;
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::field::is_empty;
 use xebec_model::{
     CustomResourceConversion, custom_resource_conversion as conversion, custom_resource_definition as crd,

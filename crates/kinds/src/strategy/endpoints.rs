@@ -82,7 +82,7 @@ fn socket_addresses(subset: &EndpointSubset) -> impl Iterator<Item = String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

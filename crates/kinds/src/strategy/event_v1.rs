@@ -147,7 +147,7 @@ fn rename(object: &mut Object, from: EventField, to: EventField) {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::resource_table;

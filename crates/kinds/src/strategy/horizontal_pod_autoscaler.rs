@@ -2,9 +2,9 @@
 
 mod scaling_rules;
 
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::{
     HorizontalPodAutoscalerBehavior, MetricSpec, MetricStatus, horizontal_pod_autoscaler as hpa,
     horizontal_pod_autoscaler_behavior as behavior, horizontal_pod_autoscaler_spec as spec,
@@ -131,7 +131,7 @@ fn format_metric(metric: &MetricSpec, status: &MetricStatus) -> String {
     };
     let format_value = |value: Option<&Value>, placeholder: &str| match value {
         None => placeholder.to_owned(),
-        Some(Value::String(quantity)) => quantity.clone(),
+        Some(Value::String(quantity)) => quantity.to_string(),
         Some(number) => format!("{number}{unit}"),
     };
     let current = format_value(current, "<unknown>");

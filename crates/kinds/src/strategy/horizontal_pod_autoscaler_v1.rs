@@ -7,9 +7,8 @@ mod metrics;
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-use xebec_api::json_tree;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::{horizontal_pod_autoscaler as v2, horizontal_pod_autoscaler_v1 as v1, object};
 
 use super::horizontal_pod_autoscaler::HorizontalPodAutoscaler;
@@ -49,7 +48,7 @@ fn encode(object: &mut Object) {
     object::API_VERSION.set(object, "autoscaling/v2");
     let annotated = take_annotations(object);
     let read =
-        |name: &str| -> Option<Value> { json_tree::parse(annotated.get(name)?.as_str()?.as_bytes()).ok() };
+        |name: &str| -> Option<Value> { xebec_json::parse(annotated.get(name)?.as_str()?.as_bytes()).ok() };
     v2::SPEC.ensure(object);
     let mut all =
         read(METRICS).map(|list| metrics::from_v1(&list, metrics::MetricValue::Target)).unwrap_or_default();
@@ -136,7 +135,7 @@ fn uncapitalized(key: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::resource_table;

@@ -1,9 +1,9 @@
 //! Namespaces.
 
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::{NamespacePhase, namespace, object};
 
 use crate::admission::pod_security::{self, Level};

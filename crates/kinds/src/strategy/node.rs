@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::field::{Field, Text};
 use xebec_model::node::status::node_info as info;
 use xebec_model::{ConditionStatus, condition, node, node_address, node_spec, taint_spec};

@@ -1,11 +1,11 @@
 //! PersistentVolumes.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::{Value, json};
 use xebec_model::field::{Field, Map, Parent};
 use xebec_model::persistent_volume::{self, spec, status};
 use xebec_model::replicated::is_replicated;

@@ -1,9 +1,9 @@
 //! PersistentVolumeClaims.
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::json;
 use xebec_model::field::{Choice, List, is_empty};
 use xebec_model::persistent_volume_claim::{self, spec, status};
 use xebec_model::storage::{CLAIM_PROTECTION, capacity_bytes, class_name, requested_bytes};

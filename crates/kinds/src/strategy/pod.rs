@@ -6,9 +6,9 @@ mod update;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::pod::{self, spec, status};
 use xebec_model::resources::qos_class;
 use xebec_model::well_known::MIRROR_POD;

@@ -2,9 +2,9 @@
 
 mod device_requests;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::field::{Field, Part, Text};
 use xebec_model::resource_slice::spec as slice;
 use xebec_model::{

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::Value;
 use xebec_model::field::Entries;
 use xebec_model::{resource_quota, resource_quota_spec, scoped_resource_selector_requirement as requirement};
 

@@ -1,9 +1,9 @@
 //! Secrets. Columns show only the number of keys, never the data.
 
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::secret;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET};

@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::field::{Field, Json};
 use xebec_model::persistent_volume_claim_template as claim_template;
 use xebec_model::stateful_set::spec::{

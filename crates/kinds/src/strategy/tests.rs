@@ -6,9 +6,9 @@ mod defaults;
 mod kubernetes_defaults;
 mod rules;
 
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use crate::decoding;
 use crate::resource::Resource;

@@ -64,7 +64,7 @@ pub(super) fn require_one<'a, T>(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
     use xebec_schema::schema_table;
 
     use super::*;

@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 use xebec_model::field::is_empty;
 use xebec_model::object::STATUS;
 use xebec_schema::field_path::{FieldPath, PathSegment};
@@ -52,7 +52,7 @@ impl BlankValues {
         changing.map(|(_, error)| error).collect()
     }
 
-    fn visit_fields(&mut self, schema: &TypeSchema, map: &Map<String, Value>, parent: &FieldPath<'_>) {
+    fn visit_fields(&mut self, schema: &TypeSchema, map: &Map, parent: &FieldPath<'_>) {
         for (name, value) in map.iter().filter(|(name, value)| *name != STATUS.name() && !value.is_null()) {
             let Some(field) = schema.field(name) else { continue };
             let path = &parent.child(PathSegment::Field(name));

@@ -4,17 +4,15 @@
 
 use std::collections::HashSet;
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::quantity::Quantity;
+use xebec_json::{Map, Value};
 use xebec_model::field::is_empty;
 use xebec_schema::field_path::{FieldPath, PathSegment};
 use xebec_schema::schema_table::{FieldSchema, QUANTITY, Scalar, Shape};
 
 use super::formats::{self, Format};
 use super::located_value::LocatedValue;
-
-type JsonMap = Map<String, Value>;
 
 /// All rules of a field.
 pub(super) struct FieldRules {
@@ -93,7 +91,7 @@ impl FieldRules {
     pub(super) fn check(
         &self,
         located: LocatedValue<'_>,
-        parent: &JsonMap,
+        parent: &Map,
         is_status: bool,
         errors: &mut Vec<FieldError>,
     ) {
@@ -169,7 +167,7 @@ impl FieldRules {
 }
 
 impl FieldRule {
-    fn check(&self, located: LocatedValue<'_>, parent: &JsonMap, errors: &mut Vec<FieldError>) {
+    fn check(&self, located: LocatedValue<'_>, parent: &Map, errors: &mut Vec<FieldError>) {
         let entries = located.value.as_object().into_iter().flatten();
         match self {
             Self::Unique(keys) => check_unique(located, keys, errors),
@@ -195,12 +193,12 @@ impl FieldRule {
                 }
             }
             Self::AtMost(other) => {
-                if located.value.as_i64() > Some(parent.get(*other).and_then(Value::as_i64).unwrap_or(0)) {
+                if located.value.as_i64() > Some(parent.get(other).and_then(Value::as_i64).unwrap_or(0)) {
                     errors.push(located.field().invalid(&format!("cannot be greater than {other}")));
                 }
             }
             Self::Needs(other) => {
-                if parent.get(*other).is_none_or(|value| !value.is_object() && is_empty(value)) {
+                if parent.get(other).is_none_or(|value| !value.is_object() && is_empty(value)) {
                     errors.push(
                         located.field().forbidden(&format!("may not be specified when `{other}` is not set")),
                     );
@@ -227,7 +225,7 @@ fn check_unique(list: LocatedValue<'_>, keys: &[&str], errors: &mut Vec<FieldErr
 /// Requires exactly one member, if the type is a union.
 pub(super) fn check_union(
     fields: &[FieldRules],
-    map: &JsonMap,
+    map: &Map,
     path: &FieldPath<'_>,
     errors: &mut Vec<FieldError>,
 ) {

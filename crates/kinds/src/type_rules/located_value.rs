@@ -1,6 +1,6 @@
 //! A value on the way through an object. Most values break no rule, so the path is printed only on demand.
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;
 
 use crate::field_ref::FieldRef;

@@ -1,6 +1,6 @@
 //! Finds the structs in a field: the field itself, or the items of its list or map.
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_schema::field_path::PathSegment;
 use xebec_schema::schema_table::{Shape, TypeSchema};
 

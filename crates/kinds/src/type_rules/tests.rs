@@ -1,7 +1,7 @@
 //! The rules by type, by their complete output. The release check compares all of them with Kubernetes.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::{decoding, resource_table};

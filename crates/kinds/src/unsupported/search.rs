@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 use xebec_schema::schema_table::{self, Shape, TypeSchema};
 
 use super::{FieldSupport, find_row};
@@ -16,20 +16,14 @@ pub(super) struct UnsupportedFieldSearch {
 impl UnsupportedFieldSearch {
     /// Visits the fields of a value. Fields with the same value in `old` are skipped.
     #[allow(clippy::disallowed_methods, reason = "walks all fields, whatever their names")]
-    pub(super) fn visit_fields(
-        &mut self,
-        schema: &TypeSchema,
-        new: &Map<String, Value>,
-        old: Option<&Map<String, Value>>,
-        path: &str,
-    ) {
+    pub(super) fn visit_fields(&mut self, schema: &TypeSchema, new: &Map, old: Option<&Map>, path: &str) {
         let Some(row) = find_row(schema.name) else { return };
         for (name, value) in new {
             let before = old.and_then(|old| old.get(name));
             if before == Some(value) {
                 continue;
             }
-            let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+            let path = if path.is_empty() { name.to_string() } else { format!("{path}.{name}") };
             match row.field_support(name) {
                 Some(FieldSupport::Unsupported(entry)) if entry.values.include(value) => {
                     self.warnings.push(format!("{path} {}: {}", entry.treatment.verb(), entry.reason));

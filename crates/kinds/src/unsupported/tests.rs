@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use expect_test::{Expect, expect};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_schema::schema_table::TypeSchema;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Each rule, with values that cause a warning and similar ones that do not.
 
 use expect_test::{Expect, expect};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::resource_table;

@@ -28,7 +28,7 @@ pub(super) fn check(volume: &FieldRef<'_, Volume>, warnings: &mut Vec<String>) {
     let projected = volume.at(volume::PROJECTED);
     let mut paths = Vec::new();
     for source in projected.items(projected_volume_source::SOURCES) {
-        if source.map().is_some_and(|source| source.values().all(serde_json::Value::is_null)) {
+        if source.map().is_some_and(|source| source.values().all(xebec_json::Value::is_null)) {
             warnings.push(format!("{} does not specify a source", source.path));
         }
         paths.extend(key_paths(source.get(volume_projection::config_map::ITEMS)));

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use p256::pkcs8::DecodePrivateKey as _;
 use pem::{EncodeConfig, LineEnding, Pem};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_schema::text_format::yaml;
 
 const CA: &str = "certificate-authority-data";

@@ -82,8 +82,8 @@ fn was_reported(node: &Object) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_apiserver::node_key::NODE_KEY;
+    use xebec_json::json;
 
     use super::*;
 

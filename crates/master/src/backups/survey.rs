@@ -159,7 +159,7 @@ pub(crate) fn overview(state: &State, now: Timestamp) -> BackupOverview {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
     use xebec_model::volume_backup::LastBackup;
     use xebec_model::volume_move::place_on_node;
     use xebec_state::{Operation, Transaction};

@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 
 use crate::config::ClusterConfig;
 
@@ -57,10 +58,12 @@ impl SettingsRecord {
         for (key, value) in to_fields(configured).into_iter().filter(|(_, value)| !value.is_null()) {
             let owner = (!NETWORK_KEYS.contains(&key.as_str())).then_some(master);
             let is_dual_stack = |value: &Value| value.as_str().is_some_and(|text| text.contains(','));
-            if owner.is_none() && self.settings.get(&key).is_some_and(|stored| is_dual_stack(&stored.value)) {
+            if owner.is_none()
+                && self.settings.get(key.as_str()).is_some_and(|stored| is_dual_stack(&stored.value))
+            {
                 continue;
             }
-            self.settings.insert(key, StoredSetting { value, owner });
+            self.settings.insert(key.into(), StoredSetting { value, owner });
         }
         Ok(self)
     }
@@ -70,7 +73,7 @@ impl SettingsRecord {
         let known_keys = to_fields(&ClusterConfig::default());
         let known = self.settings.iter().filter(|(key, _)| known_keys.keys().any(|known| known == *key));
         let fields = known.map(|(key, setting)| (key.clone(), setting.value.clone())).collect();
-        serde_json::from_value(Value::Object(fields)).map_err(|error| unreadable_error(&error))
+        xebec_json::from_value(&Value::Object(fields)).map_err(|error| unreadable_error(&error))
     }
 }
 
@@ -78,8 +81,8 @@ pub(super) fn unreadable_error(error: &serde_json::Error) -> String {
     format!("the cluster's settings are from a newer Xebec ({error}): upgrade this master")
 }
 
-fn to_fields(config: &ClusterConfig) -> Map<String, Value> {
-    serde_json::to_value(config).and_then(serde_json::from_value).expect("a struct is a JSON object")
+fn to_fields(config: &ClusterConfig) -> Map {
+    Object::from_typed(config).as_map().clone()
 }
 
 #[cfg(test)]

@@ -172,7 +172,7 @@ fn take_node_ports(flags: &mut UnreadFlags) -> Result<Option<RangeInclusive<u16>
 }
 
 fn take_disabled_plugins(flags: &mut UnreadFlags) -> Vec<OptionalPlugin> {
-    let find = |name: &str| serde_json::from_value::<OptionalPlugin>(name.into()).ok();
+    let find = |name: &str| xebec_json::from_value::<OptionalPlugin>(&name.into()).ok();
     let mut disabled = Vec::new();
     flags.accept("disable-admission-plugins", |name| {
         disabled.extend(find(name));

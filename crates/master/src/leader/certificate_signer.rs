@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_apiserver::certificate_request::{NODE_SERVING_SIGNER, SIGNERS};
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{RequestContext, Target};
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::certificate_signing_request::{spec, status};
 use xebec_model::condition;

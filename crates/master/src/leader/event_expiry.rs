@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn event_expires_an_hour_after_it_was_last_seen() {
         let now = xebec_api::time::parse("2026-11-24T12:00:00Z").expect("a time");
-        let stored = |json: &str| serde_json::from_str::<serde_json::Value>(json).expect("JSON").to_string();
+        let stored = |json: &str| serde_json::from_str::<xebec_json::Value>(json).expect("JSON").to_string();
         for (json, expired) in [
             (r#"{"lastTimestamp": "2026-11-24T10:59:59Z"}"#, true),
             (r#"{"lastTimestamp": "2026-11-24T11:00:00Z"}"#, false),

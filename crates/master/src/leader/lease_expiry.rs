@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{Action, EventRecord, EventType};
+use xebec_json::json;
 use xebec_model::fencing::{FENCED, fence_delay};
 use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};

@@ -150,7 +150,7 @@ fn key(resource: &Arc<str>, object: &Object) -> Key {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     fn pod(owner: &str, phase: &str, deleted: bool) -> ObjectChange {
         let object = json!({"kind": "Pod", "status": {"phase": phase},

@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use expect_test::expect;
 use prometheus_client::registry::Registry;
-use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -26,6 +25,7 @@ use xebec_apiserver::fake::{MemoryStore, ProposalFault};
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, ApiServerSettings, DeleteOptions, RequestContext, Target, system_objects};
 use xebec_controllers::{Action, ClusterSettings};
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
 

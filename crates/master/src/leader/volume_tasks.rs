@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_api::error::{ApiError, Reason};
@@ -12,6 +11,7 @@ use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType};
+use xebec_json::json;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;

@@ -4,11 +4,11 @@ use std::fs::{self, File};
 use std::time::SystemTime;
 
 use expect_test::expect;
-use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 use xebec_apiserver::fake::MemoryStore;
 use xebec_apiserver::{ApiServerSettings, DeleteOptions, ListOptions, Patch};
+use xebec_json::json;
 
 use super::*;
 

@@ -120,7 +120,7 @@ impl ClusterKeys {
         cipher: &SealingKey,
     ) -> Result<Transaction, MasterError> {
         // Unchecked keys: Xebec's record of the cluster.
-        let cluster_info = serde_json::json!({"id": cluster_id, "featureLevel": 1});
+        let cluster_info = xebec_json::json!({"id": cluster_id, "featureLevel": 1});
         let mut operations = vec![put_json(cluster_record_key(), &cluster_info)];
         operations.extend(self.signing.put(SIGNING_RECORDS, cipher)?);
         let preconditions = vec![Precondition::Absent(cluster_record_key())];
@@ -240,7 +240,7 @@ pub(crate) fn stored_epoch(state: &State) -> u64 {
 /// Replaces the cluster's id and epoch in a state that is not replicated yet.
 pub(crate) fn set_cluster_id(state: &mut State, cluster_id: &str, epoch: u64) {
     let stored = state.get(&cluster_record_key()).and_then(|entry| serde_json::from_slice(&entry.value).ok());
-    let mut record: serde_json::Map<_, _> = stored.unwrap_or_default();
+    let mut record: xebec_json::Map = stored.unwrap_or_default();
     record.insert("id".to_owned(), cluster_id.into());
     record.insert("epoch".to_owned(), epoch.into());
     let operations = vec![put_json(cluster_record_key(), &record)];

@@ -174,7 +174,7 @@ fn internal_error(error: impl std::error::Error) -> ApiError {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

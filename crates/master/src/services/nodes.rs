@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::stream::BoxStream;
-use serde_json::json;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason, bad_request};
@@ -14,6 +13,7 @@ use xebec_apiserver::authentication::Credentials;
 use xebec_apiserver::grpc::authenticate;
 use xebec_apiserver::node_key::{self, NODE_KEY};
 use xebec_apiserver::{Patch, RequestContext, Target};
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1;

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::slice;
-use std::sync::LazyLock;
 
-use serde_json::{Value, map};
+use xebec_json::{SmolStr, Value, sorted_map};
 
 use super::{Field, FieldType, HasZero, IntoField, JsonMap, Parent, Part, remove_at};
 
@@ -129,7 +128,7 @@ impl<P: Parent, S: 'static> Field<P, List<Part<S>>> {
 /// The entries of a [`Map`], sorted by key.
 pub struct Entries<'a, T> {
     map: &'a JsonMap,
-    rest: map::Iter<'a>,
+    rest: sorted_map::Iter<'a, Value>,
     value_type: PhantomData<fn() -> T>,
 }
 
@@ -176,7 +175,7 @@ impl<'a, T: FieldType> Entries<'a, T> {
 
     /// All keys.
     pub fn keys(&self) -> impl Iterator<Item = &'a str> + Clone + use<'a, T> {
-        self.map.keys().map(String::as_str)
+        self.map.keys().map(SmolStr::as_str)
     }
 
     /// The remaining entries with their values as JSON, even invalid ones.
@@ -210,12 +209,12 @@ impl<T: FieldType> FieldType for Map<T> {
 
 impl<T: FieldType> HasZero for Map<T> {
     fn zero<'a>() -> Entries<'a, T> {
-        static EMPTY: LazyLock<JsonMap> = LazyLock::new(JsonMap::new);
+        static EMPTY: JsonMap = JsonMap::new();
         Entries::new(&EMPTY)
     }
 }
 
-impl<T, K: Into<String>, V: IntoField<T>> IntoField<Map<T>> for BTreeMap<K, V> {
+impl<T, K: Into<SmolStr>, V: IntoField<T>> IntoField<Map<T>> for BTreeMap<K, V> {
     fn into_json(self) -> Value {
         self.into_iter().map(|(key, value)| (key, value.into_json())).collect()
     }
@@ -224,7 +223,7 @@ impl<T, K: Into<String>, V: IntoField<T>> IntoField<Map<T>> for BTreeMap<K, V> {
 impl<P: Parent, T> Field<P, Map<T>> {
     /// Sets the value of a key, and creates the map if it is not set.
     pub fn insert(self, parent: &mut P, key: &str, value: impl IntoField<T>) {
-        self.slot(parent).entries_mut().insert(key.to_owned(), value.into_json());
+        self.slot(parent).entries_mut().insert(key, value.into_json());
     }
 
     /// Removes a key and returns its value. An emptied map stays.

@@ -5,8 +5,8 @@ use std::marker::PhantomData;
 
 use ref_cast::RefCast;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 
 use super::{Field, FieldType, HasZero, IntoField, JsonMap};
 
@@ -35,10 +35,7 @@ impl Parent for Value {
     }
 
     fn entries_mut(&mut self) -> &mut JsonMap {
-        if !self.is_object() {
-            *self = JsonMap::new().into();
-        }
-        self.as_object_mut().expect("the value is a map")
+        self.make_object()
     }
 }
 
@@ -47,7 +44,6 @@ impl Parent for Value {
 #[repr(transparent)]
 #[serde(transparent, bound = "")]
 pub struct Part<S> {
-    #[serde(deserialize_with = "xebec_api::json_tree::deserialize")]
     json: Value,
     #[serde(skip)]
     schema_type: PhantomData<fn() -> S>,

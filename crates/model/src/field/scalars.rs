@@ -5,9 +5,9 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::quantity::Quantity;
 use xebec_api::time;
+use xebec_json::Value;
 
 use super::{FieldType, HasZero, IntoField};
 
@@ -146,13 +146,13 @@ macro_rules! choices {
         impl crate::field::FieldType for $name {
             type Read<'a> = Self;
 
-            fn read(json: &serde_json::Value) -> Option<Self> {
+            fn read(json: &xebec_json::Value) -> Option<Self> {
                 Self::parse(json.as_str()?)
             }
         }
 
         impl crate::field::IntoField<Self> for $name {
-            fn into_json(self) -> serde_json::Value {
+            fn into_json(self) -> xebec_json::Value {
                 self.as_str().into()
             }
         }

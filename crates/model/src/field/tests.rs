@@ -1,11 +1,11 @@
 //! Reading and writing through generated fields.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 
 use crate::*;
 
-fn object(json: serde_json::Value) -> Object {
+fn object(json: xebec_json::Value) -> Object {
     Object::from_typed(&json)
 }
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use xebec_json::Value;
 
 use crate::disk::data_dir_error::describe_io_error;
 use crate::disk::private_file;
@@ -107,7 +107,7 @@ impl Identity {
             Err(source) => return Err(IdentityError::Io { path, source }),
         };
         let damaged = |source| IdentityError::Damaged { path: path.clone(), name: name.to_owned(), source };
-        let fields: serde_json::Map<String, Value> = serde_json::from_slice(&text).map_err(damaged)?;
+        let fields: xebec_json::Map = serde_json::from_slice(&text).map_err(damaged)?;
         // Check the format first: data of a newer version is not damaged.
         #[allow(clippy::disallowed_methods, reason = "this file is not an object")]
         if let Some(found) =
@@ -118,9 +118,10 @@ impl Identity {
         let (known, unknown): (Vec<_>, Vec<_>) =
             fields.into_iter().partition(|(field, _)| FIELDS.contains(&field.as_str()));
         // A newer version adds fields. A damaged name also takes one away.
-        let identity = serde_json::from_value(Value::Object(known.into_iter().collect())).map_err(damaged)?;
+        let identity =
+            xebec_json::from_value(&Value::Object(known.into_iter().collect())).map_err(damaged)?;
         match unknown.into_iter().next() {
-            Some((field, _)) => Err(IdentityError::UnknownField { path, field }),
+            Some((field, _)) => Err(IdentityError::UnknownField { path, field: field.into() }),
             None => Ok(Some(identity)),
         }
     }

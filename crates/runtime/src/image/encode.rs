@@ -43,8 +43,7 @@ pub(super) fn index(manifest: &[u8], name: &ImageName) -> Vec<u8> {
     let mut index = ImageIndex::default();
     index.set_media_type(Some(MediaType::ImageIndex)).set_manifests(vec![entry]);
     // The annotations are a `HashMap`, whose order is random.
-    let mut sorted = serde_json::to_value(index).expect("all keys are strings");
-    sorted.sort_all_objects();
+    let sorted = xebec_json::to_value(index).expect("all keys are strings");
     to_json(&sorted)
 }
 

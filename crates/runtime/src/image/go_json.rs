@@ -11,8 +11,9 @@
 use std::fmt;
 
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde_json::Error;
 use serde_json::value::RawValue;
-use serde_json::{Error, Map, Value};
+use xebec_json::{Map, Value};
 
 /// The items of one list or object. Each takes up to a kilobyte of memory for three bytes of input.
 const MAX_ITEMS: usize = 10_000;
@@ -48,7 +49,7 @@ pub(super) fn parse<T: DeserializeOwned>(
 ) -> Result<T, Error> {
     let mut value = shape.zero();
     shape.merge(serde_json::from_str(&String::from_utf8_lossy(bytes))?, &mut value, source)?;
-    serde_json::from_value(value)
+    xebec_json::from_value(&value)
 }
 
 impl JsonShape {

@@ -340,7 +340,7 @@ mod tests {
             plain,
             with(ContainerSecurity { seccomp_unconfined: true, ..ContainerSecurity::default() }),
             with(ContainerSecurity {
-                seccomp_profile: Some(serde_json::json!({})),
+                seccomp_profile: Some(xebec_json::json!({})),
                 ..ContainerSecurity::default()
             }),
             with(ContainerSecurity { only_given_groups: true, ..ContainerSecurity::default() }),

@@ -134,7 +134,7 @@ impl TestNode {
     /// Makes the runtime treat the pod's shim as one of an older protocol version.
     pub(crate) fn pretend_shim_version(&self, uid: &str, version: u32) {
         let path = self.dir.join("run").join(uid).join("shim.json");
-        let mut identity: serde_json::Value =
+        let mut identity: xebec_json::Value =
             serde_json::from_slice(&fs::read(&path).expect("reads")).expect("is JSON");
         *identity.get_mut("version").expect("has a version") = version.into();
         fs::write(path, identity.to_string()).expect("writes");

@@ -121,8 +121,8 @@ impl SchedulingCache {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::json;
     use xebec_api::object::Object;
+    use xebec_json::json;
 
     use super::*;
     use crate::tests::{TestScheduler, node, pod, with};

@@ -1,6 +1,6 @@
 //! The cache follows nodes and pods, and the scheduler reads it.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::{TestScheduler, node, pod, with};

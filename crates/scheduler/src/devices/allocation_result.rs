@@ -1,7 +1,7 @@
 //! `status.allocation` of a claim: its devices, their configuration, and the nodes that can use them.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::allocation_result::{devices, node_selector};
 use xebec_model::node_selector::NODE_SELECTOR_TERMS;
 use xebec_model::node_selector_term::{MATCH_EXPRESSIONS, MATCH_FIELDS};

@@ -1,7 +1,7 @@
 //! The CEL selectors of a DeviceClass or a request. A device must match all of them.
 
-use serde_json::Value;
 use xebec_cel::{Activation, CostBudget, Program, Type};
+use xebec_json::Value;
 use xebec_model::device_selector::cel;
 use xebec_model::field::Items;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::field::{Entries, Json};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::resource_slice::spec;

@@ -1,7 +1,7 @@
 //! Allocations from slices of GPUs.
 
 use expect_test::expect;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::device_request_allocation_result::{DEVICE, REQUEST};
 
 use super::*;

@@ -36,7 +36,7 @@ fn claim_update(object: Object) -> ObjectUpdate {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::tests::{TestScheduler, node, pod, with};

@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use proptest::prelude::*;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::{cache_with, schedule};

@@ -1,6 +1,6 @@
 //! Which changes make a waiting pod be tried again, and when.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::tests::{TestScheduler, node, pod, schedule, with};

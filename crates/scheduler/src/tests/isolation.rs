@@ -1,7 +1,7 @@
 //! Pods that must not hold up the others: huge ones, a backlog, and one on which the scheduler panics.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{TestScheduler, VISITS, describe, pod, with};
 use crate::schedule_in_order;

@@ -1,7 +1,7 @@
 //! Placing a pod costs the same in a small and in a large cluster. The cost is the number of nodes and
 //! pods that the scheduler looks at.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{TestScheduler, VISITS, node, pod, with};
 

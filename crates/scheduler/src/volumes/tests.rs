@@ -1,7 +1,7 @@
 //! Pods with claims, on the node `n1` in zone `a` and `n2` in zone `b`.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::storage::SELECTED_NODE;
 
 use super::inventory::{CLAIMS, VOLUMES};

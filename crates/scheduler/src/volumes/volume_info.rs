@@ -1,7 +1,7 @@
 //! A PersistentVolume as the scheduler sees it.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::VolumePhase;
 use xebec_model::local_disk::disk_node_labels;
 use xebec_model::node_affinity::NodeAffinity;

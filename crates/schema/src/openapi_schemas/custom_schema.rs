@@ -3,7 +3,7 @@
 //! One unreadable schema makes clients reject a whole document, and earlier releases stored definitions
 //! unvalidated. So what a client could not read is left out.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{descriptions, for_each_child, reference};
 use crate::schema_table::{self, OBJECT_META};

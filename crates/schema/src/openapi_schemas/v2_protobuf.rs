@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use xebec_json::{SmolStr, Value};
 
 use crate::protobuf::MessageWriter;
 
@@ -142,7 +142,7 @@ fn write_any(out: &mut MessageWriter, value: &Value) {
 fn write_named<'v>(
     out: &mut MessageWriter,
     number: u32,
-    entries: impl Iterator<Item = (&'v String, &'v Value)>,
+    entries: impl Iterator<Item = (&'v SmolStr, &'v Value)>,
     write_value: fn(&mut MessageWriter, &Value),
 ) {
     for (name, value) in entries {
@@ -167,6 +167,6 @@ fn write_scalar(out: &mut MessageWriter, number: u32, value: &Value) {
     }
 }
 
-fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
+fn entries(map: &Value) -> impl Iterator<Item = (&SmolStr, &Value)> {
     map.as_object().into_iter().flatten()
 }

@@ -1,7 +1,7 @@
 //! Converts schemas from OpenAPI 3 to 2. Clients validate with the result, so where version 2 cannot express
 //! a rule, it allows more and never less.
 
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, Value, json};
 
 use super::{GROUP_VERSION_KIND, PREFIX, for_each_child};
 use crate::schema_table::{INT_OR_STRING, QUANTITY};
@@ -44,7 +44,7 @@ pub fn convert(schema: &mut Value) {
     for_each_child(keywords, convert);
 }
 
-fn remove(keywords: &mut Map<String, Value>, names: &[&str]) {
+fn remove(keywords: &mut Map, names: &[&str]) {
     keywords.retain(|keyword, _| !names.contains(&keyword.as_str()));
 }
 

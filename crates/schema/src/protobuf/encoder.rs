@@ -5,17 +5,15 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value};
 use xebec_api::time;
+use xebec_json::{Map, Value};
 
 use super::{MAGIC, MessageWriter, message_type};
 use crate::schema_table::{self, JSON_SCHEMA, LIST_META, OBJECT_META, Scalar, Shape, TypeSchema};
 
-type JsonMap = Map<String, Value>;
-
 /// Encodes an object or a list. Returns `None` for kinds without a protobuf form, such as custom ones.
 #[must_use]
-pub fn encode(object: &JsonMap) -> Option<Vec<u8>> {
+pub fn encode(object: &Map) -> Option<Vec<u8>> {
     let api_version = object.get("apiVersion")?.as_str()?;
     let kind = object.get("kind")?.as_str()?;
     if let Some(list) = ListEncoder::new(object) {
@@ -48,7 +46,7 @@ pub struct ListEncoder {
 impl ListEncoder {
     /// The encoder for a list, whose items it ignores. `None` if it is no list or has no protobuf form.
     #[must_use]
-    pub fn new(list: &JsonMap) -> Option<Self> {
+    pub fn new(list: &Map) -> Option<Self> {
         let api_version = list.get("apiVersion")?.as_str()?;
         let kind = list.get("kind")?.as_str()?;
         let layout = ObjectLayout::for_kind(api_version, kind.strip_suffix("List")?)?;
@@ -67,7 +65,7 @@ impl ListEncoder {
 
     /// Encodes an item.
     #[must_use]
-    pub fn item(&self, item: &JsonMap) -> Vec<u8> {
+    pub fn item(&self, item: &Map) -> Vec<u8> {
         let mut out = MessageWriter::after(&[]);
         out.message(2, |out| self.layout.write_object(out, item));
         out.finish()
@@ -76,7 +74,7 @@ impl ListEncoder {
 
 /// Encodes an event of a watch, after its length in four bytes. Returns `None` where [`encode`] does.
 #[must_use]
-pub fn watch_frame(event_type: &str, object: &JsonMap) -> Option<Vec<u8>> {
+pub fn watch_frame(event_type: &str, object: &Map) -> Option<Vec<u8>> {
     let object = encode(object)?;
     let mut out = MessageWriter::after(&[0; 4]);
     out.text(1, event_type);
@@ -102,7 +100,7 @@ impl ObjectLayout {
         }
     }
 
-    fn write_object(self, out: &mut MessageWriter, object: &JsonMap) {
+    fn write_object(self, out: &mut MessageWriter, object: &Map) {
         match self {
             Self::Whole(schema) => write_fields(out, schema, object),
             Self::MetadataOnly => write_metadata(out, OBJECT_META, object),
@@ -110,13 +108,13 @@ impl ObjectLayout {
     }
 }
 
-fn write_metadata(out: &mut MessageWriter, type_name: &str, object: &JsonMap) {
+fn write_metadata(out: &mut MessageWriter, type_name: &str, object: &Map) {
     if let Some(metadata) = object.get("metadata") {
         out.message(1, |out| write_type(out, type_name, metadata));
     }
 }
 
-fn write_fields(out: &mut MessageWriter, schema: &TypeSchema, map: &JsonMap) {
+fn write_fields(out: &mut MessageWriter, schema: &TypeSchema, map: &Map) {
     for (name, value) in map.iter().filter(|(_, value)| !value.is_null()) {
         if let Some(field) = schema.field(name) {
             write_nested(out, &field.numbers, &field.shape, value);

@@ -3,8 +3,8 @@
 //! A field can have several numbers, which form a path: where JSON flattens an embedded struct into
 //! the outer one, protobuf nests a message.
 
-use serde_json::{Map, Value};
 use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
+use xebec_json::{Map, Value};
 
 use super::scalars;
 use super::wire::{FieldReader, Payload};
@@ -14,11 +14,7 @@ use crate::schema_table::{self, FieldSchema, JSON_SCHEMA, Scalar, Shape, TypeSch
 use crate::text_format::budget::ByteBudget;
 
 /// Decodes a message of a type.
-pub(super) fn decode(
-    schema: &TypeSchema,
-    bytes: &[u8],
-    budget: ByteBudget,
-) -> Result<Map<String, Value>, ProtobufError> {
+pub(super) fn decode(schema: &TypeSchema, bytes: &[u8], budget: ByteBudget) -> Result<Map, ProtobufError> {
     MessageDecoder { depth: 0, budget }.fields(schema, bytes)
 }
 
@@ -29,7 +25,7 @@ struct MessageDecoder {
 }
 
 impl MessageDecoder {
-    fn fields(&mut self, schema: &TypeSchema, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
+    fn fields(&mut self, schema: &TypeSchema, bytes: &[u8]) -> Result<Map, ProtobufError> {
         let mut map = Map::new();
         self.decode_into(schema, &mut Vec::new(), bytes, &mut map)?;
         self.budget.take(if map.is_empty() { 0 } else { MAP_BYTES })?;
@@ -42,7 +38,7 @@ impl MessageDecoder {
         schema: &TypeSchema,
         numbers: &mut Vec<u32>,
         bytes: &[u8],
-        map: &mut Map<String, Value>,
+        map: &mut Map,
     ) -> Result<(), ProtobufError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
@@ -62,12 +58,7 @@ impl MessageDecoder {
         Ok(())
     }
 
-    fn add(
-        &mut self,
-        field: &FieldSchema,
-        payload: Payload<'_>,
-        map: &mut Map<String, Value>,
-    ) -> Result<(), ProtobufError> {
+    fn add(&mut self, field: &FieldSchema, payload: Payload<'_>, map: &mut Map) -> Result<(), ProtobufError> {
         match &field.shape {
             Shape::List(inner) => {
                 let list = map.entry(field.name).or_insert_with(|| Value::Array(Vec::new()));

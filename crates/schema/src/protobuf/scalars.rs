@@ -4,8 +4,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::time;
+use xebec_json::Value;
 
 use super::ProtobufError;
 use super::wire::{FieldReader, Payload, wrong_type};

@@ -2,7 +2,7 @@
 //! publishes in both JSON and protobuf.
 
 use proptest::prelude::*;
-use serde_json::json;
+use xebec_json::{Value, json};
 
 use super::*;
 
@@ -159,8 +159,8 @@ proptest! {
 
 #[test]
 fn a_body_decodes_within_its_memory() {
-    let containers = vec![serde_json::json!({"name": "a"}); 1_000];
-    let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": containers}});
+    let containers = vec![xebec_json::json!({"name": "a"}); 1_000];
+    let pod = xebec_json::json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": containers}});
     let body = super::encode(pod.as_object().expect("a map")).expect("a protobuf form");
     assert!(super::decode_within(&body, 64 << 10).is_ok());
     let refused = super::decode_within(&body, 16 << 10).expect_err("too many maps").to_string();

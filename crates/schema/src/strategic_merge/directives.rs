@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use super::PatchError;
 
@@ -35,7 +35,7 @@ pub(super) fn key(text: &str) -> PatchKey<'_> {
 }
 
 /// The order that a patch specifies for a list.
-pub(super) fn order<'p>(patch: &'p Map<String, Value>, field: &str) -> Option<&'p Value> {
+pub(super) fn order<'p>(patch: &'p Map, field: &str) -> Option<&'p Value> {
     patch.get(&format!("{SET_ELEMENT_ORDER}{field}"))
 }
 
@@ -48,7 +48,7 @@ pub(super) enum MapDirective {
 }
 
 /// The value of `$patch`.
-pub(super) fn map_directive(patch: &Map<String, Value>) -> Result<MapDirective, PatchError> {
+pub(super) fn map_directive(patch: &Map) -> Result<MapDirective, PatchError> {
     match patch.get(PATCH).map(|value| value.as_str().unwrap_or_default()) {
         None | Some("merge") => Ok(MapDirective::Merge),
         Some("replace") => Ok(MapDirective::Replace),
@@ -61,7 +61,7 @@ pub(super) fn map_directive(patch: &Map<String, Value>) -> Result<MapDirective, 
 }
 
 /// The keys that `$retainKeys` keeps. They must include all keys of the patch.
-pub(super) fn retained_keys(patch: &Map<String, Value>) -> Result<Option<BTreeSet<&str>>, PatchError> {
+pub(super) fn retained_keys(patch: &Map) -> Result<Option<BTreeSet<&str>>, PatchError> {
     let Some(value) = patch.get(RETAIN_KEYS) else { return Ok(None) };
     let error = |message: String| PatchError::new(message).with_parent(RETAIN_KEYS);
     let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
@@ -96,7 +96,7 @@ pub(super) fn list_without_directives(patch: &[Value]) -> Vec<Value> {
 }
 
 /// Like [`without_directives`], for a map. The result exists even if it is empty.
-pub(super) fn map_without_directives(patch: &Map<String, Value>) -> Map<String, Value> {
+pub(super) fn map_without_directives(patch: &Map) -> Map {
     let fields = patch.iter().filter(|(name, _)| matches!(key(name), PatchKey::Field(_)));
     fields.filter_map(|(name, value)| Some((name.clone(), without_directives(value)?))).collect()
 }

@@ -6,7 +6,7 @@
 use std::borrow::Borrow;
 use std::collections::HashMap;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::PatchError;
 use super::item_identity::ItemIdentity;

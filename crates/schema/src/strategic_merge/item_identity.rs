@@ -5,8 +5,7 @@
 //! Items that agree only in the merge key are the same if the patch has just one item with that
 //! key; it then changes the other keys.
 
-use serde_json::Value;
-use xebec_api::json_tree;
+use xebec_json::Value;
 
 use super::PatchError;
 use super::merge_schema::MergeSchema;
@@ -115,7 +114,7 @@ fn key_default(list: &'static FieldSchema, key: &str) -> Value {
     let Shape::List(inner) = &list.shape else { return Value::Null };
     let field = inner.reference().and_then(schema_table::get).and_then(|item| item.field(key));
     let json = field.and_then(|field| field.default).unwrap_or("null");
-    json_tree::parse(json.as_bytes()).unwrap_or_default()
+    xebec_json::parse(json.as_bytes()).unwrap_or_default()
 }
 
 /// The identity and schema of a list's items; `None` for a list that is replaced as a whole.

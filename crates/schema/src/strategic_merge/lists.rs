@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use super::directives::{self, MapDirective};
 use super::indexed_list::{IndexedList, ListIndex};

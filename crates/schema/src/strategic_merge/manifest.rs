@@ -3,9 +3,8 @@
 //!
 //! They are used only where a patch is ambiguous, see [`super::shared_keys`].
 
-use serde_json::{Map, Value};
-use xebec_api::json_tree;
 use xebec_api::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES};
+use xebec_json::{Map, Value};
 
 use super::PatchError;
 use super::indexed_list::ListIndex;
@@ -35,11 +34,11 @@ pub(super) struct ManifestItems<'m> {
 
 impl AppliedManifests {
     /// Reads the manifests. Only patches by `kubectl apply` have them.
-    pub(super) fn read(object: &Map<String, Value>, patch: &Map<String, Value>) -> Self {
-        let read = |map: &Map<String, Value>| {
+    pub(super) fn read(object: &Map, patch: &Map) -> Self {
+        let read = |map: &Map| {
             let text = map.get("metadata")?.get("annotations")?.get(LAST_APPLIED)?.as_str()?;
             // A longer one is refused later.
-            (text.len() <= MAX_ANNOTATIONS_BYTES).then(|| json_tree::parse(text.as_bytes()).ok())?
+            (text.len() <= MAX_ANNOTATIONS_BYTES).then(|| xebec_json::parse(text.as_bytes()).ok())?
         };
         let current: Option<Value> = read(patch);
         Self { previous: current.as_ref().and_then(|_| read(object)), current }

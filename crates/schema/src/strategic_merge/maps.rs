@@ -1,6 +1,6 @@
 //! Merges maps field by field, by the directives of the patch and the schema.
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use super::directives::{self, MapDirective, PatchKey};
 use super::manifest::ManifestValues;
@@ -9,11 +9,11 @@ use super::{PatchError, lists};
 
 /// Merges a patch into a map.
 pub(super) fn merge(
-    mut map: Map<String, Value>,
-    patch: &Map<String, Value>,
+    mut map: Map,
+    patch: &Map,
     schema: MergeSchema,
     manifest: ManifestValues<'_>,
-) -> Result<Map<String, Value>, PatchError> {
+) -> Result<Map, PatchError> {
     match directives::map_directive(patch)? {
         MapDirective::Delete => return Ok(Map::new()),
         MapDirective::Replace => return Ok(directives::map_without_directives(patch)),
@@ -44,10 +44,10 @@ pub(super) fn merge(
 }
 
 fn merge_field(
-    map: &mut Map<String, Value>,
+    map: &mut Map,
     field: &str,
     value: &Value,
-    patch: &Map<String, Value>,
+    patch: &Map,
     schema: MergeSchema,
     manifest: ManifestValues<'_>,
 ) -> Result<(), PatchError> {

@@ -1,6 +1,6 @@
 //! The schema of the current value, followed from the object's type while a patch is applied.
 
-use serde_json::Value;
+use xebec_json::{SmolStr, Value};
 
 use crate::schema_table::{self, FieldSchema, Shape, TypeSchema};
 use crate::strict_decoding::zero_item;
@@ -51,7 +51,7 @@ impl MergeSchema {
     /// Copies a value that replaces another as a whole. A null entry of a map deletes nothing there: it is a zero,
     /// as in a new object. Otherwise a selector would lose a label, and select more.
     pub(super) fn resolve_null_entries(self, value: &Value) -> Value {
-        let resolve_entry = |(key, entry): (&String, &Value)| match (self, entry) {
+        let resolve_entry = |(key, entry): (&SmolStr, &Value)| match (self, entry) {
             (Self::MapOf(shape), Value::Null) => (key.clone(), zero_item(shape)),
             _ => (key.clone(), self.child(key).resolve_null_entries(entry)),
         };

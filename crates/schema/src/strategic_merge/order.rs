@@ -1,7 +1,7 @@
 //! Orders a merged list. Items that the patch orders follow its order. The others keep their order
 //! and their position relative to them.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::indexed_list::ListIndex;
 

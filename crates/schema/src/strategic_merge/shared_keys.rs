@@ -8,7 +8,7 @@
 //! kept if the patch names it by all its keys, and as many items are kept as the order of the list
 //! names.
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use super::indexed_list::{IndexedList, ListIndex};
 use super::manifest::{ManifestItems, ManifestValues};
@@ -60,9 +60,9 @@ pub(super) fn merge_manifest(
 }
 
 /// The patch that sets the values of `current` and removes those that only `last_applied` has.
-fn difference(last_applied: Option<&Map<String, Value>>, current: &Map<String, Value>) -> Map<String, Value> {
-    let removed = last_applied.into_iter().flat_map(Map::keys).filter(|field| !current.contains_key(*field));
-    let mut patch: Map<String, Value> = removed.map(|field| (field.clone(), Value::Null)).collect();
+fn difference(last_applied: Option<&Map>, current: &Map) -> Map {
+    let removed = last_applied.into_iter().flat_map(Map::keys).filter(|field| !current.contains_key(field));
+    let mut patch: Map = removed.map(|field| (field.clone(), Value::Null)).collect();
     for (field, value) in current {
         let last_applied =
             last_applied.and_then(|last_applied| last_applied.get(field)).and_then(Value::as_object);

@@ -5,7 +5,7 @@ mod diff;
 mod kubernetes;
 
 use proptest::prelude::*;
-use serde_json::json;
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::schema_table;
@@ -14,7 +14,7 @@ fn deployment() -> &'static TypeSchema {
     schema_table::for_kind("apps/v1", "Deployment").expect("a schema")
 }
 
-fn map(value: Value) -> Map<String, Value> {
+fn map(value: Value) -> Map {
     if let Value::Object(map) = value { map } else { panic!("{value} is not a map") }
 }
 
@@ -83,7 +83,7 @@ fn without_nulls(mut value: Value) -> Value {
     value
 }
 
-fn object() -> impl Strategy<Value = Map<String, Value>> {
+fn object() -> impl Strategy<Value = Map> {
     let containers = prop::collection::vec(container(), 0..4).prop_map(|mut containers| {
         let mut seen = Vec::new();
         containers.retain(|container| {

@@ -1,9 +1,9 @@
 //! Checks and canonicalizes values without fields. Errors are messages; the caller adds the path.
 
 use serde::de::Unexpected;
-use serde_json::Value;
 use xebec_api::quantity::Quantity;
 use xebec_api::time;
+use xebec_json::Value;
 
 use super::bytes;
 use crate::schema_table::{

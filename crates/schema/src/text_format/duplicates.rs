@@ -3,7 +3,7 @@
 
 use std::cell::{Cell, OnceCell, RefCell};
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::ParsedValue;
 use crate::field_path::FieldPath;

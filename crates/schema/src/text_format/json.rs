@@ -3,8 +3,8 @@
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
-use serde_json::{Map, Number, Value};
 use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
+use xebec_json::{Map, Number, Value};
 
 use super::ParsedValue;
 use super::budget::ByteBudget;
@@ -143,7 +143,7 @@ impl<'de> Visitor<'de> for ValueReader<'_> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::super::duplicates::MAX_RECORDED;
     use super::*;
@@ -218,7 +218,7 @@ mod tests {
         fn values_are_unchanged(value in value()) {
             let text = value.to_string();
             let parsed = read(&text);
-            prop_assert_eq!(&parsed.value, &xebec_api::json_tree::parse(text.as_bytes()).expect("JSON"));
+            prop_assert_eq!(&parsed.value, &xebec_json::parse(text.as_bytes()).expect("JSON"));
             prop_assert!(parsed.duplicates.is_empty());
         }
     }

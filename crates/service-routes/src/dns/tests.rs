@@ -7,8 +7,8 @@ mod sizes;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::*;
 

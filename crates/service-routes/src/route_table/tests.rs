@@ -4,7 +4,7 @@ mod node_addresses;
 
 use expect_test::expect;
 use proptest::prelude::*;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use xebec_model::well_known::SERVICE_NAME;
 

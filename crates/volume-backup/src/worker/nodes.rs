@@ -9,8 +9,8 @@ use std::path::Path;
 use jiff::Timestamp;
 use rustic_core::repofile::{Metadata, Node, NodeType};
 use rustix::fs::{FileType, RawMode};
-use serde_json::json;
 use xebec_file_tree::{TreeEntry, read_attributes};
+use xebec_json::json;
 use xebec_rpc::node::v1::{ExtendedAttribute, FileAttributes};
 
 /// The years 1 to 8999. A file can have any time, but restic's JSON cannot.
@@ -82,7 +82,7 @@ pub(super) fn from_entry(entry: &TreeEntry, name: &OsStr, mark: ChangeMark) -> i
         let name = str::from_utf8(&name)
             .map_err(|_| io::Error::other("the name of an extended attribute is not UTF-8"))?;
         // rustic does not export the type. Unchecked keys: restic's format.
-        metadata.extended_attributes.push(serde_json::from_value(json!({"name": name, "value": null}))?);
+        metadata.extended_attributes.push(xebec_json::from_value(&json!({"name": name, "value": null}))?);
         metadata.extended_attributes.last_mut().expect("it was just added").value = Some(value.into());
     }
     Ok(Node::new_node(name, node_type, metadata))

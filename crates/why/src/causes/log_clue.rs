@@ -204,7 +204,7 @@ pub(super) fn explain_host(facts: &ClusterFacts, pod: &Object, host: &str) -> Op
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

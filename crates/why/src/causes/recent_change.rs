@@ -192,8 +192,8 @@ fn name_fields(change: &ObjectChange) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
     use xebec_history::answers::ObjectDiff;
+    use xebec_json::json;
 
     use super::*;
 

@@ -25,7 +25,7 @@ pub fn without_unread_values(mut secret: Object) -> Object {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Tests for definitions, APIServices, and the namespaces that they hold.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{CREATED_AT, Situation};
 

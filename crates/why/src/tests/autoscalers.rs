@@ -1,7 +1,7 @@
 //! Tests for autoscalers that fail or are held back.
 
 use expect_test::{Expect, expect};
-use serde_json::json;
+use xebec_json::json;
 
 use super::Situation;
 

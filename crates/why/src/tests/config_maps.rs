@@ -1,12 +1,12 @@
 //! Tests for ConfigMaps, Secrets, namespaces, and kinds without a specific explanation.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::explain_missing;
 use super::{ClusterFacts, Situation, pod, ready};
 
-fn map() -> serde_json::Value {
+fn map() -> xebec_json::Value {
     json!({"kind": "ConfigMap", "metadata": {"name": "web", "namespace": "default"}, "data": {"color": "red"}})
 }
 
@@ -46,7 +46,7 @@ fn terminating_namespace() {
 
 #[test]
 fn other_kinds() {
-    let job = |conditions: serde_json::Value| json!({"kind": "Job", "metadata": {"name": "sum", "namespace": "default"}, "status": {"conditions": conditions}});
+    let job = |conditions: xebec_json::Value| json!({"kind": "Job", "metadata": {"name": "sum", "namespace": "default"}, "status": {"conditions": conditions}});
     let failed =
         json!([{"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded", "message": ""}]);
     Situation::default()

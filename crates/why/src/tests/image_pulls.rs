@@ -1,7 +1,7 @@
 //! Tests for pulls that fail or take long.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{Situation, event, node, pod_with_state};
 

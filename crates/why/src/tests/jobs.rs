@@ -1,7 +1,7 @@
 //! Tests for Jobs that have failed or run no pod, and CronJobs that start no Job.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{Situation, event, node, owned_by, pod_with_state, ready};
 

@@ -1,7 +1,7 @@
 //! Tests for pods on a node that do not start, terminate, or are not ready.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{CREATED_AT, Situation, event, node, pod, pod_with_state, ready};
 

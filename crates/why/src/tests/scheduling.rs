@@ -1,7 +1,7 @@
 //! Tests for pods that cannot be scheduled, with the numbers of each node.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{Situation, event, node, pod};
 use crate::{ClusterFacts, explain_missing};

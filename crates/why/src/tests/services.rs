@@ -1,8 +1,8 @@
 //! Tests for Services without endpoints and Ingresses without a working backend.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_tls::fake;
 
 use super::{Situation, event, node, pod_with_state, ready};

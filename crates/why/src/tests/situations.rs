@@ -8,7 +8,7 @@ mod nodes;
 mod running;
 mod startup;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{CREATED_AT, Situation, event, node, owned_by, pod, pod_with_state, ready};
 

@@ -1,7 +1,7 @@
 //! Tests for StatefulSets that are halted or hold back an update.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{Situation, event, node, owned_by, pod, pod_with_state, ready};
 

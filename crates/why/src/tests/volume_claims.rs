@@ -1,7 +1,7 @@
 //! Tests for claims without a volume, for the pods that wait for them, and for volumes.
 
 use expect_test::{Expect, expect};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::volume_restore::{BackupChoice, RESTORE, RestoreOrder, RestorePhase};
 
 use super::{Situation, node, owned_by, pod, pod_with_state};

@@ -1,7 +1,7 @@
 //! Tests for workloads, which refer to the pod with the most severe problem.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{CREATED_AT, Situation, event, node, owned_by, pod_with_state, ready};
 

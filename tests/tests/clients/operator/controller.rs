@@ -10,7 +10,7 @@ use kube::runtime::controller::{Action, Controller};
 use kube::runtime::finalizer::{self, Event, finalizer};
 use kube::runtime::watcher;
 use kube::{Api, Client, Resource as _, ResourceExt as _};
-use serde_json::json;
+use xebec_json::json;
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 

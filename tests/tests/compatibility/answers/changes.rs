@@ -1,6 +1,6 @@
 //! The changes of a single field that are tried on an object. The fields come from the OpenAPI document of Kubernetes.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::samples::text;
 

@@ -7,8 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 use tempfile::TempDir;
+use xebec_json::Value;
 
 use super::WayBack;
 use crate::commands::{read_output, run_checked};
@@ -115,7 +115,7 @@ impl TrialMaster {
     fn get(&self, selection: &[&str]) -> Result<Vec<Value>> {
         let mut list: Value =
             serde_json::from_str(&self.xctl(&[&["get", "--output=json"], selection].concat())?)?;
-        Ok(serde_json::from_value(list["items"].take())?)
+        Ok(xebec_json::from_value(&list["items"].take())?)
     }
 
     pub(super) fn xctl(&self, args: &[&str]) -> Result<String> {

@@ -22,7 +22,7 @@ fn assert_misfits(text: &str, keys: &[&str]) {
 fn a_misspelled_key_is_found_at_any_depth() {
     assert_misfits(r#"json!({"spec": {"containers": [{"name": a, "image": b}]}})"#, &[]);
     assert_misfits(r#"json!({"spec": {"containers": [{"name": a, "imag": b}]}})"#, &["imag"]);
-    assert_misfits(r#"serde_json::json!([{"hostIp": a}])"#, &["hostIp"]);
+    assert_misfits(r#"xebec_json::json!([{"hostIp": a}])"#, &["hostIp"]);
     assert_misfits(r#"json!({"podIPs": all.map(|ip| json!({"pi": ip}))})"#, &["pi"]);
     assert_misfits(r#"json!({"oldObject": {"metadata": {"nmae": a}}})"#, &["nmae"]);
 }

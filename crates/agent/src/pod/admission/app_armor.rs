@@ -65,7 +65,7 @@ fn parse_annotation(value: &str) -> Result<Option<AppArmorProfile>, String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -1,8 +1,8 @@
 //! Finds a field that has another type than the schema says. It would read as not set, so a container could
 //! run less confined than its pod requests. Pure.
 
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
+use xebec_json::{Map, Value};
 use xebec_model::pod;
 use xebec_schema::schema_table::{self, Scalar, Shape, TypeSchema};
 
@@ -12,7 +12,7 @@ pub(crate) fn find_mistyped_field(pod: &Object) -> Option<String> {
     check_fields(schema, pod.as_map()).err().map(|path| path.join("."))
 }
 
-fn check_fields(schema: &TypeSchema, fields: &Map<String, Value>) -> Result<(), Vec<&'static str>> {
+fn check_fields(schema: &TypeSchema, fields: &Map) -> Result<(), Vec<&'static str>> {
     fields.iter().try_for_each(|(name, value)| {
         // A newer master may send fields that this node does not know.
         let Some(field) = schema.field(name) else { return Ok(()) };
@@ -25,7 +25,7 @@ fn check_value(shape: &Shape, value: &Value) -> Result<(), Vec<&'static str>> {
         (_, Value::Null)
         | (Shape::Scalar(Scalar::String), Value::String(_))
         | (Shape::Scalar(Scalar::Bool), Value::Bool(_)) => Ok(()),
-        (Shape::Scalar(Scalar::Int32 | Scalar::Int64), _) if value.is_i64() => Ok(()),
+        (Shape::Scalar(Scalar::Int32 | Scalar::Int64), _) if value.as_i64().is_some() => Ok(()),
         (Shape::List(item), Value::Array(items)) => {
             items.iter().try_for_each(|value| check_value(item, value))
         }
@@ -42,7 +42,7 @@ fn check_value(shape: &Shape, value: &Value) -> Result<(), Vec<&'static str>> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

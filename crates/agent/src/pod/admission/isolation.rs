@@ -66,7 +66,7 @@ fn unsupported_app_armor(pod: &Object) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

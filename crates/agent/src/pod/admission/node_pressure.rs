@@ -27,7 +27,7 @@ fn tolerates_memory_pressure(pod: &Object) -> bool {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::node::pressure::PressureKind;

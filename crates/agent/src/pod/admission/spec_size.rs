@@ -60,7 +60,7 @@ mod tests {
 
     use std::sync::Arc;
 
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
     use crate::pod::model::BoundPod;

@@ -72,7 +72,7 @@ fn to_dotted_name(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

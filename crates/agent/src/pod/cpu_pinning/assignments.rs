@@ -110,7 +110,7 @@ fn whole_cpus(container: &Container) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::tests::fake_sysfs;

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use lru::LruCache;
 use serde::Deserialize;
-use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 use tokio::time::Instant;
 use xebec_api::excerpt::shorten;
+use xebec_json::json;
 use xebec_runtime::image::{Credentials, ImageName};
 use xebec_shares::KeyedLocks;
 

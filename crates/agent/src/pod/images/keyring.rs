@@ -132,7 +132,7 @@ fn glob_matches(glob: &str, label: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

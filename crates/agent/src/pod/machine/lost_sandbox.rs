@@ -59,7 +59,7 @@ pub(crate) fn pod_continues(pod: &Object, lost: Option<&Sandbox>) -> bool {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

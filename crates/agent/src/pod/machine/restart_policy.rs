@@ -49,7 +49,7 @@ pub(crate) fn restarts_on_failure(pod: &Object, container: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
     use xebec_model::RestartPolicy::{Always, Never, OnFailure};
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_runtime::{ContainerPhase, ContainerState};
 
 use super::backoff::backoff;
@@ -264,7 +264,7 @@ fn sandbox_stops_after_the_final_status_is_stored() {
         PodPlan::default(),
         "the final status is not stored: a restarted agent would run the pod again"
     );
-    let mut with_status = |status: serde_json::Value| {
+    let mut with_status = |status: xebec_json::Value| {
         let status = json!({"phase": "Failed", "containerStatuses": [status]});
         done.set(&["status"], status);
         done.clone()

@@ -185,7 +185,7 @@ async fn read_response(response: Response<Incoming>) -> Result<ProbeResponse, St
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -222,7 +222,7 @@ fn period(probe: &Probe) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

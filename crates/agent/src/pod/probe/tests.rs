@@ -3,10 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
+use xebec_json::{Value, json};
 use xebec_model::{Container, Probe, probe};
 use xebec_runtime::fake::{Behavior, FakeRuntime};
 use xebec_runtime::{ContainerSpec, Runtime, SandboxSpec};

@@ -83,7 +83,7 @@ pub(crate) fn resource_field(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     #[test]
     fn labels_are_formatted_as_in_kubernetes() {

@@ -48,8 +48,8 @@ fn variables_of(service: &Object) -> Vec<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
     use std::collections::BTreeMap;
+    use xebec_json::json;
 
     #[test]
     fn service_variables_are_those_of_kubernetes() {

@@ -1,9 +1,9 @@
 //! The CPU and memory of a whole pod with its overhead: what the node reserves, and the limits of the pod's
 //! cgroup.
 
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::Map;
 use xebec_model::field::Entries;
 use xebec_model::pod::status;
 use xebec_model::resources::{self, Resources};
@@ -29,7 +29,7 @@ impl SizeAmounts {
 
     /// The amounts that are not zero, spelled as the API stores them. Another spelling would look like a
     /// change of the status.
-    pub(crate) fn to_quantities(self) -> Map<String, Value> {
+    pub(crate) fn to_quantities(self) -> Map {
         let narrow = |amount: i128| i64::try_from(amount).unwrap_or(i64::MAX);
         let cpu = Quantity::from_millis(narrow(self.cpu_millis));
         let memory = Quantity::from_bytes(narrow(self.memory_bytes));

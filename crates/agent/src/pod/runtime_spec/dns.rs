@@ -133,7 +133,7 @@ fn format_resolv_conf(resolver: &ResolvConf) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     const HOST: &str = "# made by hand\nsearch example.org\nnameserver 192.0.2.53\noptions edns0 ndots:1\n";
     const CLUSTER: &str = "search shop.svc.cluster.local svc.cluster.local cluster.local example.org\n\

@@ -53,7 +53,7 @@ fn memory_request(resources: &ResourceRequirements) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

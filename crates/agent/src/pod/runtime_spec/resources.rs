@@ -108,7 +108,7 @@ fn suggestion(text: &str) -> String {
 mod tests {
     use super::*;
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     fn container(limits: Value, requests: Value) -> Value {
         json!({"name": "c", "resources": {"limits": limits, "requests": requests}})

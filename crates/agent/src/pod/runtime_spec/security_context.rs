@@ -3,8 +3,8 @@
 
 use std::path::{Component, Path};
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::container::security_context as own;
 use xebec_model::pod::spec::security_context as shared;
 use xebec_model::{Container, ProfileType, SeccompProfile, seccomp_profile};

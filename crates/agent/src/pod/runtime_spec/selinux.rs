@@ -120,7 +120,7 @@ pub(super) fn check_unlabeled(pod: &Object, container: &Container) -> Result<(),
 #[cfg(test)]
 pub(crate) mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

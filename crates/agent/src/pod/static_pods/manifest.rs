@@ -1,10 +1,10 @@
 //! Turns the file of a static pod into the object that the API server would have stored. Pure.
 
-use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_files::text_file;
+use xebec_json::{Value, json};
 use xebec_kinds::admission::pod_level_resources;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::{decoding, metadata, resource_table};

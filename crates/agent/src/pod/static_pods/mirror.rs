@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::watch;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Cache, Client, DeleteParams, Reason};
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{node, pod};

@@ -1,6 +1,6 @@
 //! Builds a pod's conditions with the reasons and messages of Kubernetes. The merge adds their times.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{Condition, ConditionStatus, PodPhase, condition, pod, pod_readiness_gate};
 
 use super::container::ContainerSummary;

@@ -1,7 +1,7 @@
 //! Builds the status of one container: its state, its last state and its readiness.
 
-use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
+use xebec_json::{Value, json};
 use xebec_model::container_status::{self, last_state, state};
 use xebec_model::messages::container_start::crash_loop;
 use xebec_model::{

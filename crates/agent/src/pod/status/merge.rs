@@ -2,7 +2,7 @@
 //! time changes only with its status, and a final phase never changes.
 
 use jiff::Timestamp;
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::field::Parent as _;
 use xebec_model::{Condition, PodPhase, PodStatus, condition, pod_status};
 
@@ -62,7 +62,7 @@ pub(super) fn is_equivalent(one: &Value, other: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

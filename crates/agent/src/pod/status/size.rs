@@ -1,7 +1,7 @@
 //! The part of a pod's status that is about its size: what is allocated, what is in effect, and why the two
 //! differ from the spec.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{
     Condition, ConditionStatus, Container, ContainerStatus, PodStatus, container, container_status, object,
     pod, pod_status,

@@ -280,7 +280,7 @@ fn add_items(
 mod tests {
     use super::*;
     use crate::pod::volumes::atomic_writer::VolumeFile;
-    use serde_json::json;
+    use xebec_json::json;
 
     fn access() -> FileAccess {
         FileAccess::DEFAULT.with(Some(0o640), None)
@@ -290,7 +290,7 @@ mod tests {
         [("a", "1"), ("b", "2")].map(|(key, value)| (key.to_owned(), Bytes::from(value))).into()
     }
 
-    fn choose(items: serde_json::Value, optional: bool) -> Result<VolumeFiles, ContentsError> {
+    fn choose(items: xebec_json::Value, optional: bool) -> Result<VolumeFiles, ContentsError> {
         let volume = Volume::from(json!({"configMap": {"items": items}}));
         let items = volume::config_map::ITEMS.get(&volume);
         let mut files = BoundedFiles::new(0, None);

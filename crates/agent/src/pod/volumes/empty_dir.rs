@@ -109,7 +109,7 @@ mod tests {
     use xebec_tests::skips::root_or_skip;
 
     fn in_memory(limit: Option<&str>) -> Volume {
-        serde_json::json!({"emptyDir": {"medium": "Memory", "sizeLimit": limit}}).into()
+        xebec_json::json!({"emptyDir": {"medium": "Memory", "sizeLimit": limit}}).into()
     }
 
     #[test]
@@ -120,16 +120,16 @@ mod tests {
         assert!(options(in_memory(Some("0"))).is_err());
     }
 
-    fn pod_with_limits(limits: serde_json::Value) -> Object {
+    fn pod_with_limits(limits: xebec_json::Value) -> Object {
         let mut pod = Object::default();
-        pod.set(&["spec", "containers"], serde_json::json!([{"resources": {"limits": limits}}]));
+        pod.set(&["spec", "containers"], xebec_json::json!([{"resources": {"limits": limits}}]));
         pod
     }
 
     #[test]
     fn page_size_is_one_that_the_pod_has() {
-        let one = pod_with_limits(serde_json::json!({"cpu": "1", "hugepages-2Mi": "4Mi"}));
-        let two = pod_with_limits(serde_json::json!({"hugepages-1Gi": "1Gi", "hugepages-2Mi": "4Mi"}));
+        let one = pod_with_limits(xebec_json::json!({"cpu": "1", "hugepages-2Mi": "4Mi"}));
+        let two = pod_with_limits(xebec_json::json!({"hugepages-1Gi": "1Gi", "hugepages-2Mi": "4Mi"}));
         assert_eq!(page_size_bytes("HugePages", &one), Ok(2 << 20));
         assert_eq!(page_size_bytes("HugePages-1Gi", &two), Ok(1 << 30));
         assert!(
@@ -141,7 +141,7 @@ mod tests {
     fn folder_gets_its_mode_and_unknown_medium_is_refused() {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("v");
-        let mut volume = serde_json::json!({"emptyDir": {"mode": 0o1750}}).into();
+        let mut volume = xebec_json::json!({"emptyDir": {"mode": 0o1750}}).into();
         create_folder(&path, &volume).expect("created");
         assert_eq!(fs::metadata(&path).expect("a folder").mode() & 0o7777, 0o1750);
         MEDIUM.set(&mut volume, "Tape");
@@ -169,8 +169,8 @@ mod tests {
             crate::host_mounts::unmount_and_remove(&path).expect("unmounted");
             assert!(!path.exists());
 
-            let pages = serde_json::json!({"emptyDir": {"medium": HUGE_PAGES}}).into();
-            let pod = pod_with_limits(serde_json::json!({"hugepages-2Mi": "4Mi"}));
+            let pages = xebec_json::json!({"emptyDir": {"medium": HUGE_PAGES}}).into();
+            let pod = pod_with_limits(xebec_json::json!({"hugepages-2Mi": "4Mi"}));
             mount_memory(&path, &pages, &pod).expect("mounted");
             assert_eq!(nix::sys::statfs::statfs(&path).expect("a mount").block_size(), 2 << 20);
             crate::host_mounts::unmount_and_remove(&path).expect("unmounted");

@@ -53,7 +53,7 @@ fn common_user(pod: &Object) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_json::json;
 use xebec_model::{pod, service_account, token_request};
 
 use super::error::VolumeError;

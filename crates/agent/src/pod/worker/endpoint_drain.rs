@@ -37,7 +37,7 @@ fn service_selects(service: &Object, pod: &Object) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

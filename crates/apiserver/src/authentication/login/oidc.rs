@@ -9,7 +9,7 @@ use std::sync::Arc;
 use hyper_util::client::proxy::matcher::Matcher;
 use jiff::Timestamp;
 use serde::Deserialize;
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::provider_keys::ProviderKeys;
 use super::read_optional_file;

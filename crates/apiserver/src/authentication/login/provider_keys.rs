@@ -9,9 +9,8 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use serde_json::Value;
 use tokio::sync::{Mutex, OwnedMutexGuard};
-use xebec_api::json_tree;
+use xebec_json::Value;
 
 use super::CALL_TIMEOUT;
 use super::signed_token::PublicKey;
@@ -124,7 +123,7 @@ impl ProviderKeys {
             WebhookClient::from_public_url(url, self.ca_pem.as_bytes(), proxy)?.get(CALL_TIMEOUT).await
         };
         let body = answer.await.map_err(|error| error.to_string())?;
-        json_tree::parse(&body).map_err(|error| format!("its answer is not JSON: {error}"))
+        xebec_json::parse(&body).map_err(|error| format!("its answer is not JSON: {error}"))
     }
 }
 

@@ -12,8 +12,7 @@ use p521::ecdsa::signature::Verifier as _;
 use p521::ecdsa::{Signature, VerifyingKey};
 use serde::Deserialize as _;
 use serde::de::IgnoredAny;
-use serde_json::Value;
-use xebec_api::json_tree;
+use xebec_json::Value;
 
 /// A key that verifies tokens.
 #[derive(Clone)]
@@ -76,7 +75,7 @@ impl<'a> SignedToken<'a> {
 }
 
 fn decode_part(part: &str) -> Option<Value> {
-    json_tree::parse(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
+    xebec_json::parse(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }
 
 #[cfg(test)]
@@ -84,7 +83,7 @@ mod tests {
     use p521::ecdsa::SigningKey;
     use p521::ecdsa::signature::Signer as _;
     use p521::elliptic_curve::sec1::ToSec1Point as _;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -11,8 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
 use serde::Deserialize;
-use serde_json::json;
-use xebec_api::json_tree;
+use xebec_json::json;
 use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_info};
 use xebec_shares::{SharedLimit, TenantShare};
 
@@ -124,7 +123,7 @@ impl TokenWebhook {
         let spec = json!({"token": token, "audiences": [audience]});
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
         let answer = self.client.post(outbound, review.to_string().into(), CALL_TIMEOUT).await;
-        let answer = json_tree::parse(&answer.map_err(|error| error.to_string())?);
+        let answer = xebec_json::parse(&answer.map_err(|error| error.to_string())?);
         let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
         let status = token_review::STATUS.in_json().get(&answer);
         match (reviewed_user(status, audience), token_review_status::ERROR.non_empty(status)) {

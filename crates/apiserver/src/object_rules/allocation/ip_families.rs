@@ -65,7 +65,7 @@ fn requested_families(service: &Object) -> Vec<IpFamily> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use xebec_admission::{AdmissionRequest, Operation, ServedVersion};
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_model::delete_options::{self, preconditions};
 use xebec_model::object;

@@ -5,10 +5,10 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use serde_json::json;
 use tokio::sync::broadcast;
 use tokio::time::Instant;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::messages::request_refusal::failed_webhook;
 
 use super::configuration::WebhookEndpoint;

@@ -1,10 +1,10 @@
 //! The mutating phase: policies, then webhooks, one after the other, in up to two rounds.
 
 use futures::future::BoxFuture;
-use serde_json::{Value, json};
 use xebec_admission::{Mutation, ObjectPatch, Policy, PolicyBinding, PolicyDenial, ReinvocationTracker};
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::object;
 
 use super::DynamicAdmission;

@@ -1,9 +1,9 @@
 //! Finds the runs of a bound policy: one for each of its parameters, which are read from the state that
 //! the request is decided on.
 
-use serde_json::Value;
 use xebec_admission::{ParamReference, Policy, PolicyBinding};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_schema::written_fields;
 use xebec_state::State;
 

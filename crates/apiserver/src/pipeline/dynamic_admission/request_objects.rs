@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_admission::RequestView;
 use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_apply::MergeSchema;
+use xebec_json::Value;
 use xebec_model::field::{Field, Json};
 use xebec_model::object::metadata::{CREATION_TIMESTAMP, GENERATION, RESOURCE_VERSION, UID};
 use xebec_model::object::{API_VERSION, KIND};

@@ -1,10 +1,10 @@
 //! Admits requests whose object is not stored: connections, and the Bindings, Evictions and
 //! TokenRequests that are posted to subresources.
 
-use serde_json::Value;
 use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::object;
 
 use super::DynamicAdmission;

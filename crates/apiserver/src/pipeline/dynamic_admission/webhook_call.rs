@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_admission::{RequestView, Webhook};
 use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_json::Value;
 use xebec_model::messages::request_refusal::failed_webhook;
 
 use super::DynamicAdmission;

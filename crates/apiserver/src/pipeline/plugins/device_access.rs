@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::resource_claim::status::{ALLOCATION, DEVICES, RESERVED_FOR, allocation};
 use xebec_model::{
     allocated_device_status, device_request, device_request_allocation_result, resource_claim,

@@ -1,8 +1,8 @@
 //! Releases up to 0.3.0 wrote a toleration of memory pressure into pods that request memory or CPU. An update may remove
 //! no toleration, and their manifests lack this one.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::TolerationSpec;
 use xebec_model::pod::spec::TOLERATIONS;
 use xebec_model::taint::MEMORY_PRESSURE;

@@ -10,9 +10,9 @@
 
 mod mirror_pod;
 
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::field::{Field, Json};
 use xebec_model::local_disk::FORMATTED;
 use xebec_model::node_labels::is_set_by_agents;

@@ -4,8 +4,8 @@
 //! They are there for compatibility and do not delay recovery: the cluster replaces the pods of a
 //! lost node within seconds.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::pod::spec::TOLERATIONS;
 use xebec_model::taint::{DEFAULT_TOLERATION_SECONDS, NOT_READY, UNREACHABLE};
 use xebec_model::{TaintEffect, TolerationSpec, toleration_spec};
@@ -32,7 +32,7 @@ fn tolerates(toleration: &TolerationSpec, key: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
+    use xebec_json::Value;
 
     use super::*;
 

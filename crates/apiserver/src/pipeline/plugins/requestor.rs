@@ -1,8 +1,8 @@
 //! Sets the requesting user of a new CertificateSigningRequest, because signers rely on it. The
 //! request's spec is immutable afterwards.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::certificate_signing_request::{SPEC, spec};
 
 use crate::pipeline::AdmissionContext;

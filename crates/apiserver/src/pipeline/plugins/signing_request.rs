@@ -1,9 +1,9 @@
 //! Checks the content of a new CertificateSigningRequest, and keeps every verdict on it final.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_files::pem;
+use xebec_json::Value;
 use xebec_model::certificate_signing_request::spec;
 use xebec_model::certificate_signing_request::status::{CERTIFICATE, CONDITIONS};
 use xebec_model::{ConditionStatus, condition};

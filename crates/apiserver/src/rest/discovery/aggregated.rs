@@ -2,7 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "the schema table lacks the types of aggregated discovery")]
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 
 use super::super::negotiate::MediaRange;

@@ -11,9 +11,8 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use ring::digest::{SHA256, digest};
-use serde_json::Value;
 use serde_json::value::to_raw_value;
-use xebec_api::json_tree;
+use xebec_json::Value;
 use xebec_kinds::openapi;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
@@ -113,7 +112,7 @@ fn encode_v3(rows: &[Arc<Resource>]) -> Vec<u8> {
 }
 
 fn encode_v2(rows: &[Arc<Resource>], remote: &[RemoteDocument], format: DocumentFormat) -> Vec<u8> {
-    let remote = remote.iter().filter_map(|document| json_tree::parse(&document.json).ok());
+    let remote = remote.iter().filter_map(|document| xebec_json::parse(&document.json).ok());
     match format {
         DocumentFormat::V2Json => {
             let to_text = |value: &Value| to_raw_value(value).expect("a tree is JSON");
@@ -156,8 +155,8 @@ impl Document {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use xebec_api::object::Object;
+    use xebec_json::json;
     use xebec_kinds::custom::CustomKind;
 
     use super::*;

@@ -3,10 +3,10 @@
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use serde_json::json;
 use tonic::Code;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_metrics::OPEN_METRICS;
 use xebec_model::node::status::daemon_endpoints::kubelet_endpoint;

@@ -4,8 +4,7 @@
 //! without it a command never sees the end of its input.
 
 use bytes::{Bytes, BytesMut};
-use serde_json::json;
-use xebec_api::json_tree::JsonTree;
+use xebec_json::{Value, json};
 use xebec_model::{Status, status};
 use xebec_rpc::v1::TerminalSize;
 
@@ -85,7 +84,7 @@ pub(super) fn decode(mut message: Bytes) -> Option<ClientInput> {
 /// Reads sizes as Go's decoder does: one value after the other, with keys in any case, and zero for a missing one.
 fn last_terminal_size(json: &[u8]) -> Option<TerminalSize> {
     let size =
-        serde_json::Deserializer::from_slice(json).into_iter::<JsonTree>().map_while(Result::ok).last()?;
+        serde_json::Deserializer::from_slice(json).into_iter::<Value>().map_while(Result::ok).last()?;
     let number = |name: &str| match size.as_object()?.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)) {
         Some((_, value)) => u32::try_from(value.as_u64()?).ok(),
         None => Some(0),
@@ -153,7 +152,7 @@ mod tests {
         let text = |message: Bytes| String::from_utf8(message.to_vec()).expect("text");
         assert_eq!(text(ended(Some(0))), "\u{3}{\"metadata\":{},\"status\":\"Success\"}");
         assert_eq!(text(ended(None)), text(ended(Some(0))));
-        let status = xebec_api::json_tree::parse(&ended(Some(3))[1..]).expect("JSON");
+        let status = xebec_json::parse(&ended(Some(3))[1..]).expect("JSON");
         assert_eq!(status["details"]["causes"][0], json!({"reason": "ExitCode", "message": "3"}));
         assert_eq!((&status["status"], &status["reason"]), (&json!("Failure"), &json!("NonZeroExitCode")));
         assert_eq!([opened(true, true)[0], opened(false, true)[0], opened(false, false)[0]], [1, 2, 3]);

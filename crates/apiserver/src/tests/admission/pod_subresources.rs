@@ -3,9 +3,9 @@
 use std::future::ready;
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::{MUTATING, TestWebhook, VALIDATING, configure, deny, patch};
 use crate::pipeline::ReceivedBody;

@@ -1,9 +1,9 @@
 //! Validating and mutating policies with their bindings and parameters.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 
 use super::{refusal, rules};
 use crate::tests::samples::sample;

@@ -1,8 +1,8 @@
 //! Webhooks that are dead, faulty or wrongly configured.
 
 use axum::Router;
-use serde_json::json;
 use xebec_api::error::Reason;
+use xebec_json::json;
 use xebec_state::Transaction;
 
 use super::{MUTATING, TestWebhook, VALIDATING, configure, patch, refusal, rules, webhook_entry};

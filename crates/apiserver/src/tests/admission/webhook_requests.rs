@@ -2,8 +2,8 @@
 
 use expect_test::expect;
 use futures::StreamExt as _;
-use serde_json::{Value, json};
 use xebec_api::error::Reason;
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 use xebec_rpc::v1::{attach_request, exec_request};
 use xebec_state::Transaction;

@@ -1,6 +1,6 @@
 //! A node's access to volumes, devices and mirror pods: only to its own.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{node, refusal};
 use crate::tests::{TestServer, api, object, target};

@@ -1,8 +1,8 @@
 //! Who may change the record of a replicated volume, and how.
 
-use serde_json::json;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_replication::{CopyMember, CopySide, REPLICATION, ReplicatedVolume};
 
 use super::{node, refusal};

@@ -5,8 +5,8 @@ use std::time::Duration;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::stream;
-use serde_json::json;
 use tower::ServiceExt;
+use xebec_json::json;
 
 use super::{RestFixture, TestRequest};
 use crate::fake::ProposalFault;

@@ -5,7 +5,7 @@ mod namespace_deletion;
 
 use axum::Json;
 use axum::routing::get;
-use serde_json::json;
+use xebec_json::json;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::streams::rest;

@@ -6,7 +6,7 @@ mod migration;
 mod refusals;
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use super::{RestFixture, TestRequest, TestResponse};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use prost::Message as _;
-use serde_json::{Value, json};
 use tonic::service::Routes;
+use xebec_json::{Value, json};
 use xebec_rpc::v1;
 
 use super::{RestFixture, TestRequest};

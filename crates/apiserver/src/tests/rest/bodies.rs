@@ -1,6 +1,6 @@
 //! Request bodies in every format, and bodies that are refused.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{RestFixture, TestRequest};
 

@@ -2,7 +2,7 @@
 //!
 //! A change that exceeds a bound has made every such request slower. Lower a bound when a change allows it.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_tests::allocations::{AllocationMeter, CountingAllocator};
 
 use super::*;

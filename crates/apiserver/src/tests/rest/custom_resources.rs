@@ -2,7 +2,7 @@
 
 mod several_versions;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_kinds::custom::{CLEANUP_FINALIZER, DEFINITIONS};
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 
 use super::{RestFixture, TestRequest};

@@ -2,8 +2,8 @@
 
 use flate2::read::GzDecoder;
 use http_body_util::BodyExt;
-use serde_json::{Value, json};
 use tower::ServiceExt;
+use xebec_json::{Value, json};
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
 use xebec_schema::protobuf;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use expect_test::expect;
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_state::{Key, Operation, Transaction};
 
 use super::{RestFixture, TestRequest};
@@ -95,7 +95,7 @@ async fn errors_and_warnings_quote_little_of_the_input() {
 #[tokio::test]
 async fn field_owners_give_way_when_the_object_fits_only_without_them() {
     let rest = RestFixture::new().await;
-    let data: serde_json::Map<_, _> = (0..4_000).map(|n| (format!("{n:0200}"), json!(""))).collect();
+    let data: xebec_json::Map = (0..4_000).map(|n| (format!("{n:0200}"), json!(""))).collect();
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": data});
     let apply = TestRequest::new("PATCH", &format!("{MAPS}/a?fieldManager=m"));
     let refused = rest.call(apply.body("application/apply-patch+yaml", map.to_string())).await.failure();

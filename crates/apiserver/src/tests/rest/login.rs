@@ -11,9 +11,9 @@ use axum::{Json, Router};
 use http::HeaderMap;
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
-use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::sync::watch;
+use xebec_json::{Value, json};
 
 use super::{RestFixture, TestRequest};
 use crate::ApiServerSettings;
@@ -62,7 +62,7 @@ async fn published_keys_verify_a_token_that_names_its_node() {
     let fetch = |path: &str| rest.call(TestRequest::new("GET", path).by("pod", "system:serviceaccounts"));
     let configuration = fetch(DISCOVERY_PATH).await.json();
     let key_set = fetch(configuration["jwks_uri"].as_str().expect("a URL")).await.json();
-    let key_set: JwkSet = serde_json::from_value(key_set).expect("a key set");
+    let key_set: JwkSet = xebec_json::from_value(&key_set).expect("a key set");
     let id = jsonwebtoken::decode_header(token).expect("a JWT").kid.expect("a key ID");
     let key = DecodingKey::from_jwk(key_set.find(&id).expect("published")).expect("a key");
     let mut validation = Validation::new(Algorithm::ES256);
@@ -102,7 +102,7 @@ async fn id_tokens_log_in_across_a_key_rotation() {
     let ca = ca_file(&provider);
     let config = json!({"issuer_url": provider.url(""), "client_id": "xebec", "ca_file": ca.path(),
         "username_claim": "email", "groups_claim": "teams", "required_claims": {"hd": "a.io"}});
-    let config: OidcConfig = serde_json::from_value(config).expect("valid");
+    let config: OidcConfig = xebec_json::from_value(&config).expect("valid");
     let oidc = Some(OidcProvider::new(&config).expect("valid"));
     let rest =
         RestFixture::with_settings(ApiServerSettings { oidc, clock: clock.clone(), ..Default::default() })
@@ -154,7 +154,7 @@ async fn a_fetch_of_keys_outlives_the_client_that_gave_up() {
     let ca = ca_file(&provider);
     let issuer = provider.url("");
     let config = json!({"issuer_url": issuer, "client_id": "a", "ca_file": ca.path(), "username_prefix": ""});
-    let oidc = Some(OidcProvider::new(&serde_json::from_value(config).expect("valid")).expect("valid"));
+    let oidc = Some(OidcProvider::new(&xebec_json::from_value(&config).expect("valid")).expect("valid"));
     let rest = RestFixture::with_settings(ApiServerSettings { oidc, ..Default::default() }).await;
     let claims = json!({"iss": issuer, "aud": "a", "exp": 4_000_000_000_u64, "sub": "admin"});
     let token = keys.load().sign(&claims).expect("signed");

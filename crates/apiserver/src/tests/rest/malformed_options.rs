@@ -1,6 +1,6 @@
 //! No malformed option widens a request, and a collection's delete keeps to what it was given.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{RestFixture, TestRequest};
 use crate::tests::config_map;

@@ -1,6 +1,6 @@
 //! The REST verbs of every kind in the resource table.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
@@ -117,7 +117,7 @@ async fn every_kind_supports_tables_and_metadata_only() {
         let items = list["items"].as_array().expect("items");
         let found = items.iter().find(|item| name(item) == name(&created)).expect("it is in the list");
         assert_eq!(found["metadata"], created["metadata"], "{kind}");
-        assert_eq!(found.as_object().map(serde_json::Map::len), Some(3), "{kind}: and nothing else");
+        assert_eq!(found.as_object().map(xebec_json::Map::len), Some(3), "{kind}: and nothing else");
     })
     .await;
 }

@@ -1,7 +1,7 @@
 //! Every way to write an object enforces the metadata rules, on create and on update.
 
-use serde_json::{Value, json};
 use tonic::Request;
+use xebec_json::{Value, json};
 use xebec_rpc::error::from_status;
 use xebec_rpc::object::encode;
 use xebec_rpc::v1;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_rpc::node::v1::{UsageResponse, usage_response};
 use xebec_rpc::v1::Usage;
 

@@ -1,6 +1,6 @@
 //! What Prometheus gets from `/metrics`.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{RestFixture, TestRequest};
 use crate::WatchOptions;

@@ -1,6 +1,6 @@
 //! A node may ask for a pod that does not exist. That shows it neither a past nor a future pod of that name.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::{RestFixture, TestRequest};

@@ -1,6 +1,6 @@
 //! Objects as typed clients send and read them: with other zero values, and in protobuf.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_schema::protobuf;
 
 use super::{RestFixture, TestRequest};

@@ -1,6 +1,6 @@
 //! The OpenAPI documents: the index, and caching by hash.
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::{RestFixture, TestRequest};
 

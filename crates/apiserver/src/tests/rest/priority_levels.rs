@@ -1,6 +1,6 @@
 //! FlowSchemas and priority levels as clients see them.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_state::Transaction;
 
 use super::{RestFixture, TestRequest};
@@ -24,8 +24,8 @@ async fn headers_name_the_default_schema_and_level() {
         let response = rest.call(TestRequest::new("GET", path).by(name, group)).await;
         let schema = rest.get(&format!("{API}/flowschemas/{schema}")).await.json();
         let level = rest.get(&format!("{API}/prioritylevelconfigurations/{level}")).await.json();
-        assert_eq!(response.header("x-kubernetes-pf-flowschema-uid"), schema["metadata"]["uid"], "{name}");
-        assert_eq!(response.header("x-kubernetes-pf-prioritylevel-uid"), level["metadata"]["uid"], "{name}");
+        assert_eq!(schema["metadata"]["uid"], response.header("x-kubernetes-pf-flowschema-uid"), "{name}");
+        assert_eq!(level["metadata"]["uid"], response.header("x-kubernetes-pf-prioritylevel-uid"), "{name}");
     }
 }
 

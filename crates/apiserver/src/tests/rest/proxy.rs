@@ -4,8 +4,8 @@ use axum::extract::WebSocketUpgrade;
 use axum::response::{Html, Redirect, Response};
 use axum::routing::any;
 use futures::SinkExt;
-use serde_json::json;
 use tokio_tungstenite::tungstenite::Message;
+use xebec_json::json;
 
 use super::shares::{allow_teams, start};
 use super::streams::{open, rest};

@@ -1,6 +1,6 @@
 //! Requests that client-go does not make by itself, with the answers that kube-apiserver gives.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{RestFixture, TestRequest};
 

@@ -1,6 +1,6 @@
 //! Access reviews and token reviews.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{RestFixture, TABLE, TestRequest};
 use crate::authentication::service_account::TokenKeys;

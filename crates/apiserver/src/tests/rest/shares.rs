@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::{FutureExt as _, stream};
 use http::Response;
 use prost::Message;
-use serde_json::json;
+use xebec_json::json;
 use xebec_rpc::v1;
 
 use super::*;

@@ -108,7 +108,7 @@ async fn a_watch_sends_a_text_message_for_each_event() {
     let rest = rest().await;
     let path = "/api/v1/namespaces/default/configmaps";
     let create =
-        async |name: &str| rest.send("POST", path, &serde_json::json!({"metadata": {"name": name}})).await;
+        async |name: &str| rest.send("POST", path, &xebec_json::json!({"metadata": {"name": name}})).await;
     create("a").await;
     create("b").await;
     // The protocol of Headlamp, which expects no base64.

@@ -2,11 +2,11 @@
 //! the upgrade.
 
 use futures::SinkExt;
-use serde_json::json;
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::{WebSocketStream, client_async};
+use xebec_json::json;
 
 use super::*;
 use crate::tests::streams::cluster;

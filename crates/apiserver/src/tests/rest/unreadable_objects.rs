@@ -1,6 +1,6 @@
 //! What is accepted can be read again, and a stored object that cannot be read costs only itself.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_schema::protobuf;
 use xebec_state::{Key, Operation, Transaction};
 
@@ -38,7 +38,7 @@ async fn a_pod_may_have_the_private_key_of_serde_json() {
         assert_eq!(rest.send("POST", PODS, &sent).await.code, 201);
         assert_listed(&rest, "strange").await;
         let deleted = rest.call(TestRequest::new("DELETE", &format!("{PODS}/strange"))).await;
-        let deleted = xebec_api::json_tree::parse(&deleted.body).expect("JSON");
+        let deleted = xebec_json::parse(&deleted.body).expect("JSON");
         assert_eq!(deleted["spec"]["volumes"][0], volumes[0]);
     }
 }

@@ -1,7 +1,7 @@
 //! REST verbs where they differ between kinds, or from gRPC.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{METADATA, RestFixture, TABLE, TestRequest};
 

@@ -1,6 +1,6 @@
 //! The `Warning` headers, as kubectl reads them.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::{RestFixture, TestResponse};
 

@@ -1,6 +1,6 @@
 //! Watches over REST: their lines, their forms, and how they end.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{RestFixture, TABLE, TestRequest};
 

@@ -8,9 +8,9 @@
 
 #![allow(clippy::disallowed_methods, reason = "a JSON patch is no Kubernetes object, and its paths are data")]
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::json_size::{VALUE_BYTES, tree_bytes};
+use xebec_json::Value;
 
 use super::pointer::PointerTarget;
 use crate::object_rules::depth::{self, MAX_LEVELS};
@@ -177,7 +177,7 @@ fn rejected(patch: &Value, number: usize, error: &OperationError) -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use xebec_json::json;
 
     fn patched(mut document: Value, patch: Value) -> Result<Value, String> {
         apply(&mut document, &patch).map(|()| document).map_err(|error| error.message)

@@ -2,12 +2,12 @@
 
 #![allow(clippy::disallowed_methods, reason = "the steps of a pointer are data")]
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 /// A place in a document, which may be empty.
 pub(super) enum PointerTarget<'a> {
     Root(&'a mut Value),
-    Field(&'a mut Map<String, Value>, String),
+    Field(&'a mut Map, String),
     Item(&'a mut Vec<Value>, String),
 }
 

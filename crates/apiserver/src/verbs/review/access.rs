@@ -1,9 +1,9 @@
 //! SelfSubjectAccessReview, SubjectAccessReview and LocalSubjectAccessReview: whether a user may do
 //! something.
 
-use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::field::is_empty;
 use xebec_model::object::metadata;
 use xebec_model::subject_access_review::spec::{self, non_resource_attributes, resource_attributes};

@@ -9,8 +9,8 @@
 //! | no  | no  | none |
 
 use bytes::Bytes;
-use serde_json::json;
 use xebec_api::error::ApiError;
+use xebec_json::json;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_state::{Event, EventKind, ObjectEntry};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::future::ready;
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_json::Value;
 
 use super::{entries, field_set, object, text};
 use crate::merge_schema::{ItemIdentity, ListType, MapType, ScalarType, SchemaBuilder, TypeRef, ValueType};
@@ -70,7 +70,7 @@ impl RecordedTypes<'_> {
 
     fn map_type(&self, map: &Value) -> MapType {
         let fields = entries(&map["fields"])
-            .filter_map(|(name, field)| Some((name.clone().into(), self.reference(&field["type"])?)));
+            .filter_map(|(name, field)| Some((name.to_string().into(), self.reference(&field["type"])?)));
         MapType { fields: fields.collect(), additional: self.reference(&map["additional"]) }
     }
 

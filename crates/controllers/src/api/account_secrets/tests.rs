@@ -1,7 +1,7 @@
 //! Tests for filling in and deleting service account token Secrets.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::tests::TestCluster;

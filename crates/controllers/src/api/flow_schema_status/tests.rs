@@ -1,6 +1,6 @@
 //! Tests for the status of FlowSchemas.
 
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::condition;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Tests for background, foreground and orphan deletion.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};

@@ -1,7 +1,7 @@
 //! Tests for the deletion of namespaces.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::resources::PODS;

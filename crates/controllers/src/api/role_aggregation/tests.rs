@@ -1,6 +1,6 @@
 //! Tests for aggregated ClusterRoles.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::TestCluster;

@@ -1,7 +1,7 @@
 //! Builds the endpoint of a pod for a Service.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::{Endpoint, endpoint, pod, service};
 
 use super::IpFamily;

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
 use xebec_api::json_size::tree_bytes;
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::field::{Field, IntOrString, Parent};
 use xebec_model::{
     Endpoint, Protocol, ServicePort, container, container_port, endpoint_port, pod, service, service_port,

@@ -175,7 +175,7 @@ fn sort_endpoints(mut endpoints: Vec<(EndpointIdentity, Endpoint)>) -> Vec<Endpo
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Tests for the EndpointSlices of a Service while its pods change.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::TestCluster;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::resources::Resources;
 use xebec_model::well_known::{TOPOLOGY_HINTS, TOPOLOGY_MODE};

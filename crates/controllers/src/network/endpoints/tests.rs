@@ -1,7 +1,7 @@
 //! Tests that Endpoints follow the pods of their Service.
 
 use expect_test::expect;
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::*;
 use crate::tests::TestCluster;

@@ -1,9 +1,9 @@
 //! Creates the GatewayClass `xebec` once its CRD is installed, and accepts each class that names this controller.
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_ingress_routes::gateway::{GATEWAY_CONTROLLER, GatewayKind, class_status};
+use xebec_json::json;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_model::well_known::GATEWAY_GROUP;
 

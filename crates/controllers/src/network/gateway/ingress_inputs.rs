@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_ingress_routes::gateway::{
     BUNDLE_KEY, GatewayKind, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY,
     bundle_copy_name,
 };
+use xebec_json::json;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::config_map;
 use xebec_model::well_known::GATEWAY_GROUP;

@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_ingress_routes::gateway::{
     GatewaySpec, PortMapping, SERVICE_PREFIX, gateway_service_name, is_shared_port,
 };
+use xebec_json::{Value, json};
 use xebec_model::built_in_ingress::{is_disabled, needs_true_peers};
 use xebec_model::object::metadata;
 use xebec_service_routes::load_balancer::TransportPort;

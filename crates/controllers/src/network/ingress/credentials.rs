@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_ingress_routes::access::{CREDENTIALS_PREFIX, CredentialError, CredentialKind, find_locked_user};
 use xebec_ingress_routes::access_policy;
+use xebec_json::json;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::ingress_class::is_served;
 use xebec_model::secret;

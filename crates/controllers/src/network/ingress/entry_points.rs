@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::built_in_ingress::{is_disabled, is_ingress_service};
 use xebec_service_routes::load_balancer::{TransportPort, declared_ports, granted_ports, pool_addresses};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
 use xebec_ingress_routes::{HOST_OWNERS, HostOwners, read_host_owners};
+use xebec_json::json;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 
 use crate::ensure::{ensure, object};

@@ -1,7 +1,7 @@
 //! Tests for the status of Ingresses and the events about their problems.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_tls::fake;
 
 use super::certificates::IngressCertificates;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::ConditionStatus::True;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{condition, endpoint, endpoint_slice, service};

@@ -1,6 +1,6 @@
 //! Tests for who gets a port of the nodes, and for what the status says about it.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::condition;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_service_routes::HOST_PORTS;

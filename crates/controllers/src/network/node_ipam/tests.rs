@@ -1,7 +1,7 @@
 //! Tests that each pod CIDR is assigned only once.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::tests::TestCluster;

@@ -5,9 +5,9 @@
 //! Each node asks its own server first. With more nodes than replicas, a DaemonSet gives each one.
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::ip::address_at;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::{Container, PodSpec, container, workload};
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
 use xebec_api::ip::{IpFamily, address_at};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{PodSpec, pod_spec};
 

@@ -9,9 +9,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::{node, pod};
 

@@ -1,6 +1,6 @@
 //! The security contexts of the system's pods, with the least necessary privileges.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 /// The user id of containers without privileges.
 const UNPRIVILEGED_UID: u32 = 65_532;

@@ -1,7 +1,7 @@
 //! Tests for the objects of a new cluster, and that they are written only once.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::resources::{NODES, PODS};

@@ -1,6 +1,6 @@
 //! Which pods a device taint evicts, and when.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::pod;
 
 use super::*;

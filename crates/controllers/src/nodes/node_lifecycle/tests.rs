@@ -1,7 +1,7 @@
 //! Tests for lost heartbeats, taints and labels of nodes.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::condition;
 
 use super::*;

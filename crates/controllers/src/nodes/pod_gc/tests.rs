@@ -1,7 +1,7 @@
 //! Tests for the deletion of pods on lost nodes and of old terminated pods.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::tests::TestCluster;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::pod::{DeviceClaimEntry, device_claims, node_name};
 use xebec_model::{

@@ -1,7 +1,7 @@
 //! The life of claims in a simulated cluster. The tests allocate as the scheduler does.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::resource_claim;
 
 use super::*;

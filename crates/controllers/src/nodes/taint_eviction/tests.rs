@@ -1,7 +1,7 @@
 //! Tests for which pods are evicted from lost nodes, and when.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::nodes::node_lifecycle::NodeLifecycle;

@@ -1,9 +1,9 @@
 //! The parameters of a StorageClass. Those with the prefix `csi.storage.k8s.io/` are not for the driver: they
 //! name the file system and the Secrets.
 
-use serde_json::json;
 use xebec_api::name::{dns_label, dns_subdomain};
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::field::Field;
 use xebec_model::{SecretReference, persistent_volume as pv, storage_class};
 

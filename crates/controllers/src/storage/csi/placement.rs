@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::{

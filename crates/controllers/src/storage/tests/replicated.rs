@@ -47,7 +47,7 @@ fn commit(cluster: &mut TestCluster, standings: [&str; 2]) {
     for (index, standing) in standings.into_iter().enumerate() {
         record["record"]["copies"][index]["standing"] = standing.into();
     }
-    let wanted: ReplicatedVolume = serde_json::from_value(record).expect("it is a record");
+    let wanted: ReplicatedVolume = xebec_json::from_value(&record).expect("it is a record");
     let name = cluster.names(VOLUMES).remove(0);
     cluster.edit(VOLUMES, "", &name, |volume| wanted.clone().set(volume));
     assert_eq!(stored(cluster).record, wanted.record);

@@ -1,8 +1,8 @@
 //! Simulates the API server: resource versions, generations, finalizers and grace periods.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_json::{Value, json};
 use xebec_model::pod;
 
 use super::{ObjectId, TestCluster, generate_name_or_name};

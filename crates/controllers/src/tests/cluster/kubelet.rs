@@ -2,8 +2,8 @@
 //! terminating ones. Nodes without heartbeats do nothing. Pods with an image named `broken` never
 //! become ready.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::ConditionStatus::True;
 use xebec_model::pod;
 

@@ -2,8 +2,8 @@
 //!
 //! While a metric fails, the replicas may rise but do not fall.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::messages::autoscaler::CANNOT_COMPUTE;
 use xebec_model::pod::is_terminal;
 use xebec_model::{condition, horizontal_pod_autoscaler as hpa};

@@ -1,8 +1,8 @@
 //! One entry of `spec.metrics`: its query, its target, and its entry in the status.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::{Value, json};
 use xebec_kinds::metric_query::{MetricQuery, MetricSubject};
 use xebec_model::field::{Field, Json};
 use xebec_model::object_metric_status::current;

@@ -1,8 +1,8 @@
 //! Autoscalers in a simulated cluster, with a leader that measures from a table.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
+use xebec_json::{Value, json};
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSample};
 
 use super::*;
@@ -29,7 +29,7 @@ fn autoscaler(name: &str, mut spec: Value) -> Value {
     let defaults = json!({"maxReplicas": 20, "metrics": [cpu(50)],
         "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web"}});
     for (field, value) in defaults.as_object().expect("a map") {
-        spec.as_object_mut().expect("a map").entry(field).or_insert(value.clone());
+        spec.as_object_mut().expect("a map").entry(field.clone()).or_insert(value.clone());
     }
     json!({"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
         "metadata": {"namespace": "default", "name": name}, "spec": spec})

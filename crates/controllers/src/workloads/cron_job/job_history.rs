@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_json::json;
 use xebec_kinds::batch::final_condition;
 use xebec_model::cron_job::{spec, status};
 use xebec_model::object::metadata;

@@ -1,6 +1,6 @@
 //! Which runs a CronJob starts. The clock begins at 10:00.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::TestCluster;

@@ -1,7 +1,7 @@
 //! On which nodes a DaemonSet runs pods, and the pod for a node.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::pod::is_host_network;

@@ -1,7 +1,7 @@
 //! Builds the ReplicaSet of a pod template: its name, labels, selector and annotations.
 
-use serde_json::Value;
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_json::Value;
 use xebec_model::object::metadata;
 use xebec_model::well_known::REVISION;
 use xebec_model::{pod_template_spec, workload};

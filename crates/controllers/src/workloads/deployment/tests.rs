@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use proptest::prelude::*;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::{condition, pod};
 
 use super::*;

@@ -1,8 +1,8 @@
 //! The pods of an indexed Job. Each carries its index, and how often that index has failed before.
 
 use jiff::Timestamp;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::job::spec;
 use xebec_model::object::metadata;
 use xebec_model::{CompletionMode, Container, container, env_var, pod};

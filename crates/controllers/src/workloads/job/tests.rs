@@ -2,8 +2,8 @@
 
 use proptest::collection::vec;
 use proptest::{prop_assert_eq, proptest};
-use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
+use xebec_json::{Value, json};
 use xebec_model::pod;
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Tests for creating, adopting, releasing and deleting pods.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::condition;
 
 use super::*;

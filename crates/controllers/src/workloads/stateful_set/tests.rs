@@ -4,7 +4,7 @@ mod claim_retention;
 mod pod_identity;
 mod pod_order;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::TestCluster;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::stateful_set::spec;

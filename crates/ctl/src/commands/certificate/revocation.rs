@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use serde_json::{Value, json};
 use xebec_client::{Identity, Kubeconfig};
 use xebec_files::pem;
+use xebec_json::{Value, json};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::revoke_certificate_request::Subject;
 use xebec_rpc::v1::{ListRevocationsRequest, Revocation, RevokeCertificateRequest};

@@ -8,8 +8,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 use xebec_files::text_file;
+use xebec_json::Value;
 use xebec_schema::text_format::yaml;
 
 use super::{Mapping, current_context, has_name};
@@ -44,7 +44,7 @@ impl KubeconfigFiles {
     pub(super) fn merged(&self) -> Mapping {
         let mut merged = Mapping::new();
         for (key, later) in self.files.iter().flat_map(|file| &file.content) {
-            match (merged.entry(key).or_insert(Value::Null), later) {
+            match (merged.entry(key.clone()).or_insert(Value::Null), later) {
                 (Value::Array(entries), Value::Array(later)) => {
                     for entry in later {
                         if entries.iter().all(|known| known["name"] != entry["name"]) {
@@ -72,7 +72,7 @@ impl KubeconfigFiles {
 
     pub(super) fn set_current_context(&mut self, name: &str) {
         if current_context(&self.merged()) != name {
-            self.files[0].content.insert("current-context".into(), name.into());
+            self.files[0].content.insert("current-context", name.into());
         }
     }
 

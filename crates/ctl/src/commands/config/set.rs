@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use serde_json::Value;
 use xebec_files::text_file;
+use xebec_json::Value;
 
 use super::{Mapping, entries, has_name, new_entry};
 
@@ -48,7 +48,7 @@ pub(crate) struct SetCredentialsArgs {
 pub(super) fn cluster(config: &mut Mapping, args: &SetClusterArgs) -> Result<()> {
     let cluster = entry_settings(config, "clusters", "cluster", &args.name)?;
     if let Some(server) = &args.server {
-        cluster.insert("server".into(), server.as_str().into());
+        cluster.insert("server", server.as_str().into());
     }
     if let Some(path) = &args.certificate_authority {
         set_file(cluster, "certificate-authority", path, args.embed_certs)?;
@@ -74,7 +74,7 @@ pub(super) fn credentials(config: &mut Mapping, args: &SetCredentialsArgs) -> Re
             user.remove(key);
             user.remove(&format!("{key}-data"));
         }
-        user.insert("token".into(), token.as_str().into());
+        user.insert("token", token.as_str().into());
     }
     Ok(())
 }
@@ -106,7 +106,7 @@ fn set_file(map: &mut Mapping, key: &str, path: &Path, is_embedded: bool) -> Res
     } else {
         let path = std::path::absolute(path).with_context(|| format!("--{key} {}", path.display()))?;
         map.remove(data.as_str());
-        map.insert(key.into(), path.display().to_string().into());
+        map.insert(key, path.display().to_string().into());
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::{Mapping, context_mut, current_context, has_name};
 use crate::cli::GlobalArgs;
@@ -25,7 +25,7 @@ pub(crate) struct ViewArgs {
 /// Prints the kubeconfig.
 pub(super) fn run(global: &GlobalArgs, args: &ViewArgs, mut config: Mapping, out: &mut Output) -> Result<()> {
     if let Some(name) = &global.context {
-        config.insert("current-context".into(), name.as_str().into());
+        config.insert("current-context", name.as_str().into());
     }
     if args.minify {
         keep_current_context(&mut config)?;

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::role_binding;
 
 use super::new_object;

@@ -1,8 +1,8 @@
 //! `create deployment`: one container, and pods with the label `app=NAME`.
 
 use clap::Args;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::deployment::spec;
 use xebec_model::{Container, container, object};
 

@@ -3,8 +3,8 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::cron_job::spec::{SCHEDULE, job_template};
 use xebec_model::object::metadata;
 use xebec_model::{Container, PodSpec, RestartPolicy, container, job};

@@ -32,7 +32,7 @@ pub(super) fn build_priority_class(args: &PriorityArgs) -> Object {
     let mut object = new_object("scheduling.k8s.io/v1", "PriorityClass", &args.name);
     priority_class::VALUE.set(&mut object, args.value);
     priority_class::GLOBAL_DEFAULT.set(&mut object, args.global_default);
-    priority_class::PREEMPTION_POLICY.set(&mut object, serde_json::json!(args.preemption_policy));
+    priority_class::PREEMPTION_POLICY.set(&mut object, xebec_json::json!(args.preemption_policy));
     priority_class::DESCRIPTION.set_or_omit(&mut object, &args.description);
     object
 }

@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_model::resource_quota::spec;
 
 use super::new_object;

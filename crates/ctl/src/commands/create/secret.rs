@@ -10,10 +10,10 @@ use clap::{Args, Subcommand};
 use rustls::InconsistentKeys;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_files::pem::{self, PemError};
 use xebec_files::text_file;
+use xebec_json::json;
 use xebec_model::secret;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 

@@ -174,7 +174,7 @@ fn device(device: &VolumeDevice) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

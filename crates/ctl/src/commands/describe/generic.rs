@@ -3,8 +3,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::{config_map, object, secret};
 
 use super::page::{DescriptionPage, scalar};
@@ -99,7 +99,7 @@ fn field_title(key: &str) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -63,7 +63,7 @@ fn rows(name: &str, rule: &LimitRangeItem) -> Vec<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

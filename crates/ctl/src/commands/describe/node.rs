@@ -1,10 +1,10 @@
 //! Describes nodes: conditions, capacity and pods.
 
 use anyhow::Result;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_client::ListParams;
+use xebec_json::Value;
 use xebec_model::field::{Field, Map};
 use xebec_model::node::{spec, status};
 use xebec_model::resources::{self, Resources};

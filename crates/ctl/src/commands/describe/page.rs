@@ -2,8 +2,8 @@
 
 use std::borrow::Borrow;
 
-use serde_json::Value;
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_json::Value;
 use xebec_model::object::{metadata, status};
 use xebec_model::{condition, owner_reference};
 
@@ -136,7 +136,7 @@ pub(super) fn join(texts: impl Iterator<Item = impl Borrow<str>>, separator: &st
 /// Formats a scalar. Returns `""` for any other value, so a number that is not set differs from 0.
 pub(super) fn scalar(value: Option<&Value>) -> String {
     match value {
-        Some(Value::String(text)) => text.clone(),
+        Some(Value::String(text)) => text.to_string(),
         Some(Value::Number(number)) => number.to_string(),
         Some(Value::Bool(bool)) => bool.to_string(),
         _ => String::new(),

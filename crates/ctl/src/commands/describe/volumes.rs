@@ -1,6 +1,6 @@
 //! Describes the volumes of a pod or of a pod template.
 
-use serde_json::Value;
+use xebec_json::Value;
 use xebec_model::{Volume, key_to_path, projected_volume_source, volume};
 
 use super::page::{DescriptionPage, join, scalar};
@@ -50,7 +50,7 @@ fn format_keys(items: &[Value]) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -91,7 +91,7 @@ fn has_local_storage(pod: &Object) -> bool {
 mod tests {
     use clap::Parser as _;
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -3,9 +3,9 @@
 use std::str::FromStr;
 
 use anyhow::{Result, anyhow, bail};
-use serde_json::Value;
 use xebec_api::json_path::{JsonPath, JsonPathTemplate};
 use xebec_files::text_file;
+use xebec_json::Value;
 
 use crate::output::go_template::GoTemplate;
 use crate::output::printable::{printable_json, printable_yaml};
@@ -198,7 +198,7 @@ mod tests {
 
     #[test]
     fn single_objects_support_every_format_except_tables() {
-        let object = serde_json::json!({"kind": "Pod", "note": "\u{7f}"});
+        let object = xebec_json::json!({"kind": "Pod", "note": "\u{7f}"});
         let print = |format_name: &str| {
             OutputFormat::parse_for_object(format_name)
                 .map(|format| format.render(&object).expect("result is a string"))

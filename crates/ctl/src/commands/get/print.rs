@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 
 use anyhow::Result;
-use serde_json::{Value, json};
 use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;
 use xebec_model::object::metadata;

@@ -192,7 +192,7 @@ impl WatchPrinter {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

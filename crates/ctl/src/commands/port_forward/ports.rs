@@ -86,7 +86,7 @@ fn service_port(word: &str, service: &Object, pod: &Object) -> Result<PortMappin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     fn object(value: Value) -> Object {
         Object::from_json(value.to_string().as_bytes()).expect("valid object")

@@ -1,8 +1,8 @@
 //! `rollout history`: lists the revisions of a workload with their change causes.
 
 use anyhow::{Result, bail};
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::Parent as _;
 use xebec_model::well_known::{CHANGE_CAUSE, REVISION};

@@ -93,7 +93,7 @@ fn stateful_set(object: &Object) -> RolloutProgress {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -61,7 +61,7 @@ fn find_revision(revisions: &[(i64, Object)], to_revision: i64) -> Result<&Objec
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::commands::rollout::history::TEMPLATE_HASH;

@@ -1,8 +1,8 @@
 //! `set env`: `NAME=VALUE` sets a variable, `NAME-` removes it.
 
 use anyhow::{Result, anyhow, bail};
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::{EnvVar, config_map, container, env_var, secret};
 
 use super::for_each_container;
@@ -50,8 +50,8 @@ pub(super) async fn variables_from(
     };
     let object = session.client.get(resource, &session.namespace, name).await?;
     let data = data.get(&object).as_object().into_iter().flatten();
-    let selected: Vec<&String> =
-        data.map(|(key, _)| key).filter(|key| keys.is_empty() || keys.contains(key)).collect();
+    let selected: Vec<String> =
+        data.map(|(key, _)| key.to_string()).filter(|key| keys.is_empty() || keys.contains(key)).collect();
     if let Some(missing) = keys.iter().find(|key| !selected.contains(key)) {
         bail!("--keys: {source} has no key {missing:?}");
     }
@@ -61,7 +61,7 @@ pub(super) async fn variables_from(
         let entry = json!({"name": variable, "valueFrom": source});
         (variable, Some(entry.into()))
     };
-    Ok(selected.into_iter().map(change).collect())
+    Ok(selected.iter().map(change).collect())
 }
 
 /// Derives a variable's name from a key: `REDIS_URL` for `redis.url`.

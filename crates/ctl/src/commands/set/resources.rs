@@ -1,9 +1,9 @@
 //! `set resources`: sets requests and limits. A quantity of 0 removes the entry.
 
 use anyhow::{Result, anyhow, bail};
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_json::json;
 use xebec_model::container::{RESOURCES, resources};
 
 use super::for_each_container;

@@ -1,7 +1,7 @@
 //! The effect of each `set` subcommand on a pod template.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 

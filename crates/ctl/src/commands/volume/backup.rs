@@ -3,9 +3,9 @@
 use anyhow::{Result, ensure};
 use clap::Args;
 use indicatif::HumanBytes;
-use serde_json::{Value, json};
 use tokio::time::sleep;
 use xebec_api::time::{parse, rfc3339};
+use xebec_json::{Value, json};
 use xebec_rpc::v1::{ClaimBackupState, ClaimName, ListBackupsRequest, VolumeBackup};
 
 use super::parse_claim_name;

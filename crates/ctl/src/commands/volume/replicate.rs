@@ -2,9 +2,9 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::Patch;
+use xebec_json::json;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;

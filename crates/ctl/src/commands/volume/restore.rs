@@ -3,11 +3,11 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use indicatif::HumanBytes;
-use serde_json::json;
 use tokio::time::sleep;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_client::{ListParams, Reason};
+use xebec_json::json;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_model::storage::uses_claim;
 use xebec_model::volume_restore::{SOURCE_GROUP, SOURCE_KIND};

@@ -1,8 +1,8 @@
 //! The conditions of `wait --for`.
 
-use serde_json::Value;
 use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::condition::{OBSERVED_GENERATION, STATUS, TYPE};
 use xebec_model::object::status;
 
@@ -82,7 +82,7 @@ fn has_condition(object: &Object, kind: &str, value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use xebec_json::json;
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! Merges of the last manifest, the new manifest and the live object.
 
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 

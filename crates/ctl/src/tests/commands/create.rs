@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use expect_test::expect;
 use rcgen::{CertificateParams, KeyPair};
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::tests::test_cluster::TestCluster;
 

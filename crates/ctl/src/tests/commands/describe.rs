@@ -1,8 +1,8 @@
 //! `describe`: selecting objects, and related objects in the output.
 
 use expect_test::expect;
-use serde_json::json;
 use xebec_client::Patch;
+use xebec_json::json;
 
 use crate::selection::resource_arg;
 use crate::tests::run_xctl;

@@ -1,9 +1,9 @@
 //! `get`: output formats, missing objects and Secrets.
 
 use expect_test::expect;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::fake::FakeMaster;
+use xebec_json::json;
 
 use crate::tests::test_cluster::TestCluster;
 use crate::tests::{check, object, xctl};

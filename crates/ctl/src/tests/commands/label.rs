@@ -1,8 +1,8 @@
 //! `label`: setting, replacing and removing values, and `annotate`.
 
 use expect_test::expect;
-use serde_json::json;
 use xebec_client::fake::FakeMaster;
+use xebec_json::json;
 
 use crate::tests::check;
 use crate::tests::test_cluster::TestCluster;

@@ -1,9 +1,9 @@
 //! `rollout`: status, restart, pause, history and undo.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_client::Patch;
 use xebec_client::fake::FakeMaster;
+use xebec_json::{Value, json};
 
 use crate::selection::resource_arg;
 use crate::tests::test_cluster::{TestCluster, apply_manifest, start_api_server};

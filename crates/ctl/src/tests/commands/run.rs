@@ -1,7 +1,7 @@
 //! `run`: the pod and the Service that its options produce.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use crate::tests::run_xctl;
 use crate::tests::test_cluster::start_api_server;

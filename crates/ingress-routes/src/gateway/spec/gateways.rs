@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::json_tree::JsonTree;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::well_known::SOURCE_RANGES;
 
 use super::{ObjectReference, read_spec};
@@ -82,7 +82,7 @@ pub(crate) struct AllowedObjects {
 #[serde(default)]
 pub(crate) struct AllowedNamespaces {
     pub(crate) from: String,
-    pub(crate) selector: Option<JsonTree>,
+    pub(crate) selector: Option<Value>,
 }
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]

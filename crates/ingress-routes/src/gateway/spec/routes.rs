@@ -1,7 +1,7 @@
 //! The five kinds of routes. Each has a part of these fields.
 
 use serde::{Deserialize, Serialize};
-use xebec_api::json_tree::JsonTree;
+use xebec_json::Value;
 
 use super::ObjectReference;
 
@@ -21,7 +21,7 @@ pub(crate) struct RuleSpec {
     pub(crate) backend_refs: Vec<BackendSpec>,
     pub(crate) timeouts: Option<Box<TimeoutsSpec>>,
     pub(crate) retry: Option<Box<RetrySpec>>,
-    pub(crate) session_persistence: Option<Box<JsonTree>>,
+    pub(crate) session_persistence: Option<Box<Value>>,
 }
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]

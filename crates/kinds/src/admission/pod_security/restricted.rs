@@ -1,6 +1,7 @@
 //! The level `restricted`: requires current pod hardening practices, such as a user other than
 //! root.
 
+use xebec_json::SmolStr;
 use xebec_model::field::Parent as _;
 use xebec_model::{
     Container, SecurityContext, Volume, container, pod_spec, security_context as context, volume,
@@ -52,7 +53,7 @@ fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
 fn volumes(pod: &PodSpec<'_>) -> Option<Violation> {
     let forbidden_type = |volume: &'_ Volume| -> Option<String> {
         let mut kinds = volume.entries()?.keys().filter(|key| *key != volume::NAME.name());
-        kinds.find(|kind| !ALLOWED_VOLUME_TYPES.contains(&kind.as_str())).cloned()
+        kinds.find(|kind| !ALLOWED_VOLUME_TYPES.contains(&kind.as_str())).map(SmolStr::to_string)
     };
     let forbidden: Vec<(&str, String)> = pod_spec::VOLUMES
         .get(pod.spec)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde_json::{Map, Value};
+use xebec_json::{Map, Value};
 
 use super::*;
 use crate::registry::KindRegistry;
@@ -68,8 +68,7 @@ fn format_usage(quota: &Object) -> String {
 
 #[test]
 fn usage_is_counted_under_all_resource_names() {
-    let hard =
-        |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), json!("5"))).collect::<Map<_, _>>();
+    let hard = |names: &[&str]| names.iter().map(|name| ((*name).to_owned(), json!("5"))).collect::<Map>();
     let usage_for = |names: &[&str]| format_usage(&quota(json!({"hard": hard(names)})));
     assert_eq!(
         usage_for(&[

@@ -1,7 +1,7 @@
 //! Every resource has a schema, and an object with all of its fields decodes.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_json::{Value, json};
 use xebec_schema::schema_table::{self, Scalar, Shape, TypeSchema};
 
 use crate::resource_table;

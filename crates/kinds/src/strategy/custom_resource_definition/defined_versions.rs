@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_json::json;
 use xebec_model::field::{List, Text};
 use xebec_model::{
     CustomResourceColumnDefinition, CustomResourceDefinitionVersion, CustomResourceSubresourceScale,

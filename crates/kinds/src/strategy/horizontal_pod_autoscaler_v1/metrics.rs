@@ -1,7 +1,7 @@
 //! Converts metrics between `autoscaling/v1` and `autoscaling/v2`, which have the same values under
 //! different names.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_model::field::{Field, Integer, Json};
 use xebec_model::{MetricSpec, metric_spec as spec, metric_status as status, metric_target};
 
@@ -86,7 +86,7 @@ impl MetricValue {
 /// The part of a metric that both versions share: its type, and an empty map for each of its sources.
 fn outline(metric: &Value) -> Value {
     let mut outline = json!({"type": spec::TYPE.in_json().json(metric)});
-    let keys = metric.as_object().into_iter().flat_map(serde_json::Map::keys);
+    let keys = metric.as_object().into_iter().flat_map(xebec_json::Map::keys);
     for source in keys.filter_map(|key| SOURCES.into_iter().find(|source| source.name() == key)) {
         source.in_json().set(&mut outline, json!({}));
     }

@@ -6,9 +6,9 @@ mod gated;
 
 use std::collections::HashSet;
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::{Map, SmolStr, Value};
 use xebec_model::{PodSpec, TolerationSpec, container, pod, pod_scheduling_gate, pod_spec, toleration_spec};
 use xebec_schema::equality::{is_same_field, without_zeros};
 use xebec_schema::schema_table;
@@ -138,7 +138,7 @@ fn immutable_part(spec: &PodSpec, changes_image: bool) -> PodSpec {
 
 #[allow(clippy::disallowed_methods, reason = "compares all fields, whatever their names")]
 fn changed_fields(new: &Value, old: &Value) -> Vec<String> {
-    let mut names: Vec<&String> =
+    let mut names: Vec<&SmolStr> =
         [new, old].into_iter().filter_map(Value::as_object).flat_map(Map::keys).collect();
     names.sort();
     names.dedup();

@@ -104,7 +104,7 @@ fn validate_huge_pages(resources: &FieldRef<'_, ResourceRequirements>, errors: &
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_json::SmolStr;
 use xebec_model::field::{Field, Integer, Json, Parent, Part, Text};
 use xebec_model::{
     ConfigMapVolumeSource, DownwardApiVolumeFile, DownwardApiVolumeSource, HostPathVolumeSource, PodSpec,
@@ -44,7 +45,7 @@ pub(super) fn validate<'a>(spec: &FieldRef<'a, PodSpec>, errors: &mut Vec<FieldE
 
 /// The names of the fields that give a volume a source.
 pub(super) fn source_names(volume: &Volume) -> impl Iterator<Item = &str> {
-    let names = volume.entries().into_iter().flat_map(|fields| fields.keys().map(String::as_str));
+    let names = volume.entries().into_iter().flat_map(|fields| fields.keys().map(SmolStr::as_str));
     names.filter(|name| *name != volume::NAME.name())
 }
 

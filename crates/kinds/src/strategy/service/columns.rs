@@ -1,8 +1,8 @@
 //! The columns of `kubectl get services`.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_json::Value;
 use xebec_model::field::{Field, Integer};
 use xebec_model::service::{spec, status};
 use xebec_model::{ServicePort, ServiceType, load_balancer_ingress, service_port};

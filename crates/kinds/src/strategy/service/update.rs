@@ -2,9 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_json::Value;
 use xebec_model::field::{Field, Json};
 use xebec_model::service::spec;
 use xebec_model::{ServicePort, ServiceType, service_port};
@@ -107,7 +107,7 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let old_ip = FieldRef::in_object(old, spec::CLUSTER_IP);
     if !is_external_name(new) && !is_external_name(old) && !old_ip.is_empty() && new_ip.value != old_ip.value
     {
-        let reported = serde_json::json!([new_ip.text()]);
+        let reported = xebec_json::json!([new_ip.text()]);
         errors.push(
             <FieldRef>::new(format!("{}[0]", spec::CLUSTER_IPS), Some(&reported))
                 .invalid("may not change once set"),

@@ -114,7 +114,7 @@ fn validate_ports(spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>
         validate_port_numbers(port, errors);
         let number = port.get(service_port::PORT);
         if !seen.insert((number, protocol)) {
-            let reported = serde_json::json!({"port": number, "protocol": protocol});
+            let reported = xebec_json::json!({"port": number, "protocol": protocol});
             errors.push(<FieldRef>::new(port.path.clone(), Some(&reported)).duplicate());
         }
         let node_port = port.at(service_port::NODE_PORT);

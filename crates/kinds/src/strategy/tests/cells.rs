@@ -1,7 +1,7 @@
 //! Printer columns, as kubectl shows them.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{NOW, object, row};
 use crate::table_view::{cells, headers};

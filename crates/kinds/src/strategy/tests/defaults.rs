@@ -1,7 +1,7 @@
 //! Defaults of the Kubernetes API reference.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::{admitted, object, pretty, row, update_errors};
 
@@ -260,7 +260,7 @@ fn job_and_namespace_defaults_match_kubernetes() {
 
 #[test]
 fn gated_pods_start_with_a_condition() {
-    let pod = |gates: serde_json::Value| {
+    let pod = |gates: xebec_json::Value| {
         admitted(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "b"},
             "spec": {"schedulingGates": gates, "containers": [{"name": "a", "image": "web"}]}}))
     };

@@ -1,7 +1,7 @@
 //! Defaults of the kinds with many of them, compared with the complete objects that Kubernetes
 //! returns.
 
-use serde_json::{Value, json};
+use xebec_json::{SmolStr, Value, json};
 
 use super::{admitted, object, row, update_errors};
 
@@ -56,7 +56,7 @@ fn jobs() {
 fn cron_job_templates_get_no_job_defaults() {
     let spec = json!({"schedule": "@daily", "jobTemplate": {"spec": {"template": template()}}});
     let found = defaulted(&manifest("batch/v1", "CronJob", &spec), "/spec");
-    let fields: Vec<&String> = found["jobTemplate"]["spec"].as_object().expect("a map").keys().collect();
+    let fields: Vec<&SmolStr> = found["jobTemplate"]["spec"].as_object().expect("a map").keys().collect();
     assert_eq!(fields, ["template"]);
     assert_eq!(found.pointer("/jobTemplate/spec/template/spec/dnsPolicy"), Some(&json!("ClusterFirst")));
     assert_eq!(

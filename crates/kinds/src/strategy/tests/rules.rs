@@ -30,7 +30,7 @@ mod stateful_set;
 mod storage;
 mod workloads;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 fn pod(spec: Value) -> Value {
     json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "b"}, "spec": spec})

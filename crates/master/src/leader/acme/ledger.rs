@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use instant_acme::AccountCredentials;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use xebec_ingress_routes::acme::WantedCertificate;
+use xebec_json::Value;
 use xebec_shares::{SharedLimit, TenantShare};
 
 use super::dns::ChallengeRecord;
@@ -78,7 +78,7 @@ impl LedgerEntry {
 
 impl OrderLedger {
     pub(super) fn credentials(&self) -> Option<AccountCredentials> {
-        serde_json::from_value(self.account.clone()?).ok()
+        xebec_json::from_value(&self.account.clone()?).ok()
     }
 
     /// Any change of the settings ends the own waits. Only another account ends those that the CA demands.

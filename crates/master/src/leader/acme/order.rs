@@ -6,10 +6,10 @@ use instant_acme::{
     Account, AuthorizationStatus, Error, Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
-use serde_json::json;
 use tokio::time::timeout;
 use xebec_api::error::ApiError;
 use xebec_ingress_routes::acme::WantedCertificate;
+use xebec_json::json;
 
 use super::issued_secret::{
     ForeignSecret, IssuedCertificate, fill, is_rest_due, renewal_of_chain, renewal_time,

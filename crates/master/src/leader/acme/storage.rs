@@ -1,11 +1,11 @@
 //! The objects that orders read and write. Each write is fenced by the leader's term.
 
-use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::Action;
 use xebec_ingress_routes::acme::{AcmeChallenge, CHALLENGES, WantedCertificate};
+use xebec_json::json;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::object::metadata;
 use xebec_model::{config_map, secret};

@@ -2,12 +2,12 @@
 //! controller can tell the deletion from a failure.
 
 use futures::future::join_all;
-use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
 use xebec_controllers::{EventRecord, EventType};
+use xebec_json::json;
 use xebec_model::messages::preemption::preempted_by;
 use xebec_model::{ConditionStatus, condition};
 use xebec_scheduler::{Nomination, PodReference};

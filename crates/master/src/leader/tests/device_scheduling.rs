@@ -1,7 +1,7 @@
 //! Pods that share a ResourceClaim, beside the controller that keeps the claim's reservations.
 
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_json::json;
 use xebec_model::resource_claim::status;
 
 use super::{TestCluster, deployment, leading};

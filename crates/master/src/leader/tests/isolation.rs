@@ -1,8 +1,8 @@
 //! Objects that must not hold up the others: those that are refused, and those on which a controller panics.
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_controllers::{Action, ClusterView, Controller, ObjectKey, Plan};
+use xebec_json::json;
 
 use super::{TestCluster, config_map, deployment, leading, term};
 use crate::leader::driver;

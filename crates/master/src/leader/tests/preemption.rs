@@ -1,8 +1,8 @@
 //! A preemption beside the controller that replaces its victim.
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
+use xebec_json::json;
 use xebec_model::condition;
 use xebec_model::pod::node_name;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{TestCluster, deployment, leading};
 

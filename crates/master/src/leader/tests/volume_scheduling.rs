@@ -1,8 +1,8 @@
 //! A pod that waits for its volume, over a change of leader.
 
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_apiserver::{RequestContext, Target};
+use xebec_json::json;
 
 use super::{TestCluster, deployment, leading};
 

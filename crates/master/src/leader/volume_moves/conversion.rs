@@ -150,7 +150,7 @@ fn describe_successor(old: &Object, claim: &Object, class: &Object) -> Object {
     // A missing image is a loss, unless no pod has had the old disk.
     ANNOTATIONS.insert(&mut volume, FORMATTED, (!awaits_format(old)).to_string());
     let size = Quantity::from_bytes(image_bytes(capacity_bytes(old)).try_into().unwrap_or(i64::MAX));
-    pv::spec::CAPACITY.insert(&mut volume, "storage", serde_json::Value::from(size.to_string()));
+    pv::spec::CAPACITY.insert(&mut volume, "storage", xebec_json::Value::from(size.to_string()));
     pv::spec::STORAGE_CLASS_NAME.set(&mut volume, class.name());
     pv::spec::local::FS_TYPE.set(&mut volume, "ext4");
     storage_class::MOUNT_OPTIONS.copy_to(class, pv::spec::MOUNT_OPTIONS, &mut volume);

@@ -1,10 +1,10 @@
 //! Node names and join tokens on a running master.
 
 use rcgen::PublicKeyData as _;
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_apiserver::node_key::{NODE_KEY, bound_to, fingerprint};
 use xebec_apiserver::{DeleteOptions, Target};
+use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_rpc::v1::cluster_server::Cluster as _;
 

@@ -6,10 +6,10 @@ use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
-use serde_json::json;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use xebec_api::object::Object;
 use xebec_apiserver::{Patch, Target};
+use xebec_json::json;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 
 use super::*;

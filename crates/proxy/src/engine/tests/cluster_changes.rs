@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::fake::{FakeMaster, Store, client_for};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::config::ProxyConfig;

@@ -6,8 +6,8 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http_auth::{ChallengeParser, ChallengeRef};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use reqwest::{Method, Request, StatusCode};
-use serde_json::Value;
 use url::{Url, form_urlencoded};
+use xebec_json::Value;
 
 use super::http_client::{MAX_ANSWER_BYTES, read_document, require_success};
 use super::retry::RequestFailure;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use reqwest::header::{AUTHORIZATION, AsHeaderName, LOCATION, RETRY_AFTER};
 use reqwest::{Request, Response, redirect};
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::config::TlsConfig;
 use super::endpoint::server_address;

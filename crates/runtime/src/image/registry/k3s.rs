@@ -4,8 +4,8 @@
 use std::fs;
 use std::path::Path;
 
-use serde_json::Value;
 use xebec_files::text_file;
+use xebec_json::Value;
 use xebec_schema::text_format::yaml::{self, PlainScalars, YamlError};
 
 use super::RegistriesConfig;
@@ -40,10 +40,10 @@ impl RegistriesConfig {
     pub(in crate::image) fn from_yaml(text: &str) -> Result<RegistriesConfig, RegistriesFileError> {
         // The password `1.50` must not become `1.5`.
         let document: Option<Value> = yaml::deserialize_with(text, PlainScalars::Verbatim)?;
-        let mut document = document.unwrap_or_else(|| serde_json::Map::new().into());
+        let mut document = document.unwrap_or_else(|| xebec_json::Map::new().into());
         refuse_stray_characters(&document, &[], text)?;
         normalize(&mut document, &[]);
-        Ok(serde_path_to_error::deserialize(document)?)
+        Ok(serde_path_to_error::deserialize(&document)?)
     }
 }
 
@@ -94,7 +94,7 @@ fn normalize(value: &mut Value, path: &[&str]) {
             }
         }
         // A host without settings.
-        Value::Null if path.len() == 2 => *value = serde_json::Map::new().into(),
+        Value::Null if path.len() == 2 => *value = xebec_json::Map::new().into(),
         Value::Object(table) => table.retain(|key, value| {
             let key = key.as_str();
             normalize(value, &[path, &[key]].concat());

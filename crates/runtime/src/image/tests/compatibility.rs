@@ -3,8 +3,8 @@
 use std::fs;
 
 use oci_spec::image::{Arch, Descriptor, MediaType};
-use serde_json::{Value, json};
 use tempfile::TempDir;
+use xebec_json::{Value, json};
 
 use crate::RuntimeError;
 use crate::image::pack::{append, blob_path};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use oci_spec::image::{Arch, Descriptor};
-use serde_json::json;
 use tempfile::TempDir;
+use xebec_json::json;
 
 use super::generated_layers::GeneratedLayer;
 use crate::image::pack::{append, blob_path};

@@ -5,7 +5,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::causes::LoggedErrors;
 use super::identity::{PreparedIdentity, ProcessIdentity};

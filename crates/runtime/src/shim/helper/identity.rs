@@ -16,7 +16,7 @@ use nix::sys::signal::Signal;
 use nix::unistd::{self, Gid, Uid};
 use rustix::stdio;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use xebec_json::json;
 
 use super::seccomp::{SeccompFilter, SeccompProfile};
 use super::user::ContainerUser;
@@ -91,7 +91,7 @@ impl ProcessIdentity {
         // Unchecked keys: OCI capability sets.
         let sets = json!({ "bounding": names, "effective": names, "permitted": names });
         Ok(PreparedIdentity {
-            capabilities: serde_json::from_value(sets)?,
+            capabilities: xebec_json::from_value(&sets)?,
             filter: self.seccomp.as_ref().map(|profile| profile.to_filter(names)).transpose()?,
             user_namespace: user_namespace.map(|namespace| (namespace.file.as_raw_fd(), namespace.ids)),
             identity: self,

@@ -10,7 +10,7 @@ use std::os::fd::RawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::cgroup_view::CgroupView;
 use super::devices::DeviceRule;
@@ -397,7 +397,7 @@ mod tests {
             (&json!("xebec-default"), &json!(["sh"]))
         );
         // libcontainer must be able to parse the result.
-        serde_json::from_value::<libcontainer::oci_spec::runtime::Spec>(built)
+        xebec_json::from_value::<libcontainer::oci_spec::runtime::Spec>(&built)
             .expect("a runtime configuration");
     }
 }

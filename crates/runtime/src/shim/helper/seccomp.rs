@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use libcontainer::oci_spec::runtime::LinuxSeccomp;
 use libseccomp::{ScmpArch, ScmpSyscall};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use xebec_json::Value;
 
 use self::bpf::CallVerdict;
 use crate::ContainerSecurity;
@@ -99,7 +99,7 @@ impl SeccompProfile {
         match self {
             SeccompProfile::Default => Ok(default_seccomp_filter(capabilities)),
             SeccompProfile::Localhost(profile) => {
-                serde_json::from_value(profile.clone()).map(SeccompFilter::Localhost)
+                xebec_json::from_value(&profile.clone()).map(SeccompFilter::Localhost)
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 use xebec_runtime::{
     AppArmorProfile, ContainerSecurity, Mount, MountSource, Resources, Runtime, SandboxSpec, SelinuxLabels,
 };

@@ -1,5 +1,7 @@
 //! One case for each directive and kind of list: the spec before, the patch, the spec after.
 
+use xebec_json::Value;
+
 use super::*;
 
 #[test]

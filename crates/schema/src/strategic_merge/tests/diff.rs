@@ -1,18 +1,14 @@
 //! Generates the patch between two objects, as `kubectl apply` does. The property tests use it.
 
-use serde_json::{Map, Value, json};
+use xebec_json::{Map, Value, json};
 
 use crate::strategic_merge::item_identity::{self, ItemIdentity};
 use crate::strategic_merge::merge_schema::MergeSchema;
 
 /// Generates a patch from `old` to `new`.
-pub(super) fn between(
-    old: &Map<String, Value>,
-    new: &Map<String, Value>,
-    schema: MergeSchema,
-) -> Map<String, Value> {
+pub(super) fn between(old: &Map, new: &Map, schema: MergeSchema) -> Map {
     let mut patch = Map::new();
-    for removed in old.keys().filter(|key| !new.contains_key(*key)) {
+    for removed in old.keys().filter(|key| !new.contains_key(key)) {
         patch.insert(removed.clone(), Value::Null);
     }
     for (key, value) in new {
@@ -32,7 +28,7 @@ pub(super) fn between(
     patch
 }
 
-fn lists(patch: &mut Map<String, Value>, key: &str, old: &[Value], new: &[Value], schema: MergeSchema) {
+fn lists(patch: &mut Map, key: &str, old: &[Value], new: &[Value], schema: MergeSchema) {
     let Some((identity, item_schema)) = item_identity::for_list(schema) else {
         patch.insert(key.to_owned(), new.into());
         return;

@@ -7,6 +7,8 @@
 //!
 //! Patches that the library rejects are not compared.
 
+use xebec_json::Value;
+
 use super::*;
 
 const CASES: &str = include_str!("kubernetes.jsonl");

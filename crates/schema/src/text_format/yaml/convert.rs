@@ -5,8 +5,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Number, Value};
 use xebec_files::text_file::{explain_stray_character, has_stray_space};
+use xebec_json::{Map, Number, Value};
 
 use super::super::ParsedValue;
 use super::super::budget::ByteBudget;
@@ -150,7 +150,7 @@ impl Converter<'_> {
     /// Adds the entries of a map, then the merged entries that it does not have itself.
     fn fill(
         &self,
-        map: &mut Map<String, Value>,
+        map: &mut Map,
         entries: &[MappingEntry],
         path: &FieldPath<'_>,
         expected: ExpectedType,
@@ -178,7 +178,7 @@ impl Converter<'_> {
 
     fn merge(
         &self,
-        map: &mut Map<String, Value>,
+        map: &mut Map,
         source: &Node,
         line: usize,
         path: &FieldPath<'_>,
@@ -197,7 +197,7 @@ impl Converter<'_> {
 
     fn add(
         &self,
-        map: &mut Map<String, Value>,
+        map: &mut Map,
         entry: &MappingEntry,
         path: &FieldPath<'_>,
         expected: ExpectedType,

@@ -231,7 +231,7 @@ impl IntoDeserializer<'_, ReadError> for NodeReader<'_> {
 mod tests {
     use expect_test::expect;
     use serde::Deserialize;
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::super::{PlainScalars, deserialize, deserialize_with};
 

@@ -1,6 +1,6 @@
 //! Resolves plain YAML 1.1 scalars to values, as Go's parser does.
 
-use serde_json::Number;
+use xebec_json::Number;
 
 /// The value of a plain scalar.
 #[derive(Clone, Debug, PartialEq)]

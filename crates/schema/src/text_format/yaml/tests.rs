@@ -1,14 +1,14 @@
 //! YAML as users write it, with the values that kubectl reads.
 
 use proptest::prelude::*;
-use serde_json::json;
+use xebec_json::json;
 
 use super::*;
 use crate::schema_table;
 
 const MAX_BYTES: usize = 3 << 20;
 
-fn read(text: &str) -> serde_json::Value {
+fn read(text: &str) -> xebec_json::Value {
     parse(text, None, MAX_BYTES).unwrap_or_else(|error| panic!("{text}: {error}")).value
 }
 
@@ -241,7 +241,7 @@ fn ambiguous_strings_are_quoted() {
     assert_eq!(to_string(&value), text);
 }
 
-fn value() -> impl Strategy<Value = serde_json::Value> {
+fn value() -> impl Strategy<Value = xebec_json::Value> {
     let word = prop_oneof![
         ".{0,6}",
         "[a-z\n\r\t \u{85}\u{2028}\u{feff}'\"\\\\:#&*!|>%@`?-]{0,8}",
@@ -250,17 +250,17 @@ fn value() -> impl Strategy<Value = serde_json::Value> {
         Just("<<".to_owned()),
     ];
     let leaf = prop_oneof![
-        Just(serde_json::Value::Null),
-        any::<bool>().prop_map(serde_json::Value::from),
-        any::<i64>().prop_map(serde_json::Value::from),
-        any::<u64>().prop_map(serde_json::Value::from),
-        word.clone().prop_map(serde_json::Value::from),
+        Just(xebec_json::Value::Null),
+        any::<bool>().prop_map(xebec_json::Value::from),
+        any::<i64>().prop_map(xebec_json::Value::from),
+        any::<u64>().prop_map(xebec_json::Value::from),
+        word.clone().prop_map(xebec_json::Value::from),
     ];
     leaf.prop_recursive(4, 32, 4, move |inner| {
         prop_oneof![
-            prop::collection::vec(inner.clone(), 0..4).prop_map(serde_json::Value::from),
+            prop::collection::vec(inner.clone(), 0..4).prop_map(xebec_json::Value::from),
             prop::collection::btree_map("[a-z0-9 ./<]{1,5}", inner, 0..4)
-                .prop_map(|map| serde_json::Value::Object(map.into_iter().collect())),
+                .prop_map(|map| xebec_json::Value::Object(map.into_iter().collect())),
         ]
     })
 }

@@ -4,7 +4,7 @@
 //! parser would change are escaped.
 
 use libyaml_safer::{Emitter, Encoding, Event, MappingStyle, ScalarStyle, SequenceStyle};
-use serde_json::Value;
+use xebec_json::Value;
 
 use super::scalar::{PlainScalar, resolve};
 

@@ -1,7 +1,7 @@
 //! Tests for missing ConfigMaps, Secrets and volumes.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::pod_with_state;
 use super::{deployed, event, waiting, with_field};

@@ -1,7 +1,7 @@
 //! Tests for delayed deletions: finalizers, namespaces, claims in use, disruption budgets.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{Situation, node};
 use super::{deployed, ready};

@@ -2,7 +2,7 @@
 //! on them.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{Situation, pod_with_state};
 use super::{crashing, deployed, ended_run, event, ready, service, unready, waiting, with_field};

@@ -1,7 +1,7 @@
 //! Tests for pods that cannot be scheduled, and for nodes that are lost or under pressure.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{Situation, node, owned_by};
 use super::{deployed, deployment, pod, ready, replica_set, with_field};

@@ -1,7 +1,7 @@
 //! Tests for containers that run but are killed or not ready: limits, probes, permissions.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{Situation, node, pod_with_state};
 use super::{crashing, deployed, ended_run, event, ready, unready, with_field};

@@ -1,7 +1,7 @@
 //! Tests for containers that cannot start: images, commands, and pods that the API server rejects.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::{Situation, event, node, pod_with_state};
 use super::{crashing, deployed, deployment, ended_run, replica_set, waiting, with_field};

@@ -53,7 +53,7 @@ impl CredentialProviderPaths {
     fn read(&self) -> io::Result<Vec<ProviderSpec>> {
         let text = text_file::decode(std::fs::read(&self.config)?).map_err(io::Error::other)?;
         let parsed = xebec_kinds::manifest::parse_value(&text, None).map_err(io::Error::other)?;
-        let ProviderFile { providers } = serde_json::from_value(parsed.value)?;
+        let ProviderFile { providers } = xebec_json::from_value(&parsed.value)?;
         match providers.iter().enumerate().find_map(|(index, it)| Some((index, self.find_mistake(it)?))) {
             Some((index, mistake)) => Err(io::Error::other(format!("providers[{index}].{mistake}"))),
             None => Ok(providers),

@@ -20,11 +20,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use serde_json::json;
 use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
 use xebec_client::{Client, Patch};
 use xebec_files::if_found;
+use xebec_json::json;
 use xebec_model::local_disk::{FORMATTED, FolderContent, IMAGE_FILE, awaits_format};
 use xebec_model::messages::missing_data::MissingDataCause;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec};

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_client::{Cache, Patch};
+use xebec_json::{Map, Value, json};
 use xebec_model::{node, object};
 
 use super::ExternalVolumes;
@@ -90,7 +90,7 @@ fn metadata_patch(node: &Object, drivers: &DriverTable) -> Option<Value> {
     let node_ids = csi_node::node_ids(drivers);
     let topology = drivers.values().flat_map(|driver| &driver.topology);
     let missing = topology.filter(|(key, _)| !object::metadata::LABELS.get(node).contains_key(key));
-    let labels: Map<_, _> = missing.map(|(key, value)| (key.clone(), json!(value))).collect();
+    let labels: Map = missing.map(|(key, value)| (key.clone(), json!(value))).collect();
     let is_outdated = node.annotation(NODE_ID_ANNOTATION) != node_ids.as_deref() || !labels.is_empty();
     is_outdated
         .then(|| json!({"metadata": {"annotations": {NODE_ID_ANNOTATION: node_ids}, "labels": labels}}))

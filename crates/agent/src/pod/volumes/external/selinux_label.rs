@@ -45,7 +45,7 @@ fn common_file_label(pod: &Object, volume: &str, policy: &SelinuxPolicy) -> Opti
 mod tests {
     use std::sync::Arc;
 
-    use serde_json::{Value, json};
+    use xebec_json::{Value, json};
 
     use super::*;
     use crate::pod::runtime_spec::selinux::tests::policy;

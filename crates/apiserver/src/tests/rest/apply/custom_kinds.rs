@@ -1,7 +1,7 @@
 //! Applies to custom kinds, which merge by the schema of their definition.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{RestFixture, apply, merge, owners, refusal};
 

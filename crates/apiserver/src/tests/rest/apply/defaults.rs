@@ -1,6 +1,6 @@
 //! Applies that change a type, whose former defaults no applier owns.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::{DEPLOYMENT, RestFixture, accepted, apply, owners, refusal};
 
@@ -72,7 +72,7 @@ async fn a_service_that_changes_its_type_is_like_a_new_one_of_that_type() {
             json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec});
         let path = format!("/api/v1/namespaces/default/services/{name}");
         let spec = apply(&rest, &path, "helm", service).await["spec"].take();
-        let fields: Vec<String> = spec.as_object().expect("a spec").keys().cloned().collect();
+        let fields: Vec<String> = spec.as_object().expect("a spec").keys().map(ToString::to_string).collect();
         (fields, spec["ports"][0].get("nodePort").is_some())
     };
     for to in TYPES {

@@ -1,8 +1,8 @@
 //! Objects that were written before their first apply.
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_api::object::LAST_APPLIED;
+use xebec_json::{Value, json};
 use xebec_state::Transaction;
 
 use super::{MAP, RestFixture, accepted, apply, config_map, merge, refusal, request, serve};

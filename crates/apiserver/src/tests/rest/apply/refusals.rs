@@ -1,7 +1,7 @@
 //! Applies that are refused, and change nothing.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::{MAP, RestFixture, TestRequest, apply, config_map, refusal, request};
 

@@ -1,7 +1,7 @@
 //! Webhook configurations, admission policies and their bindings.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::create_errors;
 use super::manifest;

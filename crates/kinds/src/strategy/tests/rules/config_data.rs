@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::{create_errors, update_errors};
 use super::manifest;

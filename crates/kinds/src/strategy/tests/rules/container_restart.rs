@@ -1,7 +1,7 @@
 //! How containers restart and stop, and the options of their probes and variables.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::create_errors;
 use super::{manifest, pod};

@@ -1,6 +1,6 @@
 //! An empty string is treated as a missing value. Helm charts write it for unset values.
 
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{admitted, create_errors};
 use super::manifest;

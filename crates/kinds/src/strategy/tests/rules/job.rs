@@ -1,7 +1,7 @@
 //! Jobs and CronJobs.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{admitted, create_errors, format_errors, object, row, update_errors};
 use super::manifest;

@@ -1,7 +1,7 @@
 //! LimitRanges.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::{admitted, create_errors};
 use super::manifest;

@@ -1,7 +1,7 @@
 //! Namespaces.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::create_errors;
 

@@ -1,7 +1,7 @@
 //! Kinds with few rules: trust bundles, pod certificates, device taints and storage migrations.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::{create_errors, update_errors};
 use super::manifest;

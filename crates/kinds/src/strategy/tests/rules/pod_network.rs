@@ -1,7 +1,7 @@
 //! DNS settings, host aliases, host ports and topology spread of pods.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::create_errors;
 use super::{manifest, pod};

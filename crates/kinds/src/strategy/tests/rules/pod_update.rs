@@ -1,7 +1,7 @@
 //! Updates of pods.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{create_errors, update_errors};
 use super::pod;

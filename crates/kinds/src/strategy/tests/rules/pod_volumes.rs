@@ -1,7 +1,7 @@
 //! Pod volumes: paths of their files, and one type for each source.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 
 use super::super::create_errors;
 use super::pod;

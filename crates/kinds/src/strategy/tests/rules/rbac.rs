@@ -1,7 +1,7 @@
 //! Roles and role bindings.
 
 use expect_test::expect;
-use serde_json::json;
+use xebec_json::json;
 use xebec_model::{role_binding, subject};
 
 use super::super::{admitted, create_errors, update_errors};

@@ -1,7 +1,7 @@
 //! Services of each type.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{admitted, create_errors, object, row};
 use super::manifest;

@@ -1,7 +1,7 @@
 //! StatefulSets and the claims of their pods.
 
 use expect_test::expect;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::super::{admitted, create_errors, update_errors};
 use super::manifest;

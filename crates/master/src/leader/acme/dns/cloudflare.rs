@@ -8,7 +8,7 @@ use http_body_util::{BodyExt as _, Limited};
 use reqwest::{Client, RequestBuilder, Url};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::json;
+use xebec_json::json;
 use xebec_rpc::error::with_causes;
 
 use super::{ChallengeRecord, RecordChange, TTL_SECONDS};

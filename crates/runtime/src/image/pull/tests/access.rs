@@ -4,7 +4,7 @@ use std::net::Ipv6Addr;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use oci_spec::image::Arch;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 

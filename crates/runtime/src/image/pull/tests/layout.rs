@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write as _};
 
 use oci_spec::image::Arch;
-use serde_json::{Value, json};
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::image::pack::{blob_path, file_header};

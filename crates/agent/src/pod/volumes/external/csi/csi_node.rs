@@ -1,9 +1,9 @@
 //! Writes the node's CSINode, from which the scheduler and the sidecars of drivers learn which drivers run here.
 //! A node that never had a driver has none.
 
-use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Client};
+use xebec_json::{Map, Value, json};
 use xebec_model::csi_node::{KIND as CSI_NODES, spec};
 use xebec_model::csi_node_driver::{NAME, NODE_ID, TOPOLOGY_KEYS, allocatable};
 use xebec_model::{CsiNodeDriver, object};
@@ -16,7 +16,7 @@ pub(crate) const NODE_ID_ANNOTATION: &str = "csi.volume.kubernetes.io/nodeid";
 
 /// The value of [`NODE_ID_ANNOTATION`], if there are drivers.
 pub(crate) fn node_ids(drivers: &DriverTable) -> Option<String> {
-    let ids: Map<_, _> = drivers.iter().map(|(name, driver)| (name.clone(), json!(driver.node_id))).collect();
+    let ids: Map = drivers.iter().map(|(name, driver)| (name.clone(), json!(driver.node_id))).collect();
     (!ids.is_empty()).then(|| Value::Object(ids).to_string())
 }
 
