@@ -8,6 +8,8 @@ use xebec_json::{Map, Value};
 pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
 /// The annotation in which client-side apply keeps the last manifest.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+/// The room with which encoding begins.
+const USUAL_JSON_BYTES: usize = 1024;
 
 /// A Kubernetes object, with cheap accessors for `metadata`. The crate `xebec_model` has the other
 /// fields of each kind. Clones share all parts that neither has changed.
@@ -74,7 +76,9 @@ impl Object {
     /// Encodes canonical JSON: sorted keys and no whitespace.
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
-        serde_json::to_vec(self.as_map()).expect("a map of JSON values always serializes")
+        let mut json = Vec::with_capacity(USUAL_JSON_BYTES);
+        serde_json::to_writer(&mut json, self.as_map()).expect("a map of JSON values always serializes");
+        json
     }
 
     /// The underlying map.

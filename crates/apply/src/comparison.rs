@@ -31,18 +31,21 @@ fn compare_values(old: &TypedValue<'_>, new: &TypedValue<'_>) -> FieldChanges {
     let new_parts = new.parts();
     let has_leaf = (old_parts.is_none() && !is_empty_form(old, new))
         || (new_parts.is_none() && !is_empty_form(new, old));
-    let mut old_parts = old_parts.unwrap_or_default();
-    let new_parts = new_parts.unwrap_or_default();
-    changes.written.is_member = has_leaf || (old_parts.is_empty() && new_parts.is_empty());
+    let mut old_parts = old_parts.into_iter().flatten().peekable();
+    let mut new_parts = new_parts.into_iter().flatten().peekable();
+    changes.written.is_member = has_leaf || (old_parts.peek().is_none() && new_parts.peek().is_none());
     for (step, new) in new_parts {
-        let below = match old_parts.remove(&step) {
-            Some(old) => compare_values(&old, &new),
+        while let Some((gone, old)) = old_parts.next_if(|(old_step, _)| *old_step < step) {
+            changes.removed.attach(|| gone.encode(), old.all_paths());
+        }
+        let below = match old_parts.next_if(|(old_step, _)| *old_step == step) {
+            Some((_, old)) => compare_values(&old, &new),
             None => FieldChanges { written: new.all_paths(), removed: FieldSet::default() },
         };
         changes.written.attach(|| step.encode(), below.written);
         changes.removed.attach(|| step.encode(), below.removed);
     }
-    changes.removed.children.extend(old_parts.iter().map(|(step, old)| (step.encode(), old.all_paths())));
+    changes.removed.children.extend(old_parts.map(|(gone, old)| (gone.encode(), old.all_paths())));
     changes
 }
 

@@ -48,7 +48,7 @@ impl<'a> FieldManager<'a> {
         check_configuration(&write, configuration)?;
         let mut live = live.unwrap_or_default();
         let mut owners =
-            MANAGED_FIELDS.remove(&mut live).and_then(managed_fields::decode).unwrap_or_default();
+            MANAGED_FIELDS.remove(&mut live).as_ref().and_then(managed_fields::decode).unwrap_or_default();
         if owners.is_empty() {
             let unknown = Self { name: BEFORE_FIRST_APPLY, ..*self }.begin_update()?;
             unknown.update(&Object::default(), &live, &mut owners).await?;
@@ -87,8 +87,8 @@ impl<'a> FieldManager<'a> {
         let sent = MANAGED_FIELDS.remove(new).unwrap_or_default();
         let write = self.begin_update()?;
         let is_edited = MANAGED_FIELDS.json(old) != Some(&sent);
-        let is_reset = sent == json!([]) || sent == json!([{}]);
-        let mut owners = match managed_fields::decode(sent) {
+        let is_reset = sent.as_array().is_some_and(|entries| entries.is_empty() || *entries == [json!({})]);
+        let mut owners = match managed_fields::decode(&sent) {
             _ if is_reset => Owners::new(),
             // Clients hand their fields over to an applier by editing the entries.
             Some(mut owners) if is_edited && schemaless_entries::are_in(&managed_fields::read(old)) => {

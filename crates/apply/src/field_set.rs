@@ -7,14 +7,16 @@
 //! An operation visits only one of its two sets, so that many small sets are cheap to check
 //! against a large one.
 
-use std::collections::BTreeMap;
-
-use xebec_json::{Map, Value};
+use serde::Serialize;
+use smallvec::SmallVec;
+use xebec_json::{Map, SmolStr, SmolStrBuilder, SortedMap, Value};
 
 use crate::merge_schema::TypeCursor;
 
 /// The step by which `fieldsV1` marks a member that has children.
 const SELF_STEP: &str = ".";
+/// The room on the stack for writing a step.
+const USUAL_STEP_BYTES: usize = 128;
 /// How much of a step an error shows.
 const MAX_SHOWN_CHARS: usize = 400;
 
@@ -24,11 +26,11 @@ pub struct FieldSet {
     /// Whether the path that ends here is in the set.
     pub(crate) is_member: bool,
     /// No child is empty.
-    pub(crate) children: BTreeMap<String, FieldSet>,
+    pub(crate) children: SortedMap<FieldSet>,
 }
 
 impl FieldSet {
-    pub(crate) const MEMBER: Self = Self { is_member: true, children: BTreeMap::new() };
+    pub(crate) const MEMBER: Self = Self { is_member: true, children: SortedMap::new() };
 
     /// Adds a path of field names.
     pub fn insert(&mut self, path: &[&str]) {
@@ -45,26 +47,29 @@ impl FieldSet {
     }
 
     /// Reads `fieldsV1`; `None` if it is malformed.
-    pub(crate) fn decode(fields: Value) -> Option<Self> {
+    pub(crate) fn decode(fields: &Value) -> Option<Self> {
         Some(Self { is_member: false, ..Self::decode_node(fields)? })
     }
 
-    fn decode_node(fields: Value) -> Option<Self> {
-        let Value::Object(mut map) = fields else { return None };
-        let is_member = map.is_empty() || map.remove(SELF_STEP).is_some();
-        let children = map
-            .into_iter()
-            .map(|(step, child)| Some((canonical_step(step.into())?, Self::decode_node(child)?)));
-        Some(Self { is_member, children: children.collect::<Option<_>>()? })
+    fn decode_node(fields: &Value) -> Option<Self> {
+        let map = fields.as_object()?;
+        let mut set = Self { is_member: map.is_empty(), children: SortedMap::with_capacity(map.len()) };
+        for (step, child) in map {
+            if step == SELF_STEP {
+                set.is_member = true;
+            } else {
+                set.children.insert(canonical_step(step)?, Self::decode_node(child)?);
+            }
+        }
+        Some(set)
     }
 
     /// Writes `fieldsV1`.
-    pub(crate) fn encode(self) -> Value {
-        let mut map: Map = self.children.into_iter().map(|(step, child)| (step, child.encode())).collect();
-        if self.is_member && !map.is_empty() {
-            map.insert(SELF_STEP.to_owned(), Map::new().into());
-        }
-        map.into()
+    pub(crate) fn encode(&self) -> Value {
+        let own =
+            (self.is_member && !self.children.is_empty()).then(|| (SELF_STEP.into(), Map::new().into()));
+        let children = self.children.iter().map(|(step, child)| (step.clone(), child.encode()));
+        Value::Object(own.into_iter().chain(children).collect())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -76,7 +81,7 @@ impl FieldSet {
     }
 
     /// Sets the paths below a step, which is only built if there are any.
-    pub(crate) fn attach(&mut self, step: impl FnOnce() -> String, child: Self) {
+    pub(crate) fn attach(&mut self, step: impl FnOnce() -> SmolStr, child: Self) {
         if !child.is_empty() {
             self.children.insert(step(), child);
         }
@@ -126,8 +131,9 @@ impl FieldSet {
     }
 
     pub(crate) fn is_subset(&self, other: &Self) -> bool {
-        let is_covered =
-            |(step, child): (_, &Self)| other.children.get(step).is_some_and(|other| child.is_subset(other));
+        let is_covered = |(step, child): (&SmolStr, &Self)| {
+            other.children.get(step).is_some_and(|other| child.is_subset(other))
+        };
         (other.is_member || !self.is_member) && self.children.iter().all(is_covered)
     }
 
@@ -163,17 +169,25 @@ impl FieldSet {
     }
 }
 
-pub(crate) fn field_step(name: &str) -> String {
-    ["f:", name].concat()
+pub(crate) fn field_step(name: &str) -> SmolStr {
+    let mut step = SmolStrBuilder::new();
+    step.push_str("f:");
+    step.push_str(name);
+    step.finish()
+}
+
+/// A step that names an item by JSON: `k:` and its keys, or `v:` and its value.
+pub(crate) fn json_step(prefix: &str, json: &impl Serialize) -> SmolStr {
+    let mut step = SmallVec::<[u8; USUAL_STEP_BYTES]>::from_slice(prefix.as_bytes());
+    serde_json::to_writer(&mut step, json).expect("values with string keys are JSON");
+    str::from_utf8(&step).expect("JSON is text").into()
 }
 
 /// Steps are compared as text, and other programs order and escape JSON differently.
-fn canonical_step(step: String) -> Option<String> {
+fn canonical_step(step: &SmolStr) -> Option<SmolStr> {
     match step.split_at_checked(2)? {
-        ("f:" | "i:", _) => Some(step),
-        (prefix @ ("k:" | "v:"), json) => {
-            Some(format!("{prefix}{}", xebec_json::parse(json.as_bytes()).ok()?))
-        }
+        ("f:" | "i:", _) => Some(step.clone()),
+        (prefix @ ("k:" | "v:"), json) => Some(json_step(prefix, &json.parse::<Value>().ok()?)),
         _ => None,
     }
 }
@@ -207,7 +221,7 @@ mod tests {
     #[test]
     fn steps_of_other_programs_are_canonicalized() {
         let foreign = json!({"f:a": {".": {}, r#"k:{"z": 1, "b": "\u003c"}"#: {}, "v: 1": {}}});
-        let set = FieldSet::decode(foreign).expect("a set");
+        let set = FieldSet::decode(&foreign).expect("a set");
         assert_eq!(set.describe(9), [".a", r#".a[b="<",z=1]"#, ".a[=1]"]);
         assert_eq!(set.describe(1), [".a"]);
         assert_eq!(set.encode(), json!({"f:a": {".": {}, r#"k:{"b":"<","z":1}"#: {}, "v:1": {}}}));
@@ -217,7 +231,7 @@ mod tests {
     fn malformed_sets_are_refused() {
         for fields in [json!([]), json!({"f:a": 1}), json!({"k:{": {}}), json!({"€": {}}), json!({"": {}})]
         {
-            assert_eq!(FieldSet::decode(fields), None);
+            assert_eq!(FieldSet::decode(&fields), None);
         }
     }
 }

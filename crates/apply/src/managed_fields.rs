@@ -60,26 +60,26 @@ impl fmt::Display for ManagerId {
 
 /// The owners of a stored object.
 pub(crate) fn read(object: &Object) -> Owners {
-    MANAGED_FIELDS.json(object).cloned().and_then(decode).unwrap_or_default()
+    MANAGED_FIELDS.json(object).and_then(decode).unwrap_or_default()
 }
 
 /// `None` if any entry is malformed.
-pub(crate) fn decode(entries: Value) -> Option<Owners> {
-    let Value::Array(entries) = entries else { return None };
-    entries.into_iter().map(|entry| decode_entry(entry.into())).collect()
+pub(crate) fn decode(entries: &Value) -> Option<Owners> {
+    entries.as_array()?.iter().map(|entry| decode_entry(ManagedFieldsEntry::from_json(entry))).collect()
 }
 
-fn decode_entry(mut entry: ManagedFieldsEntry) -> Option<(ManagerId, OwnedFields)> {
-    let fields = FIELDS_V1.remove(&mut entry).map_or(Some(FieldSet::default()), FieldSet::decode)?;
+fn decode_entry(entry: &ManagedFieldsEntry) -> Option<(ManagerId, OwnedFields)> {
+    // A field reads a null as not set, but here it is malformed.
+    let fields = entry.json().get(FIELDS_V1.name()).map_or(Some(FieldSet::default()), FieldSet::decode)?;
     let [version, name, subresource] =
-        [API_VERSION, MANAGER, SUBRESOURCE].map(|field| field.get(&entry).to_owned());
-    let operation = match OPERATION.get(&entry) {
+        [API_VERSION, MANAGER, SUBRESOURCE].map(|field| field.get(entry).to_owned());
+    let operation = match OPERATION.get(entry) {
         "Apply" => Operation::Apply,
         "Update" => Operation::Update(version.clone()),
         _ => return None,
     };
-    let is_valid = !version.is_empty() && FIELDS_TYPE.get(&entry) == "FieldsV1";
-    let time = TIME.text(&entry).to_owned();
+    let is_valid = !version.is_empty() && FIELDS_TYPE.get(entry) == "FieldsV1";
+    let time = TIME.text(entry).to_owned();
     is_valid.then_some((ManagerId { name, operation, subresource }, OwnedFields { version, time, fields }))
 }
 

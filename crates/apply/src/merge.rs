@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_json::{Map, Value};
+use xebec_json::{Map, SmolStr, Value};
 
 use crate::merge_schema::{MergeSchema, TypeCursor};
 use crate::typed_value::item_steps;
@@ -49,7 +49,7 @@ fn merge_values(cursor: TypeCursor<'_>, live: Value, patch: &Value) -> Value {
 fn merge_items(cursor: TypeCursor<'_>, live: Vec<Value>, patch: &[Value]) -> Option<Vec<Value>> {
     let live_steps = item_steps(cursor, &live)?;
     let patch_steps = item_steps(cursor, patch)?;
-    let positions: BTreeMap<&String, usize> = patch_steps.iter().zip(0..).collect();
+    let positions: BTreeMap<&SmolStr, usize> = patch_steps.iter().zip(0..).collect();
     let mut unplaced: BTreeSet<usize> =
         live_steps.iter().filter_map(|step| positions.get(step).copied()).collect();
     // For each position in the patch: its live item, and the other items that go before it.

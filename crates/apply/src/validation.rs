@@ -74,7 +74,7 @@ impl<'a> Validator<'a> {
         for (index, item) in items.iter().enumerate() {
             let step = match cursor.item_identity().map(|identity| item_step(identity, item).ok_or(identity))
             {
-                None => format!("i:{index}"),
+                None => format!("i:{index}").into(),
                 Some(Ok(step)) if seen.insert(step.clone()) => step,
                 Some(Ok(step)) => {
                     return self.report(&format!("duplicate entries for key {}", describe_step(&step)));

@@ -18,7 +18,7 @@ mod to_value;
 mod value;
 
 pub use serde_json::Number;
-pub use smol_str::SmolStr;
+pub use smol_str::{SmolStr, SmolStrBuilder};
 
 pub use self::from_value::from_value;
 pub use self::merge_patch::merge_patch;

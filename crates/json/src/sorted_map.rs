@@ -72,7 +72,8 @@ impl<V> SortedMap<V> {
     }
 
     /// Whether one map is a clone of the other, and neither has changed since.
-    fn shares_entries_with(&self, other: &Self) -> bool {
+    #[must_use]
+    pub fn shares_entries_with(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
             (Entries::Array(own), Entries::Array(other)) => ptr::eq(own.as_slice(), other.as_slice()),
             (Entries::Tree(own), Entries::Tree(other)) => Arc::ptr_eq(own, other),

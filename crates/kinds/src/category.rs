@@ -38,11 +38,7 @@ pub fn categories(row: &Resource) -> Vec<&str> {
         return custom.definition.categories.iter().map(String::as_str).collect();
     }
     let name = row.storage_name();
-    BUILT_IN
-        .iter()
-        .filter(|(_, members)| members.contains(&name.as_str()))
-        .map(|(category, _)| *category)
-        .collect()
+    BUILT_IN.iter().filter(|(_, members)| members.contains(&name)).map(|(category, _)| *category).collect()
 }
 
 /// The built-in kinds of a category, in the order that kubectl prints them.

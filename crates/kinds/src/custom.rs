@@ -149,6 +149,7 @@ fn version_row(
         strategy: Box::new(CustomStrategy::new(&custom, has_status)),
         stored_as: None,
         empty_columns: OnceLock::new(),
+        storage_name: OnceLock::new(),
         custom: Some(custom),
     })
 }

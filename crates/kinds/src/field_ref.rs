@@ -2,6 +2,8 @@
 //!
 //! A missing field has the value `null`. Errors name the path, as in `spec.containers[0].image`.
 
+mod path_text;
+
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
@@ -14,6 +16,8 @@ use xebec_api::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::field::{self, Choice, Field, FieldType, HasZero, Json, List, Map, Part};
 
+pub(crate) use self::path_text::PathText;
+
 /// How much of a value an error quotes.
 const MAX_QUOTED_BYTES: usize = 1 << 10;
 /// A larger list or map is not quoted: each of its items may cause an error that names it.
@@ -23,7 +27,7 @@ static MISSING: Value = Value::Null;
 
 /// A value of the type `T` and its path.
 pub(crate) struct FieldRef<'a, T = Json> {
-    pub(crate) path: String,
+    pub(crate) path: PathText,
     pub(crate) value: &'a Value,
     value_type: PhantomData<fn() -> T>,
 }
@@ -42,7 +46,7 @@ impl<'a, S: 'static> FieldRef<'a, Part<S>> {
 
     /// A field of this part.
     pub(crate) fn at<T>(&self, field: Field<Part<S>, T>) -> FieldRef<'a, T> {
-        FieldRef::new(format!("{}.{field}", self.path), field.json(self.part()))
+        FieldRef::new(self.path.field(field.path()), field.json(self.part()))
     }
 
     /// A field of this part, if it is set.
@@ -75,7 +79,7 @@ impl<'a, T> FieldRef<'a, List<T>> {
     /// The items of this list.
     pub(crate) fn elements(&self) -> Vec<FieldRef<'a, T>> {
         let items = self.value.as_array().into_iter().flatten().enumerate();
-        items.map(|(index, value)| FieldRef::new(format!("{}[{index}]", self.path), Some(value))).collect()
+        items.map(|(index, value)| FieldRef::new(self.path.item(index), Some(value))).collect()
     }
 }
 
@@ -83,15 +87,13 @@ impl<'a, T> FieldRef<'a, Map<T>> {
     /// An entry of this map. Its path has the key after a dot.
     pub(crate) fn key(&self, key: &str) -> FieldRef<'a, T> {
         let value = Map::<Json>::read(self.value).and_then(|map| map.json(key));
-        FieldRef::new(format!("{}.{key}", self.path), value)
+        FieldRef::new(self.path.field(&[key]), value)
     }
 
     /// The entries of this map. Their paths have the key in brackets.
     pub(crate) fn entries(&self) -> Vec<(&'a str, FieldRef<'a, T>)> {
         let entries = self.value.as_object().into_iter().flatten();
-        entries
-            .map(|(key, value)| (key.as_str(), FieldRef::new(format!("{}[{key}]", self.path), Some(value))))
-            .collect()
+        entries.map(|(key, value)| (key.as_str(), FieldRef::new(self.path.entry(key), Some(value)))).collect()
     }
 }
 
@@ -113,13 +115,13 @@ impl<T: Choice> FieldRef<'_, T> {
 }
 
 impl<'a, T> FieldRef<'a, T> {
-    pub(crate) fn new(path: String, value: Option<&'a Value>) -> Self {
+    pub(crate) fn new(path: PathText, value: Option<&'a Value>) -> Self {
         Self { path, value: value.unwrap_or(&MISSING), value_type: PhantomData }
     }
 
     /// A field of an object.
     pub(crate) fn in_object(object: &'a Object, field: Field<Object, T>) -> Self {
-        Self::new(field.to_string(), field.json(object))
+        Self::new(PathText::default().field(field.path()), field.json(object))
     }
 
     /// The same field as another type, for rules that serve types of the same form.
@@ -169,36 +171,36 @@ impl<'a, T> FieldRef<'a, T> {
 
     pub(crate) fn required(&self, detail: &str) -> FieldError {
         let colon = if detail.is_empty() { "" } else { ": " };
-        FieldError::required(self.path.clone(), format!("Required value{colon}{detail}"))
+        FieldError::required(&self.path, format!("Required value{colon}{detail}"))
     }
 
     pub(crate) fn invalid(&self, detail: &str) -> FieldError {
         // Kubernetes shows a missing string as an empty one.
         let value = if self.is_set() { self.quoted() } else { "\"\"".to_owned() };
-        FieldError::invalid(self.path.clone(), format!("Invalid value: {value}: {detail}"))
+        FieldError::invalid(&self.path, format!("Invalid value: {value}: {detail}"))
     }
 
     pub(crate) fn forbidden(&self, detail: &str) -> FieldError {
-        FieldError::forbidden(self.path.clone(), format!("Forbidden: {detail}"))
+        FieldError::forbidden(&self.path, format!("Forbidden: {detail}"))
     }
 
     pub(crate) fn duplicate(&self) -> FieldError {
         let message = format!("Duplicate value: {}", self.quoted());
-        FieldError::new("FieldValueDuplicate", self.path.clone(), message)
+        FieldError::new("FieldValueDuplicate", &self.path, message)
     }
 
     pub(crate) fn not_supported(&self, supported: &[&str]) -> FieldError {
-        FieldError::not_supported(self.path.clone(), self.text(), supported)
+        FieldError::not_supported(&self.path, self.text(), supported)
     }
 
     /// The error for a reference to something that does not exist.
     pub(crate) fn not_found(&self) -> FieldError {
-        FieldError::new("FieldValueNotFound", self.path.clone(), format!("Not found: {}", self.quoted()))
+        FieldError::new("FieldValueNotFound", &self.path, format!("Not found: {}", self.quoted()))
     }
 
     pub(crate) fn too_long(&self, max_bytes: usize) -> FieldError {
         let message = format!("Too long: may not be more than {max_bytes} bytes");
-        FieldError::new("FieldValueTooLong", self.path.clone(), message)
+        FieldError::new("FieldValueTooLong", &self.path, message)
     }
 
     // ---- rules that several kinds share ----
@@ -288,7 +290,7 @@ impl<'a, T> FieldRef<'a, T> {
         let count = self.value.as_array().map(Vec::len).or(self.map().map(xebec_json::Map::len)).unwrap_or(0);
         if count > max {
             let message = format!("Too many: {count}: must have at most {max} items");
-            errors.push(FieldError::new("FieldValueTooMany", self.path.clone(), message));
+            errors.push(FieldError::new("FieldValueTooMany", &self.path, message));
         }
     }
 

@@ -65,7 +65,7 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
     }
     let of_class = of_class.into_iter().map(|field| (FieldRef::in_object(class, field), "class"));
     let (field, object) = of_claim.chain(of_class).find(|(field, _)| !field.is_empty())?;
-    unmet(&field.path, object, "without that field")
+    unmet(&field.path.to_string(), object, "without that field")
 }
 
 fn find_unknown_parameter(class: &Object) -> Option<&str> {

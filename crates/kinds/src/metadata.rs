@@ -206,7 +206,7 @@ fn validate_owner_references(
             second.get(owner_reference::NAME)
         );
         let list = metadata.at(meta::OWNER_REFERENCES);
-        errors.push(FieldError::invalid(list.path, why));
+        errors.push(FieldError::invalid(&list.path, why));
     }
 }
 

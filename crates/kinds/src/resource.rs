@@ -37,6 +37,8 @@ pub struct Resource {
     pub stored_as: Option<StoredForm>,
     /// The columns of an empty object. They are kept because the server asks for the titles with every row.
     pub(crate) empty_columns: OnceLock<Vec<Column>>,
+    /// Kept because every stage of a request asks for it.
+    pub(crate) storage_name: OnceLock<String>,
 }
 
 /// The names of a kind in one version.
@@ -119,12 +121,11 @@ impl Resource {
 
     /// The name in the store, such as `pods` or `apps/deployments`.
     #[must_use]
-    pub fn storage_name(&self) -> String {
+    pub fn storage_name(&self) -> &str {
         if self.group().is_empty() {
-            self.plural().to_owned()
-        } else {
-            format!("{}/{}", self.group(), self.plural())
+            return self.plural();
         }
+        self.storage_name.get_or_init(|| format!("{}/{}", self.group(), self.plural()))
     }
 
     /// The plural with the group, such as `pods` or `deployments.apps`.

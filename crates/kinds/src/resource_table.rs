@@ -33,6 +33,7 @@ macro_rules! row {
             strategy: Box::new($strategy),
             stored_as: None,
             empty_columns: OnceLock::new(),
+            storage_name: OnceLock::new(),
         }
     };
 }

@@ -18,35 +18,63 @@ const MAX_PART_DEPTH: usize = 4;
 
 /// Brings a value of a type into the normal form. Unknown fields and embedded JSON stay as they are.
 pub fn normalize(schema: &TypeSchema, map: &mut Map) {
-    map.retain(|name, value| {
-        let Some(field) = schema.field(name) else { return true };
-        normalize_value(&field.shape, value);
-        !is_omitted(field, value)
-    });
+    if let Some(normal) = normal_struct(schema, map) {
+        *map = normal;
+    }
 }
 
-fn normalize_value(shape: &Shape, value: &mut Value) {
+/// The normal form of a struct, or `None` if it has that form. So the parts that need no change stay shared.
+fn normal_struct(schema: &TypeSchema, map: &Map) -> Option<Map> {
+    let mut changed = None;
+    for (name, value) in map {
+        let Some(field) = schema.field(name) else { continue };
+        let normal = normal_value(&field.shape, value);
+        if is_omitted(field, normal.as_ref().unwrap_or(value)) {
+            changed.get_or_insert_with(|| map.clone()).remove(name);
+        } else if let Some(normal) = normal {
+            changed.get_or_insert_with(|| map.clone()).insert(name.clone(), normal);
+        }
+    }
+    changed
+}
+
+/// The same for a value of any shape.
+fn normal_value(shape: &Shape, value: &Value) -> Option<Value> {
     match (shape.for_value(value), value) {
-        (Shape::List(item), Value::Array(items)) => items.iter_mut().for_each(|it| normalize_value(item, it)),
-        (Shape::Map(item), Value::Object(amounts)) if **item == Shape::Type(QUANTITY) => {
-            for amount in amounts.values_mut() {
-                if let Cow::Owned(rounded) = rounded_amount(amount) {
-                    *amount = rounded;
-                }
-            }
+        (Shape::List(item), Value::Array(items)) => normal_items(item, items).map(Value::Array),
+        (Shape::Map(item), Value::Object(entries)) => normal_entries(item, entries).map(Value::Object),
+        (shape, Value::Object(map)) => normal_struct(shape.struct_type()?, map).map(Value::Object),
+        (Shape::Type(name), Value::String(text)) => if_owned(canonical_time(name, text)).map(Value::from),
+        _ => None,
+    }
+}
+
+fn normal_items(shape: &Shape, items: &[Value]) -> Option<Vec<Value>> {
+    let mut changed = None;
+    for (index, item) in items.iter().enumerate() {
+        if let Some(normal) = normal_value(shape, item) {
+            changed.get_or_insert_with(|| items.to_vec())[index] = normal;
         }
-        (Shape::Map(item), Value::Object(map)) => map.values_mut().for_each(|it| normalize_value(item, it)),
-        (shape, Value::Object(map)) => {
-            if let Some(schema) = shape.struct_type() {
-                normalize(schema, map);
-            }
+    }
+    changed
+}
+
+fn normal_entries(shape: &Shape, entries: &Map) -> Option<Map> {
+    let has_amounts = *shape == Shape::Type(QUANTITY);
+    let mut changed = None;
+    for (key, value) in entries {
+        let normal = if has_amounts { if_owned(rounded_amount(value)) } else { normal_value(shape, value) };
+        if let Some(normal) = normal {
+            changed.get_or_insert_with(|| entries.clone()).insert(key.clone(), normal);
         }
-        (Shape::Type(name), Value::String(text)) => {
-            if let Cow::Owned(canonical) = canonical_time(name, text) {
-                *text = canonical.into();
-            }
-        }
-        _ => {}
+    }
+    changed
+}
+
+fn if_owned<T: ToOwned + ?Sized>(value: Cow<'_, T>) -> Option<T::Owned> {
+    match value {
+        Cow::Owned(changed) => Some(changed),
+        Cow::Borrowed(_) => None,
     }
 }
 

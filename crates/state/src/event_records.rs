@@ -6,10 +6,10 @@
 //! to the stored objects.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
+use smol_str::SmolStr;
 
 use crate::event_ring::{Event, EventKind, EventRing};
 use crate::{Key, ProposalId, SnapshotError, State};
@@ -32,7 +32,7 @@ pub struct RingExtent {
 #[derive(Clone, Debug)]
 pub struct StoredRing {
     /// The resource of the events.
-    pub resource: Arc<str>,
+    pub resource: SmolStr,
     /// The range of the events.
     pub extent: RingExtent,
     /// One record per event, oldest first.
@@ -67,7 +67,7 @@ impl State {
     }
 
     /// The ranges of events in all rings.
-    pub fn ring_extents(&self) -> impl Iterator<Item = (&Arc<str>, RingExtent)> {
+    pub fn ring_extents(&self) -> impl Iterator<Item = (&SmolStr, RingExtent)> {
         self.rings.iter().filter_map(|(resource, ring)| {
             let last = ring.last_revision()?;
             let events = ring.events.len() as u64;
@@ -112,7 +112,7 @@ impl State {
         let StoredRing { resource, extent, records } = stored_ring;
         // Each object as it was before the next event. For the newest event this is the stored
         // object.
-        let mut later: HashMap<(Arc<str>, Arc<str>), (u64, Bytes)> = HashMap::new();
+        let mut later: HashMap<(SmolStr, SmolStr), (u64, Bytes)> = HashMap::new();
         let mut events = Vec::with_capacity(records.len());
         for record in records.into_iter().rev() {
             let record = EventRecord::decode(record)?;
@@ -185,7 +185,7 @@ mod tests {
     }
 
     fn stored_rings(state: &State) -> Vec<StoredRing> {
-        let ring = |(resource, extent): (&Arc<str>, RingExtent)| {
+        let ring = |(resource, extent): (&SmolStr, RingExtent)| {
             let records = state.event_records(resource, 0).map(|(_, record)| record).collect();
             StoredRing { resource: resource.clone(), extent, records }
         };

@@ -1,7 +1,8 @@
 //! The key of an object in the store.
 
 use std::fmt;
-use std::sync::Arc;
+
+use smol_str::SmolStr;
 
 /// The prefix of the resources that are no objects of the API.
 pub const INTERNAL_PREFIX: &str = "xebec/";
@@ -11,11 +12,11 @@ pub const INTERNAL_PREFIX: &str = "xebec/";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// The storage name of the resource: `pods`, `apps/deployments`.
-    pub resource: Arc<str>,
+    pub resource: SmolStr,
     /// The namespace, empty for cluster-scoped objects.
-    pub namespace: Arc<str>,
+    pub namespace: SmolStr,
     /// The object's name.
-    pub name: Arc<str>,
+    pub name: SmolStr,
 }
 
 impl Key {

@@ -4,9 +4,9 @@
 //! lookup may find too many objects, and its caller tests each.
 
 use std::ops::Bound;
-use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
+use smol_str::SmolStr;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::state::{NamespacedName, list_start};
@@ -16,7 +16,7 @@ use crate::{Key, ObjectEntry, State, json_scan};
 type LabeledObject = (u64, NamespacedName);
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LabelIndex(OrdMap<Arc<str>, OrdSet<LabeledObject>>);
+pub(crate) struct LabelIndex(OrdMap<SmolStr, OrdSet<LabeledObject>>);
 
 impl LabelIndex {
     /// Follows the change of an object from one value to another.
@@ -52,7 +52,7 @@ impl State {
         namespace: Option<&'a str>,
         labels: &[(&str, &str)],
         after: Option<(&str, &str)>,
-    ) -> Box<dyn Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + 'a> {
+    ) -> Box<dyn Iterator<Item = (&'a SmolStr, &'a SmolStr, &'a ObjectEntry)> + 'a> {
         if labels.is_empty() {
             return Box::new(self.list_after(resource, namespace, after));
         }

@@ -3,9 +3,9 @@
 //! The index follows from the objects. It is not hashed, stored or sent.
 
 use std::ops::Bound;
-use std::sync::Arc;
 
 use imbl::OrdSet;
+use smol_str::SmolStr;
 use xebec_model::pod::spec::NODE_NAME;
 
 use crate::{Key, ObjectEntry, State, json_scan};
@@ -14,9 +14,9 @@ const PODS: &str = "pods";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct BoundPod {
-    node: Arc<str>,
-    namespace: Arc<str>,
-    name: Arc<str>,
+    node: SmolStr,
+    namespace: SmolStr,
+    name: SmolStr,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -65,7 +65,7 @@ impl State {
         &'a self,
         node: &'a str,
         after: Option<(&str, &str)>,
-    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
+    ) -> impl Iterator<Item = (&'a SmolStr, &'a SmolStr, &'a ObjectEntry)> + use<'a> {
         let pod = |namespace: &str, name: &str| BoundPod {
             node: node.into(),
             namespace: namespace.into(),

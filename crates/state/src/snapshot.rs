@@ -9,8 +9,6 @@ mod reader;
 mod wire;
 mod writer;
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use prost::Message;
 
@@ -110,7 +108,7 @@ impl State {
         self.objects.iter().flat_map(|(resource, objects)| {
             objects.iter().map(move |((namespace, name), entry)| {
                 let key =
-                    Key { resource: Arc::clone(resource), namespace: namespace.clone(), name: name.clone() };
+                    Key { resource: resource.clone(), namespace: namespace.clone(), name: name.clone() };
                 (key, entry)
             })
         })

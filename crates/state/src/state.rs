@@ -1,10 +1,10 @@
 //! The state and its read operations.
 
 use std::ops::Bound;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use imbl::OrdMap;
+use smol_str::SmolStr;
 
 use crate::Key;
 use crate::event_ring::{Compacted, Event, EventKind, EventRing};
@@ -15,15 +15,15 @@ use crate::node_index::NodeIndex;
 const OBJECT_OVERHEAD_BYTES: usize = 64;
 
 /// Namespace and name, the order of lists.
-pub(crate) type NamespacedName = (Arc<str>, Arc<str>);
+pub(crate) type NamespacedName = (SmolStr, SmolStr);
 
 /// The replicated state. Clones share memory, and a clone never changes.
 #[derive(Clone, Debug, Default)]
 pub struct State {
-    pub(crate) objects: OrdMap<Arc<str>, OrdMap<NamespacedName, ObjectEntry>>,
+    pub(crate) objects: OrdMap<SmolStr, OrdMap<NamespacedName, ObjectEntry>>,
     pub(crate) by_node: NodeIndex,
     pub(crate) by_label: LabelIndex,
-    pub(crate) rings: OrdMap<Arc<str>, EventRing>,
+    pub(crate) rings: OrdMap<SmolStr, EventRing>,
     pub(crate) revision: u64,
     pub(crate) hash: u64,
     pub(crate) object_bytes: u64,
@@ -66,7 +66,7 @@ impl State {
         &self,
         resource: &str,
         (namespace, name): (&str, &str),
-    ) -> Option<(&Arc<str>, &Arc<str>, &ObjectEntry)> {
+    ) -> Option<(&SmolStr, &SmolStr, &ObjectEntry)> {
         let (key, entry) = self.objects.get(resource)?.get_key_value(&(namespace.into(), name.into()))?;
         Some((&key.0, &key.1, entry))
     }
@@ -77,7 +77,7 @@ impl State {
         &'a self,
         resource: &str,
         namespace: Option<&'a str>,
-    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
+    ) -> impl Iterator<Item = (&'a SmolStr, &'a SmolStr, &'a ObjectEntry)> + use<'a> {
         self.list_after(resource, namespace, None)
     }
 
@@ -87,7 +87,7 @@ impl State {
         resource: &str,
         namespace: Option<&'a str>,
         after: Option<(&str, &str)>,
-    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
+    ) -> impl Iterator<Item = (&'a SmolStr, &'a SmolStr, &'a ObjectEntry)> + use<'a> {
         let from = list_start(namespace, after);
         let objects = self.objects.get(resource);
         objects
@@ -129,7 +129,7 @@ impl State {
     }
 
     /// All resources with objects.
-    pub fn resources(&self) -> impl Iterator<Item = &Arc<str>> {
+    pub fn resources(&self) -> impl Iterator<Item = &SmolStr> {
         self.objects.keys()
     }
 
@@ -144,7 +144,7 @@ impl State {
     ///
     /// # Errors
     /// [`Compacted`] if the state was loaded after `revision`.
-    pub fn changed_resources(&self, revision: u64) -> Result<impl Iterator<Item = &Arc<str>>, Compacted> {
+    pub fn changed_resources(&self, revision: u64) -> Result<impl Iterator<Item = &SmolStr>, Compacted> {
         if revision < self.floor {
             return Err(Compacted { floor: self.floor });
         }

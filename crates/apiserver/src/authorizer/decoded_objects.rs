@@ -1,14 +1,13 @@
 //! [`DecodedObjects`]: the objects of one resource in a decoded form. Only changed objects are decoded again.
 
-use std::sync::Arc;
-
 use imbl::OrdMap;
+use smol_str::SmolStr;
 use xebec_api::object::Object;
 use xebec_state::{Key, State};
 
 use crate::store::codec;
 
-type NamespacedName = (Arc<str>, Arc<str>);
+type NamespacedName = (SmolStr, SmolStr);
 
 /// The decoded objects of one resource. Clones share memory.
 #[derive(Clone)]
@@ -67,7 +66,7 @@ impl<T: Clone> DecodedObjects<T> {
         stored.chain(self.objects.keys().cloned()).collect()
     }
 
-    pub(super) fn get(&self, namespace: &Arc<str>, name: &Arc<str>) -> Option<&T> {
+    pub(super) fn get(&self, namespace: &SmolStr, name: &SmolStr) -> Option<&T> {
         self.objects.get(&(namespace.clone(), name.clone())).map(|(_, object)| object)
     }
 
@@ -80,8 +79,8 @@ impl<T: Clone> DecodedObjects<T> {
     pub(super) fn in_namespace<'a>(
         &'a self,
         namespace: &'a str,
-    ) -> impl Iterator<Item = (&'a Arc<str>, &'a T)> {
-        let first: NamespacedName = (namespace.into(), Arc::default());
+    ) -> impl Iterator<Item = (&'a SmolStr, &'a T)> {
+        let first: NamespacedName = (namespace.into(), SmolStr::default());
         let later = self.objects.range::<_, NamespacedName>(first..);
         let own = later.take_while(move |((found, _), _)| **found == *namespace);
         own.map(|((_, name), (_, object))| (name, object))

@@ -7,6 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use smol_str::SmolStr;
 use xebec_api::object::Object;
 use xebec_kinds::role_aggregation::{RoleSelection, is_pure_aggregate, reached_roles};
 use xebec_model::{role_binding, subject};
@@ -31,14 +32,14 @@ pub(super) type RoleRules = Arc<[PolicyRule]>;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum BoundSubject {
-    User(Arc<str>),
-    Group(Arc<str>),
+    User(SmolStr),
+    Group(SmolStr),
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum RoleReference {
-    ClusterRole(Arc<str>),
-    Role(Arc<str>),
+    ClusterRole(SmolStr),
+    Role(SmolStr),
 }
 
 impl RoleReference {
@@ -55,7 +56,7 @@ impl RoleReference {
 /// A subject has a role in a namespace, or with `""` in all. The order keeps a subject's roles together.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct RoleGrant {
-    namespace: Arc<str>,
+    namespace: SmolStr,
     subject: BoundSubject,
     role: RoleReference,
 }
@@ -76,7 +77,7 @@ pub(crate) struct SubjectGrants {
     /// Each grant, with the number of times that bindings state it.
     grants: OrdMap<RoleGrant, usize>,
     /// For each ClusterRole, its own rules and those that it aggregates.
-    cluster_rules: Arc<HashMap<Arc<str>, Vec<RoleRules>>>,
+    cluster_rules: Arc<HashMap<SmolStr, Vec<RoleRules>>>,
 }
 
 impl SubjectGrants {
@@ -101,12 +102,12 @@ impl SubjectGrants {
         self
     }
 
-    fn aggregate_cluster_roles(&self) -> HashMap<Arc<str>, Vec<RoleRules>> {
+    fn aggregate_cluster_roles(&self) -> HashMap<SmolStr, Vec<RoleRules>> {
         let roles: Vec<_> = self.cluster_roles.in_namespace("").collect();
         let selections: Vec<&RoleSelection> = roles.iter().map(|(_, role)| &role.selection).collect();
         let rules = reached_roles(&selections)
             .map(|reached| reached.into_iter().map(|index| roles[index].1.own_rules.clone()).collect());
-        roles.iter().map(|(name, _)| Arc::clone(name)).zip(rules).collect()
+        roles.iter().map(|(name, _)| (*name).clone()).zip(rules).collect()
     }
 
     /// Whether a rule of the user allows the request.
@@ -139,12 +140,12 @@ impl SubjectGrants {
     }
 
     fn roles_in_scope<'a>(&'a self, user: &User, scope: &'a str) -> impl Iterator<Item = &'a RoleRules> {
-        let namespace: Arc<str> = scope.into();
+        let namespace: SmolStr = scope.into();
         let groups: BTreeSet<&str> = user.groups.iter().map(String::as_str).collect();
         let groups = groups.into_iter().map(|group| BoundSubject::Group(group.into()));
         let mut roles = BTreeSet::new();
         for subject in groups.chain([BoundSubject::User(user.name.as_str().into())]) {
-            let role = RoleReference::ClusterRole(Arc::default());
+            let role = RoleReference::ClusterRole(SmolStr::default());
             let first = RoleGrant { namespace: namespace.clone(), subject, role };
             let later = self.grants.range::<_, RoleGrant>(first.clone()..).map(|(grant, _)| grant);
             let own = later.take_while(|it| it.subject == first.subject && it.namespace == namespace);
@@ -158,7 +159,7 @@ impl SubjectGrants {
         self.resolve(&binding.namespace().into(), &RoleReference::from_binding(binding)?)
     }
 
-    fn resolve(&self, namespace: &Arc<str>, role: &RoleReference) -> Option<&[RoleRules]> {
+    fn resolve(&self, namespace: &SmolStr, role: &RoleReference) -> Option<&[RoleRules]> {
         match role {
             RoleReference::ClusterRole(name) => self.cluster_rules.get(name).map(Vec::as_slice),
             RoleReference::Role(name) => self.roles.get(namespace, name).map(std::slice::from_ref),
@@ -183,7 +184,7 @@ fn decode_cluster_role(role: &Object) -> Arc<DecodedClusterRole> {
 
 fn decode_binding(binding: &Object) -> Arc<[RoleGrant]> {
     let Some(role) = RoleReference::from_binding(binding) else { return Arc::default() };
-    let namespace: Arc<str> = binding.namespace().into();
+    let namespace: SmolStr = binding.namespace().into();
     let grants = role_binding::SUBJECTS.get(binding).filter_map(|subject| {
         let name = subject::NAME.get(subject);
         let subject = match subject::KIND.get(subject) {

@@ -24,7 +24,8 @@ pub(super) async fn list(
     let filter = ObjectFilter::parse(target, &request.label_selector, &request.field_selector)?;
     let mut past = reader.rewind(|_, change| change.before.clone()).await?;
     let time = time_of(&reader, moment).await?;
-    let resource = target.stored().row.storage_name();
+    let stored_row = target.stored().row;
+    let resource = stored_row.storage_name();
     let mut answer = PastObjects::default();
     answer.notes.extend(
         past.unknown

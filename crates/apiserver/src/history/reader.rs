@@ -232,7 +232,7 @@ fn readable_resources(
             ..attributes(verb, target, target.row.plural(), Selectors::default())
         };
         return if allows(&request) {
-            Ok(Some(vec![target.stored().row.storage_name()]))
+            Ok(Some(vec![target.stored().row.storage_name().to_owned()]))
         } else {
             Err(refused(ctx, &request))
         };
@@ -247,7 +247,7 @@ fn readable_resources(
         .filter(|row| row.namespaced || namespace.is_empty() || row.storage_name() == NAMESPACES);
     let listable = listable
         .filter(|row| allows(&AccessRequest { group: row.group(), resource: row.plural(), ..everything }));
-    let names: Vec<String> = listable.map(|row| row.storage_name()).collect();
+    let names: Vec<String> = listable.map(|row| row.storage_name().to_owned()).collect();
     if names.is_empty() { Err(refused(ctx, &everything)) } else { Ok(Some(names)) }
 }
 

@@ -126,7 +126,7 @@ async fn decide(
         is_new_service && wanted.as_mut().is_some_and(|it| allocation::give_up_taken(&reader.state, it));
     let find_kind = |api_version: &str, kind: &str| {
         let row = kinds.stored_by_kind(api_version, kind)?;
-        Some(KindStorage { resource: row.storage_name(), is_namespaced: row.namespaced })
+        Some(KindStorage { resource: row.storage_name().to_owned(), is_namespaced: row.namespaced })
     };
     let targets = ReferenceTargets { state: &reader.state, find_kind: &find_kind };
     let mut decision = undo::decide(&targets, key, present, wanted, folder);

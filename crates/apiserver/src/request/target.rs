@@ -117,7 +117,7 @@ impl Target {
     /// The key in the store.
     #[must_use]
     pub fn key(&self) -> Key {
-        Key::new(&self.row.storage_name(), &self.namespace, &self.name)
+        Key::new(self.row.storage_name(), &self.namespace, &self.name)
     }
 
     /// The resource as RBAC rules name it: `pods` or `pods/status`.

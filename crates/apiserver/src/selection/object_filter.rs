@@ -39,7 +39,7 @@ impl ObjectFilter {
         fields.check(&target.row)?;
         Ok(Self {
             target: target.clone(),
-            resource: target.stored().row.storage_name(),
+            resource: target.stored().row.storage_name().to_owned(),
             projection: None,
             named: None,
             labels,

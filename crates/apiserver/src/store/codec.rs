@@ -2,10 +2,8 @@
 //! of the entry and is added when it is read.
 
 use bytes::Bytes;
-use serde::ser::{Serialize, SerializeMap as _, Serializer};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_json::{Map, Value};
 use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_state::{Key, ObjectEntry, Operation};
 
@@ -41,28 +39,10 @@ pub(crate) fn set_revision(object: &mut Object, revision: u64) {
 
 /// Encodes an object for the store.
 pub(crate) fn encode(object: &Object) -> Bytes {
-    serde_json::to_vec(&WithoutField(object.as_map(), RESOURCE_VERSION.path()))
-        .expect("a map of JSON values always serializes")
-        .into()
-}
-
-/// Serializes a map without the field at a path. Removing the field would copy the whole tree.
-struct WithoutField<'a>(&'a Map, &'a [&'a str]);
-
-impl Serialize for WithoutField<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(None)?;
-        for (key, value) in self.0 {
-            match (self.1, value) {
-                ([name], _) if name == key => {}
-                ([name, rest @ ..], Value::Object(inner)) if name == key => {
-                    map.serialize_entry(key, &WithoutField(inner, rest))?;
-                }
-                _ => map.serialize_entry(key, value)?,
-            }
-        }
-        map.end()
-    }
+    let mut stored = object.clone();
+    RESOURCE_VERSION.remove(&mut stored);
+    // The state keeps these bytes, and so any spare room behind them.
+    stored.to_json().into_boxed_slice().into()
 }
 
 /// The operation that stores an object.

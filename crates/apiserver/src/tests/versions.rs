@@ -122,7 +122,7 @@ async fn separately_stored_events_are_migrated() {
         apart(namespace, name).await;
     }
     api.0.move_separate_events(&admin()).await.expect("moved");
-    assert_eq!(api.0.state().list(&row.storage_name(), None).count(), 0);
+    assert_eq!(api.0.state().list(row.storage_name(), None).count(), 0);
     let found = api.0.list(&admin(), &target("events", ""), &ListOptions::default()).await.expect("a list");
     let actual: Vec<_> = found.items.iter().map(|event| (event.name(), event.text(&["message"]))).collect();
     assert_eq!(actual, [("a", "It runs"), ("taken", "Mine")]);

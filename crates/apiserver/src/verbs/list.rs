@@ -177,7 +177,8 @@ impl ApiServer {
         if state.revision() == revision {
             return Ok(Some(state));
         }
-        let resource = target.stored().row.storage_name();
+        let stored_row = target.stored().row;
+        let resource = stored_row.storage_name();
         if let Some(kept) = self.history().at(&resource, revision) {
             return Ok(Some(kept));
         }

@@ -26,7 +26,7 @@ impl ApiServer {
         Box::pin(async move {
             let row = resource_table::stored_kind(xebec_model::event_v1::KIND);
             let state = self.state();
-            let names = state.list(&row.storage_name(), None);
+            let names = state.list(row.storage_name(), None);
             let targets: Vec<Target> =
                 names.map(|(namespace, name, _)| Target::object(row, namespace, name)).collect();
             for target in targets {

@@ -88,7 +88,7 @@ pub(super) fn default_status(row: &Resource, object: &mut Object) {
 }
 
 fn writable_metadata(row: &Resource, part: ObjectPart) -> &'static [Field<Object, Json>] {
-    match row.storage_name().as_str() {
+    match row.storage_name() {
         _ if part.is_desired_state() => &[],
         "apps/deployments" => &[ANNOTATIONS, FINALIZERS, OWNER_REFERENCES],
         "pods" => &[LABELS, ANNOTATIONS, FINALIZERS],

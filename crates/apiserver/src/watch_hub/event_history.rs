@@ -8,6 +8,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use smol_str::SmolStr;
 use tokio::time::Instant;
 use xebec_state::{Compacted, Event, State};
 
@@ -26,7 +27,7 @@ const EVENT_OVERHEAD_BYTES: usize = 256;
 /// The recent events of all resources.
 #[derive(Default)]
 pub(super) struct EventHistory {
-    logs: HashMap<Arc<str>, EventLog>,
+    logs: HashMap<SmolStr, EventLog>,
     bytes: usize,
 }
 

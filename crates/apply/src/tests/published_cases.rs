@@ -136,5 +136,5 @@ fn object(value: &Value) -> Object {
 }
 
 fn field_set(value: &Value) -> FieldSet {
-    FieldSet::decode(value.clone()).expect("a field set")
+    FieldSet::decode(value).expect("a field set")
 }

@@ -58,7 +58,7 @@ impl Store {
     pub fn put(&self, object: Object) -> Object {
         let row = resource_table::by_kind(object.api_version(), object.kind())
             .expect("the kind is in the resource table");
-        self.put_at(&row.storage_name(), object)
+        self.put_at(row.storage_name(), object)
     }
 
     pub(crate) fn put_at(&self, resource: &str, mut object: Object) -> Object {

@@ -89,7 +89,8 @@ fn needs_check(view: &dyn ClusterView, object: &Object) -> bool {
 }
 
 fn object_key(view: &dyn ClusterView, object: &Object) -> Option<ObjectKey> {
-    let resource = view.kinds().stored_by_kind(object.api_version(), object.kind())?.storage_name();
+    let resource =
+        view.kinds().stored_by_kind(object.api_version(), object.kind())?.storage_name().to_owned();
     Some(ObjectKey::from_object(&resource, object))
 }
 

@@ -69,7 +69,7 @@ struct ViewedNamespace<'a> {
 
 impl CountedObjects for ViewedNamespace<'_> {
     fn count(&self, row: &Resource) -> usize {
-        self.view.count_in_namespace(&row.storage_name(), self.name)
+        self.view.count_in_namespace(row.storage_name(), self.name)
     }
 
     fn measure(&self, row: &Resource, meter: &QuotaMeter<'_>) -> Vec<Arc<ObjectUsage>> {

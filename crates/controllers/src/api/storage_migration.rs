@@ -79,7 +79,7 @@ fn migrate(view: &dyn ClusterView, row: &Resource, migration: &mut Object, now: 
     if row.custom.is_none() {
         return end(migration, "Succeeded", String::new(), now);
     }
-    let mut outdated = view.list(&row.storage_name(), None);
+    let mut outdated = view.list(row.storage_name(), None);
     let current = row.api_version();
     outdated.retain(|stored| stored.api_version() != current);
     if outdated.is_empty() {

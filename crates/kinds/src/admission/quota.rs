@@ -73,7 +73,7 @@ fn limits_kind(hard: &ResourceList, row: &Resource) -> bool {
     row.namespaced
         && hard.keys().any(|name| {
             *name == count_name(row)
-                || match row.storage_name().as_str() {
+                || match row.storage_name() {
                     "pods" => is_pod_resource(name),
                     DEVICE_CLAIMS => name.ends_with(DEVICES_OF_CLASS) || is_extended_request(name),
                     "services" => name == "services" || name.starts_with("services."),
@@ -102,7 +102,7 @@ fn count_name(row: &Resource) -> String {
 
 /// Whether the [`usage`] of this kind differs between its objects.
 fn is_counted_by_content(row: &Resource) -> bool {
-    matches!(row.storage_name().as_str(), "pods" | "services" | "persistentvolumeclaims" | DEVICE_CLAIMS)
+    matches!(row.storage_name(), "pods" | "services" | "persistentvolumeclaims" | DEVICE_CLAIMS)
 }
 
 /// Whether an update can increase the usage of any quota.
@@ -118,7 +118,7 @@ pub fn may_use_more(row: &Resource, old: &Object, new: &Object) -> bool {
 fn usage(row: &Resource, object: &Object) -> ResourceList {
     let one = Quantity::from_value(1);
     let mut usage = ResourceList::from([(count_name(row), one)]);
-    match row.storage_name().as_str() {
+    match row.storage_name() {
         "pods" if is_terminal(object) => {}
         "pods" => {
             usage.insert("pods".to_owned(), one);
@@ -216,7 +216,7 @@ pub fn covers(quota: &Object, row: &Resource, object: &Object) -> bool {
         (requirement::SCOPE_NAME.get(expression), requirement::OPERATOR.get(expression), values)
     });
     let kind = row.storage_name();
-    named.chain(selected).all(|(scope, operator, values)| match kind.as_str() {
+    named.chain(selected).all(|(scope, operator, values)| match kind {
         "pods" => pod_matches_scope(object, scope, operator, &values),
         "persistentvolumeclaims" => {
             scope == "VolumeAttributesClass" && selects(operator, &values, &attributes_classes(object))

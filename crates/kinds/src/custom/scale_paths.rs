@@ -61,7 +61,7 @@ impl ScalePaths {
                 Some(Err(_)) => "should be less than or equal to 2147483647",
                 None => "should be a non-negative integer",
             };
-            errors.push(<FieldRef>::new(path.clone(), Some(value)).invalid(detail));
+            errors.push(<FieldRef>::new(path.clone().into(), Some(value)).invalid(detail));
         }
     }
 }

@@ -14,7 +14,7 @@ fn names_are_unique() {
     let mut seen = BTreeSet::new();
     for row in all() {
         assert!(seen.insert(row.storage_name()), "{} is listed twice", row.storage_name());
-        assert_eq!(by_storage_name(&row.storage_name()).map(|r| r.kind()), Some(row.kind()));
+        assert_eq!(by_storage_name(row.storage_name()).map(|r| r.kind()), Some(row.kind()));
         assert_eq!(by_kind(&row.api_version(), row.kind()).map(|r| r.plural()), Some(row.plural()));
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn validate(
         }
     }
     if bytes > MAX_BYTES {
-        errors.push(<FieldRef>::new(fields[0].to_string(), None).too_long(MAX_BYTES));
+        errors.push(<FieldRef>::new(fields[0].to_string().into(), None).too_long(MAX_BYTES));
     }
     errors
 }

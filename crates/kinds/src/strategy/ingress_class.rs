@@ -70,7 +70,7 @@ pub(super) fn validate_controller(
     // As in Kubernetes, the error quotes the invalid part.
     let mut report = |part: &str, why: &str| {
         let message = format!("Invalid value: {part:?}: {why}");
-        errors.push(FieldError::invalid(controller.path.clone(), message));
+        errors.push(FieldError::invalid(&controller.path, message));
     };
     if let Err(why) = name::dns_subdomain(domain) {
         report(domain, &why);

@@ -159,7 +159,7 @@ fn validate_capacity(capacity: &FieldRef<'_, Map<Quantity>>, errors: &mut Vec<Fi
     capacity.require_value(errors);
     for (resource, amount) in capacity.entries() {
         if resource != "storage" {
-            errors.push(FieldError::not_supported(capacity.path.clone(), resource, &["storage"]));
+            errors.push(FieldError::not_supported(&capacity.path, resource, &["storage"]));
         } else if amount.quantity().is_some_and(|amount| amount.is_zero() || amount.is_negative()) {
             errors.push(amount.invalid("must be greater than zero"));
         }

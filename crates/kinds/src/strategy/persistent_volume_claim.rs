@@ -139,7 +139,7 @@ pub(super) fn validate_access_modes(modes: &FieldRef<'_, List<AccessMode>>, erro
 
 fn validate_storage(spec: &FieldRef<'_, PersistentVolumeClaimSpec>, errors: &mut Vec<FieldError>) {
     let storage = spec.get(persistent_volume_claim_spec::resources::REQUESTS).json("storage");
-    let field = FieldRef::<Quantity>::new(format!("{}.resources[storage]", spec.path), storage);
+    let field = FieldRef::<Quantity>::new(spec.path.field(&["resources"]).entry("storage"), storage);
     if !field.value.is_string() {
         errors.push(field.required(""));
     } else if field.quantity().is_none_or(|amount| amount.is_zero() || amount.is_negative()) {

@@ -15,7 +15,7 @@ pub(super) struct LocatedValue<'a> {
 impl<'a> LocatedValue<'a> {
     /// The value as a field of the type `T`.
     pub(super) fn typed<T>(self) -> FieldRef<'a, T> {
-        FieldRef::new(self.path.to_text(), Some(self.value))
+        FieldRef::new(self.path.to_text().into(), Some(self.value))
     }
 
     /// The value as a field that can name itself in an error.

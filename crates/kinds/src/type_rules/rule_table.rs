@@ -9,10 +9,13 @@ use xebec_schema::schema_table::{self, FieldSchema, JSON_SCHEMA, OBJECT_META, Sc
 use super::field_rules::{FieldRule, FieldRules, RuleScope, ValueRule};
 use super::formats;
 
-static RULES: LazyLock<HashMap<&str, Vec<FieldRules>>> = LazyLock::new(|| {
+/// By the name of a type. Every struct of every write is looked up here.
+type RuleTable = HashMap<&'static str, Vec<FieldRules>, foldhash::fast::FixedState>;
+
+static RULES: LazyLock<RuleTable> = LazyLock::new(|| {
     let declared =
         |schema: &'static TypeSchema| (schema.name, schema.fields.iter().map(declared_rules).collect());
-    let mut table: HashMap<_, Vec<_>> = schema_table::all().iter().map(declared).collect();
+    let mut table: RuleTable = schema_table::all().iter().map(declared).collect();
     let lines = include_str!("field_rules.txt").lines();
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
         assert!(add_line(&mut table, line).is_some(), "invalid line in field_rules.txt: {line}");
@@ -53,7 +56,7 @@ fn declared_rules(field: &'static FieldSchema) -> FieldRules {
 }
 
 /// `None` if the line has an unknown rule, or names no field of the table.
-fn add_line(table: &mut HashMap<&str, Vec<FieldRules>>, line: &'static str) -> Option<()> {
+fn add_line(table: &mut RuleTable, line: &'static str) -> Option<()> {
     let mut words = line.split(' ');
     let type_names = words.next()?;
     let field_names = words.next()?;

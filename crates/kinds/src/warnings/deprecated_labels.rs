@@ -3,7 +3,7 @@
 use xebec_model::field::{Map, Text};
 use xebec_model::{NodeSelectorTerm, node_selector_requirement, node_selector_term};
 
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, PathText};
 
 const LABELS: [(&str, &str); 8] = [
     ("app.kubernetes.io/created-by", ""),
@@ -17,7 +17,7 @@ const LABELS: [(&str, &str); 8] = [
 ];
 
 /// Warns about a deprecated label at a path.
-fn check_label(path: &str, label: &str, warnings: &mut Vec<String>) {
+fn check_label(path: &PathText, label: &str, warnings: &mut Vec<String>) {
     if let Some((_, successor)) = LABELS.iter().find(|(old, _)| *old == label) {
         let advice = if successor.is_empty() { String::new() } else { format!(": use {successor:?}") };
         warnings.push(format!("{path}: the node label {label:?} is deprecated{advice}"));

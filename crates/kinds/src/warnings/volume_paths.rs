@@ -6,7 +6,7 @@ use xebec_model::{
     projected_volume_source, volume, volume_projection,
 };
 
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, PathText};
 
 /// The paths of the projected files that are not items of a list.
 const SINGLE_FILES: [Field<VolumeProjection, Text>; 5] = [
@@ -47,7 +47,7 @@ fn downward_paths(items: Items<'_, DownwardApiVolumeFile>) -> Vec<&str> {
     items.map(|item| downward_api_volume_file::PATH.get(item)).collect()
 }
 
-fn check_paths(field_path: &str, paths: &[&str], warnings: &mut Vec<String>) {
+fn check_paths(field_path: &PathText, paths: &[&str], warnings: &mut Vec<String>) {
     let mut paths: Vec<&str> =
         paths.iter().map(|path| path.trim_end_matches('/')).filter(|path| !path.is_empty()).collect();
     // In this order, a directory comes directly before its contents.

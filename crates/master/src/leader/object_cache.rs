@@ -1,7 +1,7 @@
 //! The objects that the leader's loops have read last, decoded.
 //!
 //! The controllers and the scheduler read a changed object several times within moments, and this decodes it
-//! once. A tree takes about ten times the memory of its JSON, so the state itself keeps only bytes.
+//! once. A tree takes several times the memory of its JSON, so the state itself keeps only bytes.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -119,7 +119,7 @@ mod tests {
     }
 
     fn is_shared(first: &Object, second: &Object) -> bool {
-        std::ptr::eq(first.as_map(), second.as_map())
+        first.as_map().shares_entries_with(second.as_map())
     }
 
     #[test]

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use smol_str::SmolStr;
 use xebec_api::object::Object;
 use xebec_controllers::{ObjectLink, StorageLink};
 use xebec_model::pod::is_terminal;
@@ -82,7 +83,7 @@ impl ObjectIndex {
         self.keys.get(index_key).into_iter().flatten().map(Arc::as_ref)
     }
 
-    fn insert(&mut self, resource: &Arc<str>, object: &Object) {
+    fn insert(&mut self, resource: &SmolStr, object: &Object) {
         let key = key(resource, object);
         let index_keys =
             panics::contain("index", object, || index_keys(resource, object)).unwrap_or_default();
@@ -143,7 +144,7 @@ fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
     index_keys
 }
 
-fn key(resource: &Arc<str>, object: &Object) -> Key {
+fn key(resource: &SmolStr, object: &Object) -> Key {
     Key { resource: resource.clone(), namespace: object.namespace().into(), name: object.name().into() }
 }
 

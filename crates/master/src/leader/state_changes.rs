@@ -1,8 +1,8 @@
 //! Lists the objects that changed between two applied states, for the leader's loops.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use smol_str::SmolStr;
 use xebec_api::object::Object;
 use xebec_state::{Event, EventKind, INTERNAL_PREFIX, ObjectEntry, State};
 
@@ -11,7 +11,7 @@ use crate::leader::object_cache::ObjectCache;
 /// A changed object.
 pub(crate) struct ObjectChange {
     /// The storage name of its resource.
-    pub(crate) resource: Arc<str>,
+    pub(crate) resource: SmolStr,
     /// Whether the object was deleted. `object` is then its last version.
     pub(crate) deleted: bool,
     /// The object with its resourceVersion.
@@ -105,6 +105,6 @@ fn object_change(event: &Event, cache: &ObjectCache) -> Option<ObjectChange> {
 }
 
 /// The resources of a state that hold API objects.
-pub(crate) fn resources(state: &State) -> impl Iterator<Item = &Arc<str>> {
+pub(crate) fn resources(state: &State) -> impl Iterator<Item = &SmolStr> {
     state.resources().filter(|resource| !resource.starts_with(INTERNAL_PREFIX))
 }

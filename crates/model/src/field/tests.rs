@@ -57,7 +57,7 @@ fn a_change_of_nothing_does_not_copy_a_shared_object() {
     pod::spec::NODE_NAME.remove(&mut shared);
     pod::spec::HOSTNAME.set_default(&mut shared, "b");
     assert_eq!(pod::spec::CONTAINERS.items_mut(&mut shared).count(), 0);
-    assert!(std::ptr::eq(stored.as_map(), shared.as_map()));
+    assert!(stored.as_map().shares_entries_with(shared.as_map()));
 }
 
 #[test]

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Write};
-use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::{Message, Oneof};
+use smol_str::SmolStr;
 use xebec_state::{
     Key, ObjectEntry, RingExtent, SnapshotError, State, StateBuilder, StoredRing, encode_object,
 };
@@ -90,7 +90,7 @@ pub(super) fn write<'a>(
 #[derive(Default)]
 pub(super) struct StateReplay {
     pub(super) objects: StateBuilder,
-    pub(super) rings: BTreeMap<Arc<str>, StoredRing>,
+    pub(super) rings: BTreeMap<SmolStr, StoredRing>,
     /// Some events were unreadable, so a watch would miss them.
     pub(super) has_lost_events: bool,
 }
@@ -111,7 +111,7 @@ impl StateReplay {
     }
 
     fn update_ring(&mut self, RingUpdate { resource, extent, events }: RingUpdate) {
-        let resource = Arc::<str>::from(resource);
+        let resource = SmolStr::from(resource);
         let mut records = self.rings.remove(&resource).map(|ring| ring.records).unwrap_or_default();
         records.extend(events.into_iter().map(Bytes::from));
         records.drain(..records.len().saturating_sub(extent.events as usize));

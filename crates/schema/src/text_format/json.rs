@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
-use xebec_json::{Map, Number, Value};
+use xebec_json::{Map, Number, SmolStr, Value};
 
 use super::ParsedValue;
 use super::budget::ByteBudget;
@@ -125,7 +125,7 @@ impl<'de> Visitor<'de> for ValueReader<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
-        while let Some(name) = fields.next_key::<String>()? {
+        while let Some(name) = fields.next_key::<SmolStr>()? {
             if map.is_empty() {
                 self.budget.take(MAP_BYTES).map_err(Error::custom)?;
             }

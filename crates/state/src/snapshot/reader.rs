@@ -1,10 +1,10 @@
 //! Decodes a snapshot from its chunks, and verifies it.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
 use prost::Message;
+use smol_str::SmolStr;
 
 use super::wire::{self, Record};
 use super::{FORMAT, FRAME_HEADER_BYTES, MAGIC, MAX_FRAME_BYTES, SnapshotError};
@@ -20,7 +20,7 @@ pub struct SnapshotReader {
     head: Option<wire::Head>,
     end: Option<wire::End>,
     /// The resource of the events that follow.
-    ring: Option<Arc<str>>,
+    ring: Option<SmolStr>,
     received: HashMap<Key, Bytes>,
     objects: u64,
     events: u64,
@@ -98,7 +98,7 @@ impl SnapshotReader {
                 Ok(())
             }
             (Record::Ring(ring), true) => {
-                let resource: Arc<str> = ring.resource.into();
+                let resource: SmolStr = ring.resource.into();
                 self.ring = Some(resource.clone());
                 self.state.rings.insert(resource, EventRing { floor: ring.floor, ..EventRing::default() });
                 Ok(())

@@ -2,10 +2,10 @@
 //! of bytes at a time.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
+use smol_str::SmolStr;
 
 use super::wire::{self, Record};
 use super::{FORMAT, FRAME_HEADER_BYTES, MAGIC, object};
@@ -55,8 +55,8 @@ struct SnapshotRecords {
 
 enum NextRecord {
     Head,
-    Ring(Option<Arc<str>>),
-    Event(Arc<str>, usize),
+    Ring(Option<SmolStr>),
+    Event(SmolStr, usize),
     Object(Option<Key>),
     Done,
 }
@@ -121,16 +121,16 @@ impl SnapshotRecords {
         wire::Head { magic: MAGIC, format: FORMAT, revision, hash, floor }
     }
 
-    fn ring_after(&self, after: Option<&Arc<str>>) -> Option<(Arc<str>, u64)> {
+    fn ring_after(&self, after: Option<&SmolStr>) -> Option<(SmolStr, u64)> {
         let mut rings = match after {
-            Some(after) => self.state.rings.range::<_, Arc<str>>(after.clone()..),
-            None => self.state.rings.range::<_, Arc<str>>(..),
+            Some(after) => self.state.rings.range::<_, SmolStr>(after.clone()..),
+            None => self.state.rings.range::<_, SmolStr>(..),
         };
         let next = rings.find(|(resource, _)| Some(*resource) != after)?;
         Some((next.0.clone(), next.1.floor))
     }
 
-    fn event_at(&self, resource: &Arc<str>, index: usize) -> Option<Event> {
+    fn event_at(&self, resource: &SmolStr, index: usize) -> Option<Event> {
         self.state.rings.get(resource)?.events.get(index).cloned()
     }
 
@@ -160,7 +160,7 @@ impl SnapshotRecords {
             let key = Key { namespace: namespace.clone(), name: name.clone(), ..after.clone() };
             return Some((key, entry.clone()));
         }
-        let mut later = self.state.objects.range::<_, Arc<str>>(after.resource.clone()..);
+        let mut later = self.state.objects.range::<_, SmolStr>(after.resource.clone()..);
         let (resource, objects) = later.find(|(resource, _)| **resource != after.resource)?;
         let ((namespace, name), entry) = objects.get_min()?;
         let key = Key { resource: resource.clone(), namespace: namespace.clone(), name: name.clone() };

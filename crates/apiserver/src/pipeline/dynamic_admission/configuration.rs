@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use smol_str::SmolStr;
 use xebec_admission::{Policy, PolicyBinding, Webhook};
 use xebec_api::object::Object;
 use xebec_model::WebhookClientConfig;
@@ -30,7 +31,7 @@ const VALIDATING: [&str; 3] = [
 ];
 
 /// Compiled objects by name, with the revision that each was compiled from.
-type CompiledObjects<T> = BTreeMap<Arc<str>, CompiledObject<T>>;
+type CompiledObjects<T> = BTreeMap<SmolStr, CompiledObject<T>>;
 
 struct CompiledObject<T> {
     revision: u64,

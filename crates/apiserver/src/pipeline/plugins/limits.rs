@@ -36,7 +36,7 @@ pub(crate) fn check(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
-    let violations = match row.storage_name().as_str() {
+    let violations = match row.storage_name() {
         "pods" if old.is_none() || admission.target.part() == Some(ObjectPart::Resize) => {
             limit_range::pod_violations(&ranges(admission)?, new)
         }

@@ -40,7 +40,7 @@ pub(crate) fn run(
     let Some(node) = admission.ctx.user.node() else { return Ok(()) };
     let row = &admission.target.row;
     let resource = row.storage_name();
-    let violation = match (resource.as_str(), old) {
+    let violation = match (resource, old) {
         ("nodes" | "coordination.k8s.io/leases" | "storage.k8s.io/csinodes", _) if new.name() != node => {
             Some(format!("modify {} {:?}", row.singular(), new.name()))
         }

@@ -32,7 +32,7 @@ pub(crate) fn check(
     if growth == 0 {
         return Ok(());
     }
-    let stored = lookup::list(admission.state, &row.storage_name(), Some(namespace));
+    let stored = lookup::list(admission.state, row.storage_name(), Some(namespace));
     // A small request can get here, and the namespace can be large.
     let used: usize = long_work::run(true, || stored.map(|it| counted_items(&it)).sum());
     if used + growth <= MAX_ITEMS_PER_NAMESPACE {

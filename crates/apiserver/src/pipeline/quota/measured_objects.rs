@@ -58,7 +58,7 @@ impl MeasuredObjects {
 
 impl CountedObjects for MeasuredNamespace<'_> {
     fn count(&self, row: &Resource) -> usize {
-        self.state.list(&row.storage_name(), Some(self.name)).count()
+        self.state.list(row.storage_name(), Some(self.name)).count()
     }
 
     fn measure(&self, row: &Resource, meter: &QuotaMeter<'_>) -> Vec<Arc<ObjectUsage>> {
@@ -69,6 +69,6 @@ impl CountedObjects for MeasuredNamespace<'_> {
             let decode = || Arc::new(meter.measure(row, &codec::decode(entry).unwrap_or_default()));
             measurement.get_or_init(decode).clone()
         };
-        self.state.list(&row.storage_name(), Some(self.name)).map(|(_, _, entry)| measure(entry)).collect()
+        self.state.list(row.storage_name(), Some(self.name)).map(|(_, _, entry)| measure(entry)).collect()
     }
 }

@@ -19,6 +19,27 @@ fn create(name: &str) -> TestRequest {
     TestRequest::new("POST", COLLECTION).json(&object)
 }
 
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+/// The pod of the benchmark, which has 6 KB when it is stored.
+fn create_pod(number: usize) -> TestRequest {
+    let env: Vec<_> =
+        (0..26).map(|index| json!({"name": format!("ITEM_{index}"), "value": "x".repeat(48)})).collect();
+    let container = json!({
+        "name": "web", "image": "web:1", "env": env, "ports": [{"containerPort": 8080}],
+        "resources": {"requests": {"cpu": "100m", "memory": "64Mi"}},
+        "readinessProbe": {"httpGet": {"path": "/ready", "port": 8080}},
+    });
+    let pod = json!({"metadata": {"name": format!("p{number}")}, "spec": {"containers": [container]}});
+    TestRequest::new("POST", PODS).json(&pod)
+}
+
+fn patch_status(number: usize) -> TestRequest {
+    let status = r#"{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}"#;
+    TestRequest::new("PATCH", &format!("{PODS}/p{number}/status"))
+        .body("application/merge-patch+json", status)
+}
+
 /// The allocations for one request, and for its event to all watches. The first request fills the caches.
 async fn allocations(
     rest: &RestFixture,
@@ -47,6 +68,8 @@ async fn frequent_requests_allocate_no_more_than_before() {
     let creates = allocations(&rest, &mut [], |number| create(&format!("c{number}"))).await;
     let patches = allocations(&rest, &mut [], patch).await;
     let gets = allocations(&rest, &mut [], |number| object("GET", number)).await;
+    let pods = allocations(&rest, &mut [], create_pod).await;
+    let statuses = allocations(&rest, &mut [], patch_status).await;
 
     let mut watches = Vec::new();
     let path = format!("{COLLECTION}?watch=1&resourceVersion={}", rest.api.0.state().revision());
@@ -57,7 +80,14 @@ async fn frequent_requests_allocate_no_more_than_before() {
     let watched = allocations(&rest, &mut watches, |number| create(&format!("w{number}"))).await;
     let events = watched.saturating_sub(creates).div_ceil(WATCHERS);
 
-    let costs = [("create", creates, 325), ("patch", patches, 470), ("get", gets, 90), ("event", events, 5)];
+    let costs = [
+        ("create", creates, 185),
+        ("patch", patches, 220),
+        ("get", gets, 85),
+        ("event", events, 5),
+        ("pod", pods, 690),
+        ("status", statuses, 600),
+    ];
     let is_bounded = |(_, count, bound): &(_, usize, usize)| (1..=*bound).contains(count);
     assert!(costs.iter().all(is_bounded), "allocations and their bounds: {costs:?}");
 }

@@ -70,5 +70,5 @@ pub(super) fn referenced_resource(
     let kinds = view.kinds();
     let api_version = owner_reference::API_VERSION.get(reference);
     let row = kinds.stored_by_kind(api_version, owner_reference::KIND.get(reference))?;
-    Some((row.storage_name(), row.namespaced))
+    Some((row.storage_name().to_owned(), row.namespaced))
 }

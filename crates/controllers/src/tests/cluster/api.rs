@@ -26,7 +26,7 @@ impl TestCluster {
                 Action::Update(object) => {
                     self.log_write("update", object, "");
                     self.check_version(object);
-                    self.replace(&self.row(object).storage_name(), object);
+                    self.replace(self.row(object).storage_name(), object);
                 }
                 Action::OfferStatus(object) => self.replace_subresource("status", object),
                 Action::UpdateSubresource(subresource, object) => {
@@ -39,7 +39,7 @@ impl TestCluster {
                     let row = self.kinds().by_kind(api_version, kind).expect("the kind is known").clone();
                     let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or_default();
                     self.log.push(format!("scale {kind} {} to {replicas}", scale.name()));
-                    self.edit(&row.storage_name(), scale.namespace(), scale.name(), |target| {
+                    self.edit(row.storage_name(), scale.namespace(), scale.name(), |target| {
                         target.set(&xebec_kinds::scale::replicas_path(&row), replicas);
                     });
                 }
@@ -98,13 +98,17 @@ impl TestCluster {
 
     fn check_version(&self, object: &Object) {
         let stored = self
-            .get(&self.row(object).storage_name(), object.namespace(), object.name())
+            .get(self.row(object).storage_name(), object.namespace(), object.name())
             .expect("the object exists");
         assert_eq!(stored.resource_version(), object.resource_version(), "conflict on {}", object.name());
     }
 
     pub(super) fn create(&mut self, object: &Object) -> ObjectId {
-        let key = (self.row(object).storage_name(), object.namespace().to_owned(), object.name().to_owned());
+        let key = (
+            self.row(object).storage_name().to_owned(),
+            object.namespace().to_owned(),
+            object.name().to_owned(),
+        );
         assert!(!self.objects.contains_key(&key), "{key:?} already exists");
         let mut object = object.clone();
         let row = self.row(&object);
@@ -140,7 +144,11 @@ impl TestCluster {
     }
 
     fn replace_subresource(&mut self, subresource: &str, object: &Object) {
-        let key = (self.row(object).storage_name(), object.namespace().to_owned(), object.name().to_owned());
+        let key = (
+            self.row(object).storage_name().to_owned(),
+            object.namespace().to_owned(),
+            object.name().to_owned(),
+        );
         let mut new = self.objects[&key].clone();
         let path: &[&str] = if subresource == "finalize" { &["spec", "finalizers"] } else { &["status"] };
         new.set(path, object.get(path).cloned().unwrap_or_default());

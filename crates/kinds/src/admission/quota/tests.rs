@@ -53,7 +53,7 @@ impl CountedObjects for SampleNamespace {
     }
 
     fn measure(&self, row: &Resource, meter: &QuotaMeter<'_>) -> Vec<Arc<ObjectUsage>> {
-        list_objects(&row.storage_name()).iter().map(|object| meter.measure(row, object).into()).collect()
+        list_objects(row.storage_name()).iter().map(|object| meter.measure(row, object).into()).collect()
     }
 }
 

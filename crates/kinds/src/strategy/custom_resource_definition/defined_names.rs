@@ -66,7 +66,7 @@ fn missing_approval(object: &Object) -> Option<FieldError> {
     let is_protected = group.ends_with(".k8s.io") || group.ends_with(".kubernetes.io");
     let annotations = object::metadata::ANNOTATIONS;
     let approval =
-        <FieldRef>::new(format!("{annotations}[{APPROVAL}]"), annotations.get(object).json(APPROVAL));
+        <FieldRef>::new(format!("{annotations}[{APPROVAL}]").into(), annotations.get(object).json(APPROVAL));
     if !is_protected || approval.text().starts_with("unapproved") || approval.text().contains("://") {
         return None;
     }

@@ -53,7 +53,7 @@ fn validate_weight(weight: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>)
     let number = weight.int().unwrap_or_default();
     if !(1..=100).contains(&number) {
         let message = format!("Invalid value: {number}: must be in the range 1-100");
-        errors.push(FieldError::invalid(weight.path.clone(), message));
+        errors.push(FieldError::invalid(&weight.path, message));
     }
 }
 

@@ -96,7 +96,7 @@ fn validate_searches(config: &FieldRef<'_, PodDnsConfig>, errors: &mut Vec<Field
         let text = search.text().strip_suffix('.').unwrap_or(search.text());
         if let Err(why) = name::dns_subdomain_with_underscore(text) {
             let message = format!("Invalid value: {text:?}: {why}");
-            errors.push(FieldError::invalid(search.path.clone(), message));
+            errors.push(FieldError::invalid(&search.path, message));
         }
     }
 }

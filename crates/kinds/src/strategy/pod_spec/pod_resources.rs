@@ -41,7 +41,7 @@ fn validate_names(own: &FieldRef<'_, ResourceRequirements>, errors: &mut Vec<Fie
         .flat_map(|list| list.entries())
     {
         if !is_pod_level(name) {
-            errors.push(FieldError::not_supported(amount.path, name, &["cpu", HUGE_PAGES_PREFIX, "memory"]));
+            errors.push(FieldError::not_supported(&amount.path, name, &["cpu", HUGE_PAGES_PREFIX, "memory"]));
         }
     }
 }

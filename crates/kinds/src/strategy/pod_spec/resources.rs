@@ -29,7 +29,7 @@ pub(super) fn validate(resources: &FieldRef<'_, ResourceRequirements>, errors: &
         };
         let message =
             format!("Invalid value: {}: must be {relation} {resource} limit of {max}", request.value);
-        errors.push(FieldError::invalid(requests.path.clone(), message));
+        errors.push(FieldError::invalid(&requests.path, message));
     }
 }
 

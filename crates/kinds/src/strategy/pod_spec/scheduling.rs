@@ -35,10 +35,10 @@ fn validate_gates(gates: &[FieldRef<'_, PodSchedulingGate>], errors: &mut Vec<Fi
         let name = gate.get(pod_scheduling_gate::NAME);
         if let Err(why) = name::qualified(name) {
             let message = format!("Invalid value: {name:?}: {why}");
-            errors.push(FieldError::invalid(gate.path.clone(), message));
+            errors.push(FieldError::invalid(&gate.path, message));
         }
         if !names.insert(name) {
-            errors.push(FieldError::duplicate(gate.path.clone(), name));
+            errors.push(FieldError::duplicate(&gate.path, name));
         }
     }
 }
@@ -59,7 +59,7 @@ fn validate_topology_spread(
         let number = skew.int().unwrap_or_default();
         if number <= 0 {
             let message = format!("Invalid value: {number}: must be greater than zero");
-            errors.push(FieldError::invalid(skew.path, message));
+            errors.push(FieldError::invalid(&skew.path, message));
         }
         let key = constraint.at(topology_spread_constraint::TOPOLOGY_KEY);
         key.require_value_with("can not be empty", errors);

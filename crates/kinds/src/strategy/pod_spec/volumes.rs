@@ -113,7 +113,7 @@ fn validate_downward_items(source: &FieldRef<'_, DownwardApiVolumeSource>, error
                 // Kubernetes shows this word instead of the value.
                 let why = "fieldRef and resourceFieldRef can not be specified simultaneously";
                 let message = format!("Invalid value: \"resource\": {why}");
-                errors.push(FieldError::invalid(item.path.clone(), message));
+                errors.push(FieldError::invalid(&item.path, message));
             }
             (false, false) => errors.push(item.required("one of fieldRef and resourceFieldRef is required")),
             _ => {}
@@ -138,7 +138,7 @@ fn validate_projected(volume: &FieldRef<'_, ProjectedVolumeSource>, errors: &mut
         if let Some(token) = source.find(volume_projection::SERVICE_ACCOUNT_TOKEN) {
             // As in Kubernetes, the error names the volume and not the source.
             let path = FieldRef::new(
-                format!("{}.path", volume.path),
+                volume.path.field(service_account_token_projection::PATH.path()),
                 service_account_token_projection::PATH.json(token.part()),
             );
             path.require_value(errors);

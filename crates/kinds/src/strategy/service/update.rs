@@ -109,7 +109,7 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     {
         let reported = xebec_json::json!([new_ip.text()]);
         errors.push(
-            <FieldRef>::new(format!("{}[0]", spec::CLUSTER_IPS), Some(&reported))
+            <FieldRef>::new(format!("{}[0]", spec::CLUSTER_IPS).into(), Some(&reported))
                 .invalid("may not change once set"),
         );
     }

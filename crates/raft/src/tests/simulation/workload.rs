@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
+use smol_str::SmolStr;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
@@ -21,7 +22,7 @@ const NAMES: [&str; 3] = ["a", "b", "c"];
 const CLIENTS: usize = 4;
 
 /// The revision and the value of each object.
-type Objects = BTreeMap<Arc<str>, (u64, Bytes)>;
+type Objects = BTreeMap<SmolStr, (u64, Bytes)>;
 
 #[derive(Default, Hash)]
 struct History {
