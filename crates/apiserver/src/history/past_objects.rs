@@ -41,9 +41,9 @@ pub(super) async fn list(
         }
     }
     for (namespace, name, entry) in
-        reader.state.list(&resource, Some(&*target.namespace).filter(|it| !it.is_empty()))
+        reader.state.list(resource, Some(&*target.namespace).filter(|it| !it.is_empty()))
     {
-        let key = Key::new(&resource, namespace, name);
+        let key = Key::new(resource, namespace, name);
         if (target.name.is_empty() || **name == *target.name) && !past.unknown.contains(&key) {
             past.known.entry(key).or_insert_with(|| Some(entry.value.clone()));
         }

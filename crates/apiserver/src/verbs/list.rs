@@ -179,10 +179,10 @@ impl ApiServer {
         }
         let stored_row = target.stored().row;
         let resource = stored_row.storage_name();
-        if let Some(kept) = self.history().at(&resource, revision) {
+        if let Some(kept) = self.history().at(resource, revision) {
             return Ok(Some(kept));
         }
-        Ok(self.watch_hub().state_at(state, &resource, revision).map(Arc::new))
+        Ok(self.watch_hub().state_at(state, resource, revision).map(Arc::new))
     }
 
     /// The state for a `resourceVersion`: `""` is linearizable, `"0"` is this master's own state, any

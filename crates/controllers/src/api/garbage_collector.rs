@@ -75,8 +75,8 @@ impl Controller for GarbageCollector {
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
         for resource in view.kinds().stored().map(|row| row.storage_name()) {
-            let objects = view.scan(&resource, None).filter(|object| needs_check(view, object));
-            keys.extend(objects.map(|object| ObjectKey::from_object(&resource, &object)));
+            let objects = view.scan(resource, None).filter(|object| needs_check(view, object));
+            keys.extend(objects.map(|object| ObjectKey::from_object(resource, &object)));
         }
         keys
     }

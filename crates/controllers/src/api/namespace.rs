@@ -111,11 +111,11 @@ fn delete_content_of_kind(
     plan: &mut Plan,
 ) {
     let resource = row.storage_name();
-    for object in view.scan(&resource, Some(namespace.name())) {
+    for object in view.scan(resource, Some(namespace.name())) {
         if object.is_terminating() || !metadata::FINALIZERS.get(&object).is_empty() || resource == PODS {
             remaining.count(row.group(), row.plural(), &object);
         }
-        plan.delete(&resource, &object);
+        plan.delete(resource, &object);
     }
 }
 

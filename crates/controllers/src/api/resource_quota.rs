@@ -74,7 +74,7 @@ impl CountedObjects for ViewedNamespace<'_> {
 
     fn measure(&self, row: &Resource, meter: &QuotaMeter<'_>) -> Vec<Arc<ObjectUsage>> {
         let resource = row.storage_name();
-        self.view.scan(&resource, Some(self.name)).map(|object| meter.measure(row, &object).into()).collect()
+        self.view.scan(resource, Some(self.name)).map(|object| meter.measure(row, &object).into()).collect()
     }
 }
 

@@ -68,9 +68,9 @@ impl DynamicAdmission<'_> {
 fn select(state: &State, target: &Target, reference: &ParamReference) -> Vec<Object> {
     let resource = target.row.storage_name();
     if !target.name.is_empty() {
-        return Vec::from_iter(lookup::find(state, &resource, &target.namespace, &target.name));
+        return Vec::from_iter(lookup::find(state, resource, &target.namespace, &target.name));
     }
-    let selected = lookup::select(state, &resource, &target.namespace, &reference.selector);
+    let selected = lookup::select(state, resource, &target.namespace, &reference.selector);
     // A small request can get here, and the namespace can be large.
     long_work::run(true, || {
         selected.filter_map(|entry| codec::decode(entry).ok()).take(MAX_PARAMS + 1).collect()

@@ -27,7 +27,7 @@ impl ScaleTarget {
         let rows = versions_of_kind(&view.kinds(), reference)?;
         let resource = rows[0].qualified_name();
         let name = reference::NAME.get(reference);
-        let object = view.get(&rows[0].storage_name(), owner.namespace(), name);
+        let object = view.get(rows[0].storage_name(), owner.namespace(), name);
         let object = object.ok_or_else(|| format!("{resource} \"{name}\" not found"))?;
         // The paths of a custom kind's Scale may differ between its versions.
         let scalable = rows.into_iter().filter(|row| row.has_subresource("scale"));
