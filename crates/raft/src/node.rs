@@ -220,6 +220,20 @@ impl RaftNode {
         })
     }
 
+    /// Waits until this master has applied what a leader with a majority has committed. It fails where
+    /// [`RaftNode::barrier`] would, a moment later, and usually costs no heartbeats. It makes no read linearizable.
+    ///
+    /// # Errors
+    /// [`ProposeError::NoLeader`] if no quorum answered in time.
+    pub fn check_contact(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            if self.handle.leads_alone() {
+                return Ok(());
+            }
+            self.handle.read_index(raft_handle::QuorumProof::Recent).await.map(drop)
+        })
+    }
+
     /// The applied state.
     #[must_use]
     pub fn state(&self) -> Arc<State> {

@@ -1,6 +1,6 @@
 //! Finds out whether this master is cut off from the majority.
 //!
-//! One test covers every cause. A read barrier passes only if this master reaches a leader, that leader reaches a
+//! One test covers every cause. Like a read barrier, it passes only if this master reaches a leader, that leader reaches a
 //! majority, and this master applies what they have committed. So it fails behind a link that is cut in either
 //! direction, on a deposed leader, and on a follower that falls behind, as when its disk hangs.
 
@@ -14,7 +14,7 @@ use xebec_wakeups::next_tick;
 
 use crate::master::MasterContext;
 
-/// The interval of barriers that pass.
+/// The interval of checks that pass.
 const TICK: Duration = Duration::from_millis(500);
 /// Longer than an election, which must not cost every master its clients.
 const LIMIT_TICKS: u32 = 5;
@@ -24,7 +24,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 pub(super) async fn run(shared: Arc<MasterContext>) {
     let contact = shared.majority_contact();
     loop {
-        let is_confirmed = passes_in_time(|| shared.node.barrier()).await;
+        let is_confirmed = passes_in_time(|| shared.node.check_contact()).await;
         let was_cut_off = contact.check().is_err();
         if is_confirmed && was_cut_off {
             tracing::info!("this master keeps up with a majority again");
@@ -43,10 +43,10 @@ pub(super) async fn run(shared: Arc<MasterContext>) {
 }
 
 /// Time is counted in ticks, so that a master that was stalled itself gets a chance to catch up.
-async fn passes_in_time<F: Future<Output = Result<(), ProposeError>>>(barrier: impl Fn() -> F) -> bool {
+async fn passes_in_time<F: Future<Output = Result<(), ProposeError>>>(check: impl Fn() -> F) -> bool {
     let mut passed = pin!(async {
-        while let Err(error) = barrier().await {
-            tracing::trace!(%error, "a read barrier failed");
+        while let Err(error) = check().await {
+            tracing::trace!(%error, "a check of the contact failed");
             sleep(RETRY_INTERVAL).await;
         }
     });

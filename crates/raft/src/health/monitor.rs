@@ -1,6 +1,6 @@
 //! Exchanges health reports with the other members, and starts what follows from them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
@@ -45,6 +45,8 @@ pub(super) struct HealthKnowledge {
     pub(super) peers: PeerReports,
     /// Members that answer, but give no reports.
     pub(super) earlier_releases: BTreeSet<u64>,
+    /// When each member last asked this master.
+    asked_at: BTreeMap<u64, Instant>,
     pub(super) is_cut_off: bool,
     pub(super) quota_bytes: u64,
     folder_bytes: u64,
@@ -60,6 +62,7 @@ impl HealthMonitor {
             right: if rebuild::is_rebuilding(dir) { VotingRight::Suspended } else { VotingRight::Granted },
             peers: PeerReports::default(),
             earlier_releases: BTreeSet::new(),
+            asked_at: BTreeMap::new(),
             is_cut_off: false,
             quota_bytes: u64::MAX,
             folder_bytes: space::used_bytes(dir),
@@ -124,11 +127,13 @@ impl RaftHandle {
         // Any answer of Raft's task proves that it has read the members.
         while self.raft.is_initialized().await.is_ok() {
             let membership = self.membership();
-            join_all(membership.nodes().map(|(id, member)| self.ask_health(*id, member))).await;
+            let to_ask = membership.nodes().filter(|(id, _)| !self.is_asked_by(**id));
+            join_all(to_ask.map(|(id, member)| self.ask_health(*id, member))).await;
             self.health
                 .knowledge()
                 .peers
                 .forget_silent(|id| membership.get_node(&id).is_some(), Instant::now());
+            self.health.knowledge().earlier_releases.retain(|id| membership.get_node(id).is_some());
             self.update_limit();
             self.advance_voting_right().await;
             if self.health.knowledge().peers.is_outvoted(&self.voters(), Instant::now()) {
@@ -141,6 +146,24 @@ impl RaftHandle {
             let _ =
                 timeout_at(next_tick_at(self.settings.health_interval), applied_membership.changed()).await;
         }
+    }
+
+    /// An exchange carries the reports of both masters. So the one with the higher id asks only while the other does not.
+    fn is_asked_by(&self, id: u64) -> bool {
+        let patience = self.settings.health_interval * 3 / 2;
+        let asked_at = self.health.knowledge().asked_at.get(&id).copied();
+        id < self.peers.own_id && asked_at.is_some_and(|asked_at| asked_at.elapsed() < patience)
+    }
+
+    /// Answers another master's report with this one's.
+    pub(crate) fn answer_health(&self, from: u64, message: HealthExchange) -> Option<HealthExchange> {
+        self.hear(from, message)?;
+        if self.membership().get_node(&from).is_some() {
+            let mut knowledge = self.health.knowledge();
+            knowledge.asked_at.insert(from, Instant::now());
+            knowledge.earlier_releases.remove(&from);
+        }
+        Some(self.health_message(from))
     }
 
     /// Measures the folder, and records the voters in it. A hanging disk delays nothing else.
@@ -206,13 +229,13 @@ impl RaftHandle {
     }
 
     /// This master's report, and what it knows about the receiver.
-    pub(crate) fn health_message(&self, to: u64) -> HealthExchange {
+    fn health_message(&self, to: u64) -> HealthExchange {
         let known = self.health.knowledge().peers.knowledge_of(to);
         HealthExchange { envelope: self.peers.envelope(to), report: Some(self.own_report()), ..known }
     }
 
     /// Records another master's message, and returns its report.
-    pub(crate) fn hear(&self, from: u64, message: HealthExchange) -> Option<HealthReport> {
+    fn hear(&self, from: u64, message: HealthExchange) -> Option<HealthReport> {
         let report = message.report?;
         let durable = self.log.status.durable_position.get();
         if message

@@ -7,7 +7,7 @@ use xebec_rpc::raft::v1::HealthReport;
 use crate::disk::rebuild;
 use crate::health::monitor::ANSWER_TIMEOUT;
 use crate::health::voting_right::{VotingRight, newest_term};
-use crate::node::raft_handle::RaftHandle;
+use crate::node::raft_handle::{QuorumProof, RaftHandle};
 use crate::types::LogId;
 
 impl RaftHandle {
@@ -93,7 +93,9 @@ impl RaftHandle {
 
     /// Whether this master has everything on its disk that was committed when the call began.
     async fn finish_rebuild(&self) -> bool {
-        let Ok(Ok(index)) = timeout(ANSWER_TIMEOUT, self.read_index()).await else { return false };
+        let Ok(Ok(index)) = timeout(ANSWER_TIMEOUT, self.read_index(QuorumProof::Fresh)).await else {
+            return false;
+        };
         let on_disk = async {
             while self.log.status.durable_position.get().last_index < index {
                 sleep(self.settings.health_interval / 100).await;

@@ -142,6 +142,14 @@ impl RaftNode {
         others.map(with_answer).collect()
     }
 
+    /// Whether a member of another release has answered in the last seconds.
+    #[must_use]
+    pub fn has_mixed_releases(&self) -> bool {
+        let knowledge = self.handle.health.knowledge();
+        let mut versions = knowledge.peers.current(Instant::now()).map(|(_, report)| &report.version);
+        !knowledge.earlier_releases.is_empty() || versions.any(|version| version != env!("CARGO_PKG_VERSION"))
+    }
+
     /// Sets whether this master tells the others that it sends its clients away.
     pub fn set_cut_off(&self, is_cut_off: bool) {
         self.handle.health.knowledge().is_cut_off = is_cut_off;

@@ -1,6 +1,6 @@
 //! Lets masters change their addresses, with or without a leader.
 //!
-//! Every master announces its addresses to the others once a second. They call it there from then on,
+//! Every master announces its addresses to the others, again and again. They call it there from then on,
 //! and the leader records a difference in the membership. While a member is silent, a master also tries
 //! the hosts of its configuration and the addresses that the others use. So when all masters move, each
 //! needs the new address of just one common master.
@@ -23,7 +23,9 @@ use crate::node::raft_handle::RaftHandle;
 use crate::transport::channels::TrafficClass;
 use crate::types::{self, Member};
 
-/// The interval of announcements.
+/// The interval of announcements while all members answer. Two of them fit into [`MIN_SILENCE`].
+const SETTLED_INTERVAL: Duration = Duration::from_secs(2);
+/// The interval while one does not.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a member's old address may take to answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -55,7 +57,9 @@ impl RaftHandle {
                 }
             }
             self.record_if_leader(self.peers.own_id, &self.own_member).await;
-            next_tick(ANNOUNCE_INTERVAL).await;
+            let members = self.peer_addresses();
+            let is_settled = members.iter().all(|(id, address)| has_answered(&answers, *id, address));
+            next_tick(if is_settled { SETTLED_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
         }
     }
 
@@ -120,6 +124,10 @@ impl RaftHandle {
     }
 }
 
+fn has_answered(answers: &[v1::AnnounceResponse], id: u64, address: &str) -> bool {
+    answers.iter().any(|answer| answer.raft_id == id && answer.peer_address == address)
+}
+
 /// Where to announce next, given the other members' addresses and the answers of the last round.
 fn announcement_targets(
     members: &BTreeMap<u64, String>,
@@ -128,7 +136,7 @@ fn announcement_targets(
 ) -> BTreeSet<String> {
     let mut targets: BTreeSet<String> = members.values().cloned().collect();
     for (id, address) in members {
-        if answers.iter().any(|answer| answer.raft_id == *id && answer.peer_address == *address) {
+        if has_answered(answers, *id, address) {
             continue;
         }
         targets.extend(answers.iter().flat_map(|answer| answer.other_addresses.iter().cloned()));

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::WriteResponse;
-use openraft::{Raft, ReadPolicy};
+use openraft::{Instant as _, Raft, ReadPolicy, ServerState};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tonic::{Code, Status};
@@ -39,6 +39,8 @@ pub(crate) const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// The timeout of one read attempt. A frozen leader answers nothing.
 const READ_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How old the answers to heartbeats may be for [`QuorumProof::Recent`]: two of the usual intervals.
+const RECENT_QUORUM: Duration = Duration::from_millis(200);
 /// The largest encoded transaction, in bytes. It is well below the largest message, because a
 /// leader must be able to send every entry of its log.
 pub const MAX_TRANSACTION_BYTES: usize = 16 << 20;
@@ -66,6 +68,15 @@ pub enum ProposeError {
     /// This master has left the cluster or has stopped. Nothing was written.
     #[error("{0}")]
     Stopped(String),
+}
+
+/// How a leader shows that a majority follows it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum QuorumProof {
+    /// With a new round of heartbeats. Only that makes a read linearizable.
+    Fresh,
+    /// With its regular heartbeats, if they were just answered.
+    Recent,
 }
 
 /// A term and its leader, read together.
@@ -187,15 +198,14 @@ impl RaftHandle {
         }
     }
 
-    /// Makes a linearizable read possible: asks the leader for a read index, then waits until this
-    /// master has applied it. Returns the index.
-    pub(crate) async fn read_index(&self) -> Result<u64, ProposeError> {
+    /// Asks the leader for a read index, then waits until this master has applied it. Returns the index.
+    pub(crate) async fn read_index(&self, proof: QuorumProof) -> Result<u64, ProposeError> {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
             let term = self.raft.metrics().borrow_watched().current_term;
             let index = match self.remote_leader() {
-                Some(leader) => self.read_index_from_leader(leader.id, &leader.member).await,
-                None => self.read_index_as_leader().await,
+                Some(leader) => self.read_index_from_leader(leader.id, &leader.member, proof).await,
+                None => self.read_index_as_leader(proof).await,
             };
             match index {
                 Ok(index) => {
@@ -214,8 +224,16 @@ impl RaftHandle {
         }
     }
 
-    async fn read_index_from_leader(&self, id: u64, leader: &Member) -> Result<u64, ProposeError> {
-        let request = v1::ReadIndexRequest { envelope: self.peers.envelope(id) };
+    async fn read_index_from_leader(
+        &self,
+        id: u64,
+        leader: &Member,
+        proof: QuorumProof,
+    ) -> Result<u64, ProposeError> {
+        let request = v1::ReadIndexRequest {
+            envelope: self.peers.envelope(id),
+            only_contact: proof == QuorumProof::Recent,
+        };
         let mut client = self.peer_client(id, leader, TrafficClass::Control)?;
         let response = timeout(READ_ATTEMPT_TIMEOUT, client.read_index(request)).await;
         let response =
@@ -225,9 +243,14 @@ impl RaftHandle {
     }
 
     /// The read index. Only the leader can give it.
-    pub(crate) async fn read_index_as_leader(&self) -> Result<u64, ProposeError> {
+    pub(crate) async fn read_index_as_leader(&self, proof: QuorumProof) -> Result<u64, ProposeError> {
         if has_lost_quorum(&self.raft.metrics().borrow_watched()) {
             return Err(no_majority_error());
+        }
+        if proof == QuorumProof::Recent
+            && let Some(index) = self.commit_index_with_recent_quorum()
+        {
+            return Ok(index);
         }
         match timeout(READ_ATTEMPT_TIMEOUT, self.raft.get_read_log_id(ReadPolicy::ReadIndex)).await {
             Ok(Ok((id, _))) => Ok(id.index()),
@@ -235,6 +258,14 @@ impl RaftHandle {
             Ok(Err(RaftError::APIError(error))) => Err(ProposeError::NoLeader(error.to_string())),
             Err(_) => Err(ProposeError::NoLeader("no quorum answered".to_owned())),
         }
+    }
+
+    fn commit_index_with_recent_quorum(&self) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let is_leader = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
+        let is_recent = metrics.last_quorum_acked.as_ref()?.elapsed() < RECENT_QUORUM;
+        (is_leader && is_recent).then_some(metrics.local_committed?.index)
     }
 
     /// Whether this master leads and has no other member, not even a learner. Nobody else can have acknowledged a

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::node::batch_queue::{BatchQueue, BatchReader};
-use crate::node::raft_handle::{ProposeError, RaftHandle};
+use crate::node::raft_handle::{ProposeError, QuorumProof, RaftHandle};
 
 /// The handle that readers share.
 pub(crate) struct ReadBarrier(Arc<BatchQueue<(), Result<(), ProposeError>>>);
@@ -28,7 +28,7 @@ async fn run(handle: RaftHandle, batches: BatchReader<(), Result<(), ProposeErro
     // request may be older than a write that the reader has already seen.
     loop {
         let batch = batches.next().await;
-        let outcome = handle.read_index().await.map(drop);
+        let outcome = handle.read_index(QuorumProof::Fresh).await.map(drop);
         for ((), waiter) in batch {
             // The reader may have stopped waiting.
             let _ = waiter.send(outcome.clone());

@@ -15,7 +15,7 @@ use xebec_rpc::raft::v1::snapshot_chunk::Part;
 
 use crate::node::feature_level::{FeatureLevel, LEVEL_HEADER};
 use crate::node::membership::MembershipChange;
-use crate::node::raft_handle::{RaftHandle, to_status};
+use crate::node::raft_handle::{QuorumProof, RaftHandle, to_status};
 use crate::node::removal::MembershipObservation;
 use crate::transport::heartbeat::answer_heartbeat;
 use crate::transport::network::MAX_MESSAGE_BYTES;
@@ -239,7 +239,8 @@ impl v1::peer_server::Peer for PeerRpc {
         request: Request<v1::ReadIndexRequest>,
     ) -> Result<Response<v1::ReadIndexResponse>, Status> {
         self.0.admit(request.get_ref().envelope.as_ref())?;
-        let index = self.0.read_index_as_leader().await.map_err(to_status)?;
+        let proof = if request.get_ref().only_contact { QuorumProof::Recent } else { QuorumProof::Fresh };
+        let index = self.0.read_index_as_leader(proof).await.map_err(to_status)?;
         Ok(Response::new(v1::ReadIndexResponse { index }))
     }
 
@@ -262,8 +263,8 @@ impl v1::peer_server::Peer for PeerRpc {
         let message = request.into_inner();
         self.0.admit(message.envelope.as_ref())?;
         let from = message.envelope.as_ref().map_or(0, |envelope| envelope.from);
-        self.0.hear(from, message).ok_or_else(|| Status::invalid_argument("report: missing"))?;
-        Ok(Response::new(self.0.health_message(from)))
+        let answer = self.0.answer_health(from, message);
+        answer.map(Response::new).ok_or_else(|| Status::invalid_argument("report: missing"))
     }
 
     async fn read_history(
