@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use hyper_util::rt::TokioIo;
 #[cfg(target_os = "linux")]
 use nix::sys::socket::{setsockopt, sockopt};
 use rustls::ClientConfig;
@@ -15,10 +14,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-use tonic::transport::{Channel, Endpoint, Error};
-use tower::service_fn;
 
-use crate::failover::silence::{SilenceGuard, SilenceLimit, TICK};
+use crate::failover::http2_connection::{Http2Connection, PING_TIMEOUT};
+use crate::failover::ping_pace::PingPace;
+use crate::failover::silence::{SilenceGuard, SilenceLimit};
 use crate::server::Server;
 
 /// How long to wait for a TCP connection. The kernel retransmits a SYN after a second, so that one lost
@@ -28,11 +27,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// until the master's receive buffer is full. On other systems, only the [`SilenceLimit`] notices a lost host.
 #[cfg(target_os = "linux")]
 const ACKNOWLEDGE_TIMEOUT_MS: u32 = 2000;
-/// Longer than any [`SilenceLimit`], which decides instead.
-const PING_TIMEOUT: Duration = Duration::from_secs(60);
-/// Flow control windows of a stream and of a connection.
-const STREAM_WINDOW: u32 = 1 << 20;
-const CONNECTION_WINDOW: u32 = 4 << 20;
 
 trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
@@ -45,42 +39,26 @@ pub(super) fn connect<'a>(
     program: &'a str,
     tls: Arc<ClientConfig>,
     limit: Option<Arc<SilenceLimit>>,
-) -> BoxFuture<'a, Result<Channel, Error>> {
+    pace: PingPace,
+) -> BoxFuture<'a, io::Result<Http2Connection>> {
     Box::pin(async move {
-        let endpoint = endpoint(server)?.user_agent(format!("{program}/{}", env!("CARGO_PKG_VERSION")))?;
-        let server = server.clone();
-        let connector = service_fn(move |_| connect_stream(server.clone(), tls.clone(), limit.clone()));
-        endpoint.connect_with_connector(connector).await
+        Http2Connection::open(connect_stream(server, tls, limit).await?, server, program, pace).await
     })
 }
 
-fn endpoint(server: &Server) -> Result<Endpoint, Error> {
-    // The connector performs the TLS handshake, so tonic must see a plain address.
-    let address = format!("http://{}", server.to_string().rsplit("//").next().unwrap_or_default());
-    let origin = server.to_string().parse().expect("a server address is a valid URI");
-    Ok(Endpoint::from_shared(address)?
-        .origin(origin)
-        .http2_keep_alive_interval(TICK)
-        .keep_alive_timeout(PING_TIMEOUT)
-        .keep_alive_while_idle(true)
-        .max_frame_size(xebec_rpc::MAX_HTTP2_FRAME_BYTES)
-        .initial_stream_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(CONNECTION_WINDOW))
-}
-
 async fn connect_stream(
-    server: Server,
+    server: &Server,
     tls: Arc<ClientConfig>,
     limit: Option<Arc<SilenceLimit>>,
-) -> io::Result<TokioIo<Box<dyn ByteStream>>> {
-    let tcp = connect_tcp(&server).await?;
+) -> io::Result<Box<dyn ByteStream>> {
+    let tcp = connect_tcp(server).await?;
     let Some(limit) = limit else {
-        return Ok(TokioIo::new(timeout(PING_TIMEOUT, secure(&server, tls, tcp)).await??));
+        return timeout(PING_TIMEOUT, secure(server, tls, tcp)).await?;
     };
     #[cfg(target_os = "linux")]
     setsockopt(&tcp, sockopt::TcpUserTimeout, &ACKNOWLEDGE_TIMEOUT_MS)?;
-    let stream = limit.wait_for(secure(&server, tls, tcp)).await?;
-    Ok(TokioIo::new(Box::new(SilenceGuard::new(stream, limit))))
+    let stream = limit.wait_for(secure(server, tls, tcp)).await?;
+    Ok(Box::new(SilenceGuard::new(stream, limit)))
 }
 
 async fn secure(server: &Server, tls: Arc<ClientConfig>, tcp: TcpStream) -> io::Result<Box<dyn ByteStream>> {

@@ -8,12 +8,14 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
+use hyper::Error;
 use tokio::sync::watch;
 use tonic::body::Body;
-use tonic::transport::{Channel, Error};
 use tower::Service;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::epoch::{EPOCH_HEADER, epoch_in};
+
+use crate::failover::http2_connection::Http2Connection;
 
 /// The newest epoch that a client has seen.
 #[derive(Debug, Default)]
@@ -65,7 +67,7 @@ impl KnownEpoch {
 /// A connection that exchanges epochs with its master.
 #[derive(Clone, Debug)]
 pub struct EpochChannel {
-    pub(super) channel: Channel,
+    pub(super) connection: Http2Connection,
     pub(super) epoch: Arc<KnownEpoch>,
 }
 
@@ -74,8 +76,8 @@ impl Service<http::Request<Body>> for EpochChannel {
     type Error = Error;
     type Future = BoxFuture<'static, Result<Self::Response, Error>>;
 
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Error>> {
-        self.channel.poll_ready(context)
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Error>> {
+        Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
@@ -83,7 +85,7 @@ impl Service<http::Request<Body>> for EpochChannel {
         if epoch.get() > 0 {
             request.headers_mut().insert(EPOCH_HEADER, epoch.get().into());
         }
-        let response = self.channel.call(request);
+        let response = self.connection.send(request);
         Box::pin(async move { response.await.inspect(|response| epoch.raise(epoch_in(response.headers()))) })
     }
 }

@@ -10,7 +10,9 @@ use tonic::service::interceptor::InterceptedService;
 use crate::credentials::bearer::BearerInterceptor;
 use crate::credentials::{Credentials, TlsError};
 use crate::failover::connector;
+use crate::failover::http2_connection::Http2Connection;
 use crate::failover::known_epoch::{EpochChannel, KnownEpoch};
+use crate::failover::ping_pace::PingPace;
 use crate::failover::request_failure::RequestFailure;
 use crate::failover::silence::SilenceLimit;
 use crate::server::Server;
@@ -21,6 +23,7 @@ pub type Channel = InterceptedService<EpochChannel, BearerInterceptor>;
 pub(crate) struct MasterPool {
     state: Mutex<PoolState>,
     pub(crate) epoch: Arc<KnownEpoch>,
+    pub(crate) ping_pace: PingPace,
     /// Its connections have no [`SilenceLimit`].
     is_patient: bool,
 }
@@ -35,7 +38,7 @@ struct PoolState {
 
 /// All requests that wait for a connection share one attempt, or an agent that has lost its master would
 /// start a handshake for each watch and each pod.
-type ConnectAttempt = Arc<OnceCell<Result<tonic::transport::Channel, RequestFailure>>>;
+type ConnectAttempt = Arc<OnceCell<Result<Http2Connection, RequestFailure>>>;
 
 #[derive(Clone)]
 struct MasterConnection {
@@ -48,6 +51,7 @@ struct MasterConnection {
 pub(crate) struct PooledConnection {
     master: MasterConnection,
     epoch: Arc<KnownEpoch>,
+    ping_pace: PingPace,
     is_patient: bool,
     tls: Arc<ClientConfig>,
     bearer: BearerInterceptor,
@@ -64,11 +68,16 @@ impl PooledConnection {
         let MasterConnection { server, attempt, silence_limit } = &self.master;
         let connect = || async move {
             let limit = (!self.is_patient).then(|| silence_limit.clone());
-            let channel = connector::connect(server, self.program, self.tls.clone(), limit).await;
+            let channel =
+                connector::connect(server, self.program, self.tls.clone(), limit, self.ping_pace.clone())
+                    .await;
             channel.map_err(|error| RequestFailure::from_connect_error(&error))
         };
-        let channel = attempt.get_or_init(connect).await.clone()?;
-        Ok(InterceptedService::new(EpochChannel { channel, epoch: self.epoch.clone() }, self.bearer.clone()))
+        let connection = attempt.get_or_init(connect).await.clone()?;
+        Ok(InterceptedService::new(
+            EpochChannel { connection, epoch: self.epoch.clone() },
+            self.bearer.clone(),
+        ))
     }
 }
 
@@ -84,6 +93,7 @@ impl MasterPool {
         Ok(Self {
             state: Mutex::new(PoolState { masters, current: 0, tls, bearer, program: "xebec" }),
             epoch: Arc::default(),
+            ping_pace: PingPace::default(),
             is_patient: false,
         })
     }
@@ -98,7 +108,12 @@ impl MasterPool {
             }
         };
         let state = PoolState { masters, current, tls: own.tls.clone(), bearer: own.bearer.clone(), ..*own };
-        Self { state: Mutex::new(state), epoch: self.epoch.clone(), is_patient: true }
+        Self {
+            state: Mutex::new(state),
+            epoch: self.epoch.clone(),
+            ping_pace: self.ping_pace.clone(),
+            is_patient: true,
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, PoolState> {
@@ -144,12 +159,14 @@ impl MasterPool {
     pub(crate) fn current(&self) -> PooledConnection {
         let state = &mut *self.lock();
         let master = &mut state.masters[state.current];
-        if let Some(Err(_)) = master.attempt.get() {
+        if master.attempt.get().is_some_and(|opened| opened.as_ref().map_or(true, Http2Connection::is_closed))
+        {
             master.attempt = Arc::default();
         }
         PooledConnection {
             master: master.clone(),
             epoch: self.epoch.clone(),
+            ping_pace: self.ping_pace.clone(),
             is_patient: self.is_patient,
             tls: state.tls.clone(),
             bearer: state.bearer.clone(),
@@ -199,7 +216,6 @@ mod tests {
 
     use super::*;
     use crate::client::resources;
-    use crate::failover::call::with_timeout;
     use crate::{Identity, Trust};
 
     /// A master that only listens, and a pool with it.
@@ -265,12 +281,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_times_out_in_the_channel_leaves_the_connection_usable() {
-        let (_listener, pool) = pool_of_a_silent_master().await;
-        let channel = pool.current().channel().await.expect("the kernel accepts");
-        let request = with_timeout(GetRequest::default(), Duration::from_millis(1));
-        let status = resources(channel).get(request).await.expect_err("nobody answers");
-        assert_eq!(RequestFailure::from_status(&status), RequestFailure::timed_out());
+    async fn a_closed_connection_is_replaced_without_a_failed_request() {
+        let (listener, pool) = pool_of_a_silent_master().await;
+        let closed = pool.current().channel().await.expect("the kernel accepts");
+        drop(listener.accept().await.expect("a connection"));
+        resources(closed).get(GetRequest::default()).await.expect_err("the master has hung up");
+        tokio::task::yield_now().await;
+        pool.current().channel().await.expect("the kernel accepts");
+        assert_eq!(count_connections(listener), 1);
     }
 
     #[tokio::test]

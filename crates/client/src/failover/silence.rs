@@ -14,15 +14,15 @@ use memchr::memmem;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
-/// Also the silence after which a ping is sent.
+/// Also the shortest silence after which a ping is sent.
 pub(super) const TICK: Duration = Duration::from_secs(1);
 const FIRST_LIMIT_TICKS: u32 = 2;
 const MAX_LIMIT_TICKS: u32 = 16;
 /// After this long without a slow answer, a master has the first limit again.
 const RECOVERY_TIME: Duration = Duration::from_secs(60);
 /// The headers of HTTP/2's frame PING and of its acknowledgment (RFC 9113, section 6.7).
-const PING: &[u8] = &[0, 0, 8, 6, 0, 0, 0, 0, 0];
-const PONG: &[u8] = &[0, 0, 8, 6, 1, 0, 0, 0, 0];
+pub(super) const PING: &[u8] = &[0, 0, 8, 6, 0, 0, 0, 0, 0];
+pub(super) const PONG: &[u8] = &[0, 0, 8, 6, 1, 0, 0, 0, 0];
 
 /// How long one master may be silent. It outlives the connections to that master.
 #[derive(Default)]
