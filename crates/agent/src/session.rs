@@ -1,4 +1,4 @@
-//! The agent's session with a master: it sends a heartbeat every second, and receives commands.
+//! The agent's session with a master: it sends heartbeats at the pace that the master asks for, and receives commands.
 
 pub(crate) mod csi_relay;
 pub(crate) mod folder_service;
@@ -27,7 +27,9 @@ use crate::join::external_masters::ExternalMasters;
 use crate::join::masters::update_masters;
 use crate::join::pki::NodePki;
 
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// The bounds of the interval of heartbeats, whatever a master asks for.
+const MIN_HEARTBEAT_SECONDS: u32 = 1;
+const MAX_HEARTBEAT_SECONDS: u32 = 60;
 /// The session ends if the master does not accept a heartbeat within this time.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -100,14 +102,22 @@ impl MasterSession {
         outgoing.send(message(v1::session_up::Message::Hello(hello))).await.map_err(ended)?;
         let mut commands = client.session(ReceiverStream::new(receiver)).await?.into_inner();
         let mut heartbeat_due = Instant::now();
+        let mut interval = heartbeat_interval(&v1::Masters::default());
         loop {
             tokio::select! {
                 command = commands.message() => match command?.and_then(|command| command.message) {
-                    Some(command) => self.handle_command(&channel, command).await,
+                    Some(command) => {
+                        if let Message::Masters(masters) = &command {
+                            interval = heartbeat_interval(masters);
+                            heartbeat_due = heartbeat_due.min(next_tick_at(interval));
+                            self.client.set_ping_interval(interval);
+                        }
+                        self.handle_command(&channel, command).await;
+                    }
                     None => return Err(Status::unavailable("the master ended the session")),
                 },
                 () = sleep_until(heartbeat_due) => {
-                    heartbeat_due = next_tick_at(HEARTBEAT_INTERVAL);
+                    heartbeat_due = next_tick_at(interval);
                     let beat = outgoing.send(message(v1::session_up::Message::Heartbeat(v1::Heartbeat {})));
                     let sent = tokio::time::timeout(HEARTBEAT_TIMEOUT, beat).await;
                     sent.map_err(|_| Status::unavailable("sending a heartbeat timed out"))?.map_err(ended)?;
@@ -156,6 +166,10 @@ impl MasterSession {
             }
         }
     }
+}
+
+fn heartbeat_interval(masters: &v1::Masters) -> Duration {
+    Duration::from_secs(masters.heartbeat_seconds.clamp(MIN_HEARTBEAT_SECONDS, MAX_HEARTBEAT_SECONDS).into())
 }
 
 fn unavailable(cause: impl ToString) -> Status {

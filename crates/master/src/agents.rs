@@ -1,6 +1,7 @@
 //! The master's side of the node agents: their names, sessions, heartbeats and tunnels.
 
 pub(crate) mod dialer;
+pub(crate) mod heartbeat_pace;
 pub(crate) mod heartbeat_reports;
 pub(crate) mod liveness;
 pub(crate) mod node_name_claim;

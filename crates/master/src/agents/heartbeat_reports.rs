@@ -12,6 +12,7 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 use xebec_wakeups::next_tick_at;
 
+use crate::agents::heartbeat_pace::HeartbeatPace;
 use crate::master::MasterContext;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,6 +24,8 @@ pub(crate) async fn run(shared: Arc<MasterContext>) {
     let mut has_reported_nodes = true;
     while shared.stop.run_until_cancelled(sleep_until(due)).await.is_some() {
         due = next_tick_at(REPORT_INTERVAL);
+        shared.liveness.follow_pace(HeartbeatPace::current(&shared.node));
+        shared.sessions.allow_silence(shared.liveness.allowance());
         shared.liveness.record_tick();
         let ages = shared.sessions.heartbeat_ages();
         shared.liveness.record_heartbeats(&ages);

@@ -5,11 +5,13 @@
 //! node dead, and one whose clock jumps back would take a dead node for alive.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::heartbeat_pace::HeartbeatPace;
 use super::reception::{HeartbeatReception, MAX_SILENCE};
 use super::returned_nodes::ReturnedNodes;
 
@@ -28,6 +30,8 @@ pub(crate) struct NodeLiveness {
     reception: Mutex<HeartbeatReception>,
     /// The last report of each other master, by Raft id.
     reports: Mutex<HashMap<u64, SessionReport>>,
+    /// See [`HeartbeatPace::allowance`].
+    allowance_seconds: AtomicU64,
 }
 
 struct SessionReport {
@@ -36,6 +40,17 @@ struct SessionReport {
 }
 
 impl NodeLiveness {
+    /// Must be called every second. The allowance shrinks slowly, because the agents learn of a faster pace only later.
+    pub(crate) fn follow_pace(&self, pace: HeartbeatPace) {
+        let shrunk = self.allowance().as_secs().saturating_sub(1);
+        self.allowance_seconds.store(shrunk.max(pace.allowance().as_secs()), Ordering::Relaxed);
+    }
+
+    /// The part of a node's silence that the pace of heartbeats explains.
+    pub(crate) fn allowance(&self) -> Duration {
+        Duration::from_secs(self.allowance_seconds.load(Ordering::Relaxed))
+    }
+
     /// Records the ages of the last heartbeats that another master has received.
     pub(crate) fn record_report(&self, master: u64, heartbeat_ages: BTreeMap<String, Duration>) {
         self.record_heartbeats(&heartbeat_ages);
@@ -62,12 +77,15 @@ impl NodeLiveness {
         let Some(received_at) = Instant::now().checked_sub(age) else { return };
         self.reception().record_heartbeat(received_at);
         let mut nodes = self.nodes();
-        let previous = nodes.get(node).copied();
-        if previous.is_none_or(|previous| received_at.saturating_duration_since(previous) > MAX_SILENCE) {
+        let previous = match nodes.get_mut(node) {
+            Some(heard_at) => Some(std::mem::replace(heard_at, received_at.max(*heard_at))),
+            None => nodes.insert(node.to_owned(), received_at),
+        };
+        let max_silence = MAX_SILENCE + self.allowance();
+        if previous.is_none_or(|previous| received_at.saturating_duration_since(previous) > max_silence) {
             self.returned_nodes.add(node);
             self.reception().record_return(Instant::now());
         }
-        nodes.insert(node.to_owned(), previous.map_or(received_at, |previous| received_at.max(previous)));
     }
 
     /// The silent or unknown nodes that were heard from.
@@ -76,10 +94,10 @@ impl NodeLiveness {
         self.returned_nodes.clone()
     }
 
-    /// The time since a node was last heard from, or `None` if it never was.
+    /// The time since a node was last heard from, less the allowance. `None` if it never was.
     #[must_use]
     pub(crate) fn silence(&self, node: &str) -> Option<Duration> {
-        self.nodes().get(node).map(Instant::elapsed)
+        self.nodes().get(node).map(|heard_at| heard_at.elapsed().saturating_sub(self.allowance()))
     }
 
     /// Records that this master runs. Must be called every second.
@@ -91,9 +109,10 @@ impl NodeLiveness {
         tracing::warn!(?stall, "this master was stalled: check the host's CPU, memory and disk");
     }
 
-    /// Since when this master could hear heartbeats without a break.
+    /// Since when this master could hear heartbeats without a break, not counting the allowance.
     pub(crate) fn listening_since(&self) -> Instant {
-        self.reception().unbroken_since(Instant::now())
+        let now = Instant::now();
+        now.min(self.reception().unbroken_since(now) + self.allowance())
     }
 
     fn reception(&self) -> MutexGuard<'_, HeartbeatReception> {
@@ -126,6 +145,22 @@ mod tests {
         }
         let seconds = ["moving", "dead"].map(|node| liveness.silence(node).expect("heard").as_secs());
         assert_eq!(seconds, [3, 7]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_pace_excuses_silence_also_while_the_agents_speed_up() {
+        let liveness = NodeLiveness::default();
+        liveness.record_heartbeat("n1", Duration::ZERO);
+        let mut silences = Vec::new();
+        for nodes in [1_500, 1_500, 1_500, 1_500, 1_500, 500, 500] {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            liveness.follow_pace(HeartbeatPace::for_nodes(nodes));
+            liveness.record_tick();
+            let silence = liveness.silence("n1").expect("heard");
+            assert_eq!(liveness.listening_since().elapsed(), silence, "a new leader waits as long");
+            silences.push(silence.as_secs());
+        }
+        assert_eq!(silences, [0, 0, 0, 0, 1, 3, 5]);
     }
 
     // Only the monotonic clock is paused, so this also shows that the wall clock is not used.

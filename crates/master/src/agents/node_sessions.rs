@@ -2,6 +2,7 @@
 //! their agents.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use xebec_rpc::{tunnel, v1};
 const MAX_QUEUED_MESSAGES: usize = 64;
 /// How long an agent may take to open a tunnel.
 const TUNNEL_OPEN_TIMEOUT: Duration = Duration::from_secs(5);
-/// A session that is silent for longer is not used. Agents send a heartbeat every second.
+/// A session that is silent for longer is not used, if agents send a heartbeat every second.
 const MAX_SILENCE: Duration = Duration::from_secs(4);
 
 /// The messages to an agent.
@@ -28,6 +29,7 @@ pub(crate) type SessionReceiver = mpsc::Receiver<Result<v1::SessionDown, Status>
 pub(crate) struct NodeSessions {
     nodes: Mutex<HashMap<String, NodeSession>>,
     pending_tunnels: Mutex<HashMap<String, oneshot::Sender<DuplexStream>>>,
+    allowance_seconds: AtomicU64,
 }
 
 struct NodeSession {
@@ -54,6 +56,11 @@ impl NodeSessions {
         let (outbound, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
         self.nodes().insert(node.to_owned(), NodeSession { id, last_heartbeat: Instant::now(), outbound });
         receiver
+    }
+
+    /// Sets how much longer than [`MAX_SILENCE`] a session may be silent.
+    pub(crate) fn allow_silence(&self, allowance: Duration) {
+        self.allowance_seconds.store(allowance.as_secs(), Ordering::Relaxed);
     }
 
     /// Records a heartbeat of a session.
@@ -99,9 +106,10 @@ impl NodeSessions {
     /// # Errors
     /// If the agent did not open the tunnel in time.
     pub(crate) async fn dial(&self, node: &str) -> Option<Result<DuplexStream, String>> {
+        let max_silence = MAX_SILENCE + Duration::from_secs(self.allowance_seconds.load(Ordering::Relaxed));
         let outbound = {
             let nodes = self.nodes();
-            nodes.get(node).filter(|session| session.last_heartbeat.elapsed() < MAX_SILENCE)?.outbound.clone()
+            nodes.get(node).filter(|session| session.last_heartbeat.elapsed() < max_silence)?.outbound.clone()
         };
         let tunnel_id = uuid::Uuid::new_v4().to_string();
         let (opened, waiting) = oneshot::channel();

@@ -62,8 +62,8 @@ const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// The time to receive the headers of an HTTP/1.1 request.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
-/// The interval of HTTP/2 pings, and the time to answer one.
-const PING_INTERVAL: Duration = Duration::from_secs(5);
+/// The silence before an HTTP/2 ping, which is longer than the slowest pace of heartbeats, and the time to answer it.
+const PING_INTERVAL: Duration = Duration::from_secs(15);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long active requests may continue during shutdown, and how long a client may take to notice
 /// that its connection closes.

@@ -19,6 +19,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::session_up::Message;
 
+use crate::agents::heartbeat_pace::HeartbeatPace;
 use crate::agents::node_name_claim::{self, NodeNameClaim};
 use crate::cluster_settings;
 use crate::further_addresses::FurtherAddresses;
@@ -281,6 +282,7 @@ impl MasterContext {
             encrypt_pod_traffic,
             cluster_domain: settings.domain().to_owned(),
             external_masters: external_masters.collect(),
+            heartbeat_seconds: HeartbeatPace::current(&self.node).seconds,
         };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }
