@@ -15,7 +15,7 @@ use xebec_json::Value;
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
 use xebec_network_policy::{CLUSTER_POLICIES, NamespaceIdentity, PodIdentity};
-use xebec_state::{Key, State, json_scan};
+use xebec_state::{Key, ObjectEntry, State, json_scan};
 
 pub(crate) use self::storage::bound_volume;
 use super::AccessRequest;
@@ -153,28 +153,39 @@ fn is_bound_to_node(state: &State, node: &str, namespace: &str, name: &str) -> b
     entry.is_none_or(|entry| json_scan::plain_text(&entry.value, path) == Some(node))
 }
 
-/// The pods of a namespace that are bound to a node, and have a name somewhere in their JSON. Decodes no others.
+/// The pods of a namespace that are bound to a node, and have a name somewhere in their JSON.
+fn stored_pods_naming<'a>(
+    state: &'a State,
+    node: &'a str,
+    namespace: &'a str,
+    name: &'a str,
+) -> impl Iterator<Item = &'a ObjectEntry> + 'a {
+    let from_namespace = state.pods_on(node, Some((namespace, "")));
+    let in_namespace = from_namespace.take_while(move |(found, ..)| ***found == *namespace);
+    let naming = in_namespace.filter(move |(.., pod)| memmem::find(&pod.value, name.as_bytes()).is_some());
+    naming.map(|(.., entry)| entry)
+}
+
+/// The same, decoded.
 fn pods_naming<'a>(
     state: &'a State,
     node: &'a str,
     namespace: &'a str,
     name: &'a str,
 ) -> impl Iterator<Item = Object> + 'a {
-    let from_namespace = state.pods_on(node, Some((namespace, "")));
-    let in_namespace = from_namespace.take_while(move |(found, ..)| ***found == *namespace);
-    let naming = in_namespace.filter(move |(.., pod)| memmem::find(&pod.value, name.as_bytes()).is_some());
-    naming.filter_map(|(.., entry)| codec::decode(entry).ok())
+    stored_pods_naming(state, node, namespace, name).filter_map(|entry| codec::decode(entry).ok())
 }
 
 fn runs_as(state: &State, node: &str, namespace: &str, account: &str) -> bool {
-    pods_naming(state, node, namespace, account)
-        .any(|pod| pod::spec::SERVICE_ACCOUNT_NAME.get(&pod) == account)
+    let path = || pod::spec::SERVICE_ACCOUNT_NAME.path().iter().copied();
+    stored_pods_naming(state, node, namespace, account)
+        .any(|pod| json_scan::plain_text(&pod.value, path()) == Some(account))
 }
 
 /// Whether a pod of this node refers to a Secret or ConfigMap. Every pod may read the CA.
 fn is_used_by_pods(state: &State, node: &str, namespace: &str, resource: &str, name: &str) -> bool {
     if (resource, name) == ("configmaps", ROOT_CA_CONFIG_MAP) {
-        return pods_naming(state, node, namespace, "").next().is_some();
+        return stored_pods_naming(state, node, namespace, "").next().is_some();
     }
     pods_naming(state, node, namespace, name)
         .any(|pod| pod::SPEC.json(&pod).is_some_and(|spec| refers_to(spec, resource, name)))

@@ -3,7 +3,7 @@
 //! The controllers and the scheduler read a changed object several times within moments, and this decodes it
 //! once. A tree takes several times the memory of its JSON, so the state itself keeps only bytes.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use lru::LruCache;
@@ -26,8 +26,11 @@ struct CachedObjects {
     json_bytes: usize,
 }
 
+/// Loops that ask at the same moment wait for the first one to decode it. `None` if it cannot be read.
+type SharedDecoding = Arc<OnceLock<Option<Object>>>;
+
 struct CachedObject {
-    object: Object,
+    object: SharedDecoding,
     json_bytes: usize,
     /// Whether it was read since the last expiry.
     is_used: bool,
@@ -42,19 +45,15 @@ impl Default for ObjectCache {
 impl ObjectCache {
     /// The API object of a store entry, with its resourceVersion.
     pub(crate) fn read(&self, entry: &ObjectEntry) -> Option<Object> {
-        if let Some(cached) = self.lock().by_revision.get_mut(&entry.revision) {
-            cached.is_used = true;
-            return Some(cached.object.clone());
-        }
-        let object = decode_for_loops(entry)?;
-        self.lock().insert(entry, object.clone());
-        Some(object)
+        let object = self.lock().find_or_insert(entry);
+        object.get_or_init(|| decode_for_loops(entry)).clone()
     }
 
     /// Like [`ObjectCache::read`], but leaves the cache as it is.
     pub(crate) fn read_in_passing(&self, entry: &ObjectEntry) -> Option<Object> {
-        let cached = self.lock().by_revision.peek(&entry.revision).map(|cached| cached.object.clone());
-        cached.or_else(|| decode_for_loops(entry))
+        let cached =
+            self.lock().by_revision.peek(&entry.revision).and_then(|cached| cached.object.get().cloned());
+        cached.unwrap_or_else(|| decode_for_loops(entry))
     }
 
     /// The object of an event. Drops the version that it replaces.
@@ -93,16 +92,21 @@ pub(crate) fn decode_for_loops(entry: &ObjectEntry) -> Option<Object> {
 }
 
 impl CachedObjects {
-    fn insert(&mut self, entry: &ObjectEntry, object: Object) {
-        self.remove(entry.revision);
-        self.by_revision
-            .put(entry.revision, CachedObject { object, json_bytes: entry.value.len(), is_used: true });
+    fn find_or_insert(&mut self, entry: &ObjectEntry) -> SharedDecoding {
+        if let Some(cached) = self.by_revision.get_mut(&entry.revision) {
+            cached.is_used = true;
+            return cached.object.clone();
+        }
+        let object = SharedDecoding::default();
+        let cached = CachedObject { object: object.clone(), json_bytes: entry.value.len(), is_used: true };
+        self.by_revision.put(entry.revision, cached);
         self.json_bytes += entry.value.len();
         while self.json_bytes > MAX_JSON_BYTES
             && let Some((_, oldest)) = self.by_revision.pop_lru()
         {
             self.json_bytes -= oldest.json_bytes;
         }
+        object
     }
 
     fn remove(&mut self, revision: u64) {

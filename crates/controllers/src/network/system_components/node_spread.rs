@@ -61,6 +61,11 @@ pub(super) fn stable_pods(
 }
 
 fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
+    // A large cluster has one more on each node, and those need not all be read.
+    let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
+    if view.selected_pods(KUBE_SYSTEM, &selector).filter(pod::is_active).nth(replicas as usize).is_some() {
+        return None;
+    }
     let app_pods = stable_pods(view, now, app, STABLE_AFTER)?;
     let node_name = |pod: &Object| pod::spec::NODE_NAME.get(pod).to_owned();
     let node = node_name(app_pods.first()?);
