@@ -3,8 +3,10 @@
 //! afterwards, if there is a way back to it.
 //!
 //! The release's binary writes the data first, from `tests/released/`. If the shared folder has
-//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too.
+//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too. Masters of each release also
+//! run together with a new one.
 
+mod mixed_masters;
 mod samples;
 mod trial_master;
 
@@ -96,6 +98,8 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
                 checklist.run(&name, || compare_binaries(&data, &released_binary, binary, release));
             }
         }
+        checklist
+            .run(&format!("{commit} beside a new master"), || mixed_masters::check(&released_binary, binary));
     }
     checklist.finish()
 }
