@@ -27,6 +27,11 @@ use crate::wait::retry_overload;
 const CLUSTER_CONFIG: &str = "[cluster]\npod_cidr = \"10.128.0.0/9\"\n";
 /// How long the cluster rests before its memory is measured, and after its leader has died.
 const REST: Duration = Duration::from_secs(60);
+/// By then the work of the last joins is done, and their lists have expired.
+const SETTLE_TIME: Duration = Duration::from_secs(20);
+/// Three rounds of the watches' bookmarks.
+const IDLE_WINDOW: Duration = Duration::from_secs(30);
+const IDLE_CORES: f64 = 0.2;
 const MIB: f64 = (1 << 20) as f64;
 
 /// The options of `limit`.
@@ -54,6 +59,12 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let started_at = Instant::now();
     let _nodes = HollowNodes::join(options, &masters, nodes, NodeKind::Simulated).await?;
     add_row(report, "seconds until all nodes have joined", started_at.elapsed().as_secs_f64(), None);
+    add_row(
+        report,
+        "cores of the masters at rest, without pods",
+        idle_cores(&masters).await,
+        Some(IDLE_CORES),
+    );
     add_row(
         report,
         "MiB of the largest master, without pods",
@@ -119,6 +130,13 @@ fn add_row(report: &mut Report, what: &str, value: f64, goal: Option<f64>) {
     let [goal, status] =
         goal.map(|goal| [format!("< {}", text(goal)), goal_status(value, goal)]).unwrap_or_default();
     report.add_row([what.to_owned(), text(value), goal, status]);
+}
+
+async fn idle_cores(masters: &MasterGroup) -> f64 {
+    tokio::time::sleep(SETTLE_TIME).await;
+    let before = masters.cpu_time();
+    tokio::time::sleep(IDLE_WINDOW).await;
+    (masters.cpu_time() - before).div_duration_f64(IDLE_WINDOW)
 }
 
 fn largest(masters: &MasterGroup, metric: fn(&ChildProcess) -> Result<f64>) -> Result<f64> {

@@ -5,6 +5,7 @@
 
 mod api;
 mod bursts;
+mod churn;
 mod cores;
 mod dns;
 mod endpoints;
@@ -30,6 +31,7 @@ mod rest;
 mod sandbox;
 mod scale;
 mod service_account;
+mod slow_disk;
 mod startup;
 mod stats;
 mod ui;
@@ -106,6 +108,8 @@ enum Subject {
     Rest,
     /// Memory of a master a minute after bursts and deletions.
     Bursts,
+    /// Memory of masters five minutes after many rollouts.
+    Churn,
     /// Time from creation to Ready, for one pod and for 50 replicas.
     Pods,
     /// Time until many Jobs of one pod each are complete.
@@ -118,6 +122,8 @@ enum Subject {
     Limit,
     /// Time from the leader's kill -9 to the next accepted write.
     Failover,
+    /// Elections, lost nodes and writes on disks like SD cards.
+    SlowDisk,
     /// TCP and UDP through a node's proxy, compared with haproxy, nginx and DNAT.
     Proxy,
     /// DNS queries for 10,000 names on one core, compared with Knot and CoreDNS.
@@ -140,16 +146,18 @@ enum Subject {
     Replicated,
 }
 
-const ALL_SUBJECTS: [Subject; 22] = [
+const ALL_SUBJECTS: [Subject; 24] = [
     Subject::Start,
     Subject::Memory,
     Subject::Rest,
     Subject::Bursts,
+    Subject::Churn,
     Subject::Pods,
     Subject::Jobs,
     Subject::Scale,
     Subject::Fidelity,
     Subject::Failover,
+    Subject::SlowDisk,
     Subject::Writes,
     Subject::Api,
     Subject::Cores,
@@ -223,6 +231,8 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Api => api::measure(options, &mut report).await?,
             Subject::Cores => cores::measure(options, &mut report).await?,
             Subject::Bursts => bursts::measure(options, &mut report).await?,
+            Subject::Churn => churn::measure(options, &mut report).await?,
+            Subject::SlowDisk => slow_disk::measure(options, &mut report).await?,
             Subject::Start => startup::measure(options, &mut report).await?,
             Subject::Memory => memory::measure(options, &mut report).await?,
             Subject::Rest => rest::measure(options, &mut report).await?,

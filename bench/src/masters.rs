@@ -42,27 +42,28 @@ impl MasterGroup {
 
     /// Like [`MasterGroup::boot`], with further tables for each master's configuration.
     pub(crate) async fn boot_with(xebec: &Path, count: usize, extra_config: &'static str) -> Result<Self> {
-        Self::boot_at(xebec, count, extra_config, 0).await
+        Self::boot_at(new_dir()?, xebec, count, extra_config, 0).await
     }
 
     /// Like [`MasterGroup::boot_with`], on ports that another group leaves free.
     pub(crate) async fn boot_beside(xebec: &Path, count: usize, extra_config: &'static str) -> Result<Self> {
-        Self::boot_at(xebec, count, extra_config, 10).await
+        Self::boot_at(new_dir()?, xebec, count, extra_config, 10).await
+    }
+
+    /// Like [`MasterGroup::boot`], in a folder that may have each [`data_dir`] already.
+    pub(crate) async fn boot_in(dir: TempDir, xebec: &Path, count: usize) -> Result<Self> {
+        Self::boot_at(dir, xebec, count, "", 0).await
     }
 
     async fn boot_at(
+        dir: TempDir,
         xebec: &Path,
         count: usize,
         extra_config: &'static str,
         port_offset: usize,
     ) -> Result<Self> {
-        let mut masters = Self {
-            processes: Vec::new(),
-            dir: TempDir::with_prefix("xebec-bench-")?,
-            xebec: xebec.to_owned(),
-            extra_config,
-            port_offset,
-        };
+        let mut masters =
+            Self { processes: Vec::new(), dir, xebec: xebec.to_owned(), extra_config, port_offset };
         for index in 0..count {
             if index > 0 {
                 let token = masters.create_token(TokenUse::Master).await?;
@@ -191,6 +192,15 @@ impl MasterGroup {
     pub(crate) async fn metric(&self, name: &str) -> Result<f64> {
         Ok(self.samples(name).await?.first().with_context(|| format!("the master has no metric {name}"))?.1)
     }
+}
+
+fn new_dir() -> Result<TempDir> {
+    Ok(TempDir::with_prefix("xebec-bench-")?)
+}
+
+/// The folder of one master, within that of its group.
+pub(crate) fn data_dir(group_dir: &Path, index: usize) -> PathBuf {
+    group_dir.join(name(index))
 }
 
 fn name(index: usize) -> String {

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::masters::MasterGroup;
 use crate::node::NodeAgent;
-use crate::process::{ChildProcess, proportional_mib};
+use crate::process::{ChildProcess, anonymous_mib, proportional_mib};
 use crate::report::{Report, goal_status};
 use crate::startup::start_host;
 use crate::stats::median;
@@ -16,6 +16,7 @@ use crate::{BenchOptions, idle_pods, sandbox};
 const MASTER_GOAL_MIB: f64 = 60.0;
 const AGENT_GOAL_MIB: f64 = 30.0;
 const HOST_GOAL_MIB: f64 = 75.0;
+const SHIM_GOAL_MIB: f64 = 1.0;
 const PODS: usize = 10;
 /// How long the processes idle before they are measured.
 const IDLE_TIME: Duration = Duration::from_secs(15);
@@ -43,6 +44,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         (0..3).filter(|index| *index != leader).map(|index| &masters.processes[index]).collect();
     add_row(report, "another master", &followers, Some(MASTER_GOAL_MIB))?;
     add_row(report, "an agent with ten pods", &[&node.process], Some(AGENT_GOAL_MIB))?;
+    add_shim_row(report)?;
     let name = format!("a member of {}, empty", options.kubernetes.etcd_version()?);
     add_row(report, &name, &etcd.processes.iter().collect::<Vec<_>>(), None)?;
     Ok(())
@@ -58,6 +60,24 @@ async fn host_mib(options: &BenchOptions) -> Result<f64> {
     drop(process);
     sandbox::end_other_processes()?;
     Ok(mib)
+}
+
+/// The goal is for private memory, which each further pod adds.
+fn add_shim_row(report: &mut Report) -> Result<()> {
+    let is_shim = |id: &i32| {
+        let command = std::fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
+        command.split(|byte| *byte == 0).nth(1) == Some(b"shim")
+    };
+    let shims = sandbox::other_processes()?.into_iter().filter(is_shim);
+    let private = median(&mut shims.map(anonymous_mib).collect::<Result<Vec<f64>>>()?);
+    report.add_row([
+        "the shim of a pod".to_owned(),
+        String::new(),
+        format!("{private:.1}"),
+        format!("< {SHIM_GOAL_MIB:.0}"),
+        goal_status(private, SHIM_GOAL_MIB),
+    ]);
+    Ok(())
 }
 
 fn add_row(report: &mut Report, name: &str, processes: &[&ChildProcess], goal: Option<f64>) -> Result<()> {

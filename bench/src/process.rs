@@ -55,10 +55,9 @@ impl ChildProcess {
         proportional_mib(self.child.id().try_into()?)
     }
 
-    /// Private resident memory in MiB. Excludes file-backed pages, such as those of the binary, which
-    /// processes share.
+    /// See [`anonymous_mib`].
     pub(crate) fn anonymous_mib(&self) -> Result<f64> {
-        self.status_mib("RssAnon:")
+        anonymous_mib(self.child.id().try_into()?)
     }
 
     /// The most resident memory that it has had.
@@ -98,6 +97,12 @@ pub(crate) fn process_cpu_time(id: i32) -> Result<Duration> {
 /// The resident memory of any process, with each shared page divided among those that share it.
 pub(crate) fn proportional_mib(id: i32) -> Result<f64> {
     read_mib(&format!("/proc/{id}/smaps_rollup"), "Pss:")
+}
+
+/// The private resident memory of any process. Excludes file-backed pages, such as those of the binary, which
+/// processes share.
+pub(crate) fn anonymous_mib(id: i32) -> Result<f64> {
+    read_mib(&format!("/proc/{id}/status"), "RssAnon:")
 }
 
 fn read_mib(path: &str, label: &str) -> Result<f64> {
