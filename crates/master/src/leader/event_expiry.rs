@@ -6,9 +6,11 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use tokio::time::Instant;
 use xebec_apiserver::RequestContext;
 use xebec_model::{event, object};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
+use xebec_wakeups::next_tick;
 
 use crate::leader::LeaderTerm;
 
@@ -17,6 +19,9 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 const LIFETIME_SECONDS: i64 = 3600;
 /// A pod's start leaves four Events of 1 KB, which would soon take as much memory as the pods.
 const MAX_EVENTS: usize = 100_000;
+/// With this many, the next sweep begins early. A busy minute can leave more Events than the limit itself.
+const EARLY_SWEEP_EVENTS: usize = MAX_EVENTS + MAX_EVENTS / 5;
+const COUNT_INTERVAL: Duration = Duration::from_secs(10);
 /// A batch is left for the next sweep if one of its Events has changed.
 const EVENTS_PER_TRANSACTION: usize = 128;
 
@@ -34,7 +39,17 @@ struct LiveEvent<'a> {
 pub(crate) async fn run(term: LeaderTerm) {
     loop {
         Box::pin(sweep(&term)).await;
-        tokio::time::sleep(EXPIRY_INTERVAL).await;
+        wait_for_next_sweep(|| term.context.api.state().count(EVENTS)).await;
+    }
+}
+
+async fn wait_for_next_sweep(count_events: impl Fn() -> usize) {
+    let due = Instant::now() + EXPIRY_INTERVAL;
+    loop {
+        next_tick(COUNT_INTERVAL).await;
+        if Instant::now() >= due || count_events() >= EARLY_SWEEP_EVENTS {
+            return;
+        }
     }
 }
 
@@ -156,5 +171,14 @@ mod tests {
         state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
         let surplus = find_surplus(&state, Timestamp::now(), 2).await;
         assert_eq!(surplus.iter().map(|(key, _)| &*key.name).collect::<String>(), "bc");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn too_many_events_bring_the_sweep_forward() {
+        for (events, seconds) in [(MAX_EVENTS, 60), (EARLY_SWEEP_EVENTS, 10)] {
+            let started_at = Instant::now();
+            wait_for_next_sweep(|| events).await;
+            assert_eq!(started_at.elapsed().as_secs(), seconds);
+        }
     }
 }
