@@ -94,6 +94,10 @@ impl<'de> Visitor<'de> for ValueReader<'_> {
         Ok(Value::Null)
     }
 
+    fn visit_some<D: Deserializer<'de>>(self, content: D) -> Result<Value, D::Error> {
+        self.deserialize(content)
+    }
+
     fn visit_bool<E: Error>(self, value: bool) -> Result<Value, E> {
         Ok(value.into())
     }

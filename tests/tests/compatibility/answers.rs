@@ -114,7 +114,7 @@ impl ServerComparison {
 }
 
 async fn collection_path(client: &Client, object: &Value) -> String {
-    let names: TypeMeta = xebec_json::from_value(&object.clone()).expect("an object");
+    let names: TypeMeta = xebec_json::from_value(object).expect("an object");
     let kind = GroupVersionKind::try_from(names).expect("a kind");
     let (resource, served): (ApiResource, _) = pinned_kind(client, &kind).await.expect("the kind is served");
     DynamicObject::url_path(&resource, (served.scope == Scope::Namespaced).then_some(samples::NAMESPACE))

@@ -353,7 +353,7 @@ fn ports_stay_with_their_gateway_and_run_out_by_namespace() {
 #[test]
 fn ports_are_stored_as_pairs() {
     let stored = json!({"g": [[{"number": 80, "protocol": "Tcp"}, 11_000]]});
-    let ports: PodPorts = xebec_json::from_value(&stored.clone()).expect("valid");
+    let ports: PodPorts = xebec_json::from_value(&stored).expect("valid");
     assert_eq!(ports.of_gateway("g")[0].pod_port, 11_000);
     assert_eq!(json!(ports), stored);
 }

@@ -78,7 +78,7 @@ impl LedgerEntry {
 
 impl OrderLedger {
     pub(super) fn credentials(&self) -> Option<AccountCredentials> {
-        xebec_json::from_value(&self.account.clone()?).ok()
+        xebec_json::from_value(self.account.as_ref()?).ok()
     }
 
     /// Any change of the settings ends the own waits. Only another account ends those that the CA demands.

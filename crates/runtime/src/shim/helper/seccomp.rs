@@ -99,7 +99,7 @@ impl SeccompProfile {
         match self {
             SeccompProfile::Default => Ok(default_seccomp_filter(capabilities)),
             SeccompProfile::Localhost(profile) => {
-                xebec_json::from_value(&profile.clone()).map(SeccompFilter::Localhost)
+                xebec_json::from_value(profile).map(SeccompFilter::Localhost)
             }
         }
     }
