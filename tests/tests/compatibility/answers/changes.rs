@@ -67,7 +67,7 @@ impl OpenApiSchemas {
             }
             changes.extend(values.into_iter().map(|value| FieldChange {
                 parent: pointer.to_owned(),
-                name: name.clone(),
+                name: name.to_string(),
                 value,
             }));
         }
