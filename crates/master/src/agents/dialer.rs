@@ -52,7 +52,7 @@ impl NodeUsage for TunnelDialer {
 }
 
 async fn open_tunnel(shared: &Arc<MasterContext>, node: &str) -> Result<DuplexStream, String> {
-    let local_error = match shared.sessions.dial(node).await {
+    let local_error = match shared.sessions.dial(node, shared.liveness.allowance()).await {
         Some(Ok(stream)) => return Ok(stream),
         Some(Err(why)) => Some(why),
         None => None,

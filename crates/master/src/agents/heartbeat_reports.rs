@@ -25,7 +25,6 @@ pub(crate) async fn run(shared: Arc<MasterContext>) {
     while shared.stop.run_until_cancelled(sleep_until(due)).await.is_some() {
         due = next_tick_at(REPORT_INTERVAL);
         shared.liveness.follow_pace(HeartbeatPace::current(&shared.node));
-        shared.sessions.allow_silence(shared.liveness.allowance());
         shared.liveness.record_tick();
         let ages = shared.sessions.heartbeat_ages();
         shared.liveness.record_heartbeats(&ages);

@@ -2,7 +2,6 @@
 //! their agents.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -18,7 +17,7 @@ use xebec_rpc::{tunnel, v1};
 const MAX_QUEUED_MESSAGES: usize = 64;
 /// How long an agent may take to open a tunnel.
 const TUNNEL_OPEN_TIMEOUT: Duration = Duration::from_secs(5);
-/// A session that is silent for longer is not used, if agents send a heartbeat every second.
+/// A session that is silent for longer is not used, unless the pace of heartbeats allows for it.
 const MAX_SILENCE: Duration = Duration::from_secs(4);
 
 /// The messages to an agent.
@@ -29,7 +28,6 @@ pub(crate) type SessionReceiver = mpsc::Receiver<Result<v1::SessionDown, Status>
 pub(crate) struct NodeSessions {
     nodes: Mutex<HashMap<String, NodeSession>>,
     pending_tunnels: Mutex<HashMap<String, oneshot::Sender<DuplexStream>>>,
-    allowance_seconds: AtomicU64,
 }
 
 struct NodeSession {
@@ -56,11 +54,6 @@ impl NodeSessions {
         let (outbound, receiver) = mpsc::channel(MAX_QUEUED_MESSAGES);
         self.nodes().insert(node.to_owned(), NodeSession { id, last_heartbeat: Instant::now(), outbound });
         receiver
-    }
-
-    /// Sets how much longer than [`MAX_SILENCE`] a session may be silent.
-    pub(crate) fn allow_silence(&self, allowance: Duration) {
-        self.allowance_seconds.store(allowance.as_secs(), Ordering::Relaxed);
     }
 
     /// Records a heartbeat of a session.
@@ -105,8 +98,8 @@ impl NodeSessions {
     ///
     /// # Errors
     /// If the agent did not open the tunnel in time.
-    pub(crate) async fn dial(&self, node: &str) -> Option<Result<DuplexStream, String>> {
-        let max_silence = MAX_SILENCE + Duration::from_secs(self.allowance_seconds.load(Ordering::Relaxed));
+    pub(crate) async fn dial(&self, node: &str, allowance: Duration) -> Option<Result<DuplexStream, String>> {
+        let max_silence = MAX_SILENCE + allowance;
         let outbound = {
             let nodes = self.nodes();
             nodes.get(node).filter(|session| session.last_heartbeat.elapsed() < max_silence)?.outbound.clone()
@@ -220,16 +213,20 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn dialing_fails_fast_without_a_live_session() {
         let sessions = NodeSessions::default();
-        assert!(sessions.dial("n1").await.is_none());
+        assert!(sessions.dial("n1", Duration::ZERO).await.is_none());
         let mut outbound = sessions.open("n1", 1);
-        let (outcome, id) = tokio::join!(sessions.dial("n1"), next_tunnel_id(&mut outbound));
+        let (outcome, id) = tokio::join!(sessions.dial("n1", Duration::ZERO), next_tunnel_id(&mut outbound));
         let why = outcome.expect("session exists").expect_err("nobody opened the tunnel");
         assert_eq!(why, "node n1 did not answer within 5s");
         assert!(sessions.pending_tunnels().is_empty(), "request {id} is removed");
         drop(outbound);
-        assert!(sessions.dial("n1").await.is_none(), "a silent session is not used");
+        assert!(sessions.dial("n1", Duration::ZERO).await.is_none(), "a silent session is not used");
         sessions.record_heartbeat("n1", 1);
-        let why = sessions.dial("n1").await.expect("session exists").expect_err("session stream is closed");
+        let why = sessions
+            .dial("n1", Duration::ZERO)
+            .await
+            .expect("session exists")
+            .expect_err("session stream is closed");
         assert_eq!(why, "the session of node n1 just ended");
     }
 
@@ -237,13 +234,14 @@ mod tests {
     async fn cancelled_tunnel_request_is_removed_and_a_full_queue_times_out() {
         let sessions = NodeSessions::default();
         let outbound = sessions.open("n1", 1);
-        assert!(sessions.dial("n1").now_or_never().is_none(), "the dial is pending");
+        assert!(sessions.dial("n1", Duration::ZERO).now_or_never().is_none(), "the dial is pending");
         assert!(sessions.pending_tunnels().is_empty(), "the canceled request is removed");
         // The agent stops reading, so its queue fills up.
         while outbound.len() < MAX_QUEUED_MESSAGES {
             sessions.announce_masters(&v1::SessionDown::default());
         }
-        let why = sessions.dial("n1").await.expect("session exists").expect_err("queue is full");
+        let why =
+            sessions.dial("n1", Duration::ZERO).await.expect("session exists").expect_err("queue is full");
         assert_eq!(why, "node n1 did not answer within 5s");
     }
 

@@ -37,7 +37,7 @@ impl v1::sessions_server::Sessions for SessionsService {
         let mut frames = request.into_inner();
         let first = frames.message().await?.unwrap_or_default();
         shared.node.admit(first.envelope.as_ref())?;
-        let stream = shared.sessions.dial(&first.node_name).await;
+        let stream = shared.sessions.dial(&first.node_name, shared.liveness.allowance()).await;
         let stream = stream.ok_or_else(|| Status::not_found("the node has no session here"))?;
         let stream = stream.map_err(Status::unavailable)?;
         let outgoing = bridge_tunnel(stream, frames.map(|frame| frame.map(|frame| frame.data)).boxed());
