@@ -8,7 +8,7 @@ use xebec_client::{Client, Patch};
 use xebec_json::json;
 use xebec_model::deployment;
 
-use crate::masters::MasterGroup;
+use crate::masters::{MasterGroup, OBJECT_BYTES_METRIC};
 use crate::node::{NodeAgent, pod_spec};
 use crate::process::ChildProcess;
 use crate::report::{Report, goal_status};
@@ -28,7 +28,7 @@ const NAME: &str = "web";
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     report.start_table(
         &format!("Private memory in MiB around {ROLLOUTS} rollouts of {REPLICAS} pods"),
-        &["master", "before", "right after", "five minutes later", ""],
+        &["master", "before", "right after", "five minutes later", "of that stored", ""],
     );
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
     let _node = NodeAgent::join(&options.xebec, &masters).await?;
@@ -43,10 +43,11 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     }
     let right_after = sizes()?;
     tokio::time::sleep(REST).await;
+    let stored = masters.metric(OBJECT_BYTES_METRIC).await? / f64::from(1 << 20);
     let leader = masters.leader(0).await?;
     for (index, later) in sizes()?.into_iter().enumerate() {
         let role = if index == leader { "the leader" } else { "a follower" };
-        let figures = [before[index], right_after[index], later].map(|mib| format!("{mib:.1}"));
+        let figures = [before[index], right_after[index], later, stored].map(|mib| format!("{mib:.1}"));
         let status = goal_status(later, before[index] + GOAL_MIB);
         report.add_row([role.to_owned()].into_iter().chain(figures).chain([status]));
     }
