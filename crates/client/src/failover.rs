@@ -3,6 +3,7 @@
 
 pub(crate) mod call;
 pub(crate) mod connector;
+mod held_connection;
 mod http2_connection;
 pub(crate) mod known_epoch;
 pub(crate) mod master_pool;

@@ -81,7 +81,7 @@ impl MasterConnection {
             .clone()
             .oneshot(rest_request(request))
             .await
-            .map_err(|error| classify_transport_error(&error))?;
+            .map_err(|error| classify_transport_error(&*error))?;
         let succeeded = response.status().is_success();
         let body = response
             .into_body()

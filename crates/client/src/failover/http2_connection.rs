@@ -1,4 +1,4 @@
-//! One HTTP/2 connection to a master. Unlike tonic's channel, it never connects again by itself: the pool does that.
+//! One HTTP/2 connection to a master.
 
 use std::io;
 use std::time::Duration;

@@ -8,14 +8,13 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
-use hyper::Error;
 use tokio::sync::watch;
 use tonic::body::Body;
-use tower::Service;
+use tower::{BoxError, Service};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::epoch::{EPOCH_HEADER, epoch_in};
 
-use crate::failover::http2_connection::Http2Connection;
+use crate::failover::held_connection::HeldConnection;
 
 /// The newest epoch that a client has seen.
 #[derive(Debug, Default)]
@@ -67,16 +66,16 @@ impl KnownEpoch {
 /// A connection that exchanges epochs with its master.
 #[derive(Clone, Debug)]
 pub struct EpochChannel {
-    pub(super) connection: Http2Connection,
+    pub(super) connection: HeldConnection,
     pub(super) epoch: Arc<KnownEpoch>,
 }
 
 impl Service<http::Request<Body>> for EpochChannel {
     type Response = http::Response<Body>;
-    type Error = Error;
-    type Future = BoxFuture<'static, Result<Self::Response, Error>>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Error>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         Poll::Ready(Ok(()))
     }
 
@@ -85,7 +84,7 @@ impl Service<http::Request<Body>> for EpochChannel {
         if epoch.get() > 0 {
             request.headers_mut().insert(EPOCH_HEADER, epoch.get().into());
         }
-        let response = self.connection.send(request);
+        let response = self.connection.clone().send(request);
         Box::pin(async move { response.await.inspect(|response| epoch.raise(epoch_in(response.headers()))) })
     }
 }

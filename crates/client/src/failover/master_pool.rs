@@ -10,6 +10,7 @@ use tonic::service::interceptor::InterceptedService;
 use crate::credentials::bearer::BearerInterceptor;
 use crate::credentials::{Credentials, TlsError};
 use crate::failover::connector;
+use crate::failover::held_connection::HeldConnection;
 use crate::failover::http2_connection::Http2Connection;
 use crate::failover::known_epoch::{EpochChannel, KnownEpoch};
 use crate::failover::ping_pace::PingPace;
@@ -48,6 +49,7 @@ struct MasterConnection {
 }
 
 /// One connection to a master, which may not be open yet. A failure names it, so that its successor stays.
+#[derive(Clone)]
 pub(crate) struct PooledConnection {
     master: MasterConnection,
     epoch: Arc<KnownEpoch>,
@@ -63,17 +65,18 @@ impl PooledConnection {
         &self.master.server
     }
 
+    /// Opens a further connection to this master.
+    pub(super) async fn connect(&self) -> std::io::Result<Http2Connection> {
+        let limit = (!self.is_patient).then(|| self.master.silence_limit.clone());
+        connector::connect(self.server(), self.program, self.tls.clone(), limit, self.ping_pace.clone()).await
+    }
+
     /// Waits until the connection is open.
     pub(crate) async fn channel(&self) -> Result<Channel, RequestFailure> {
-        let MasterConnection { server, attempt, silence_limit } = &self.master;
-        let connect = || async move {
-            let limit = (!self.is_patient).then(|| silence_limit.clone());
-            let channel =
-                connector::connect(server, self.program, self.tls.clone(), limit, self.ping_pace.clone())
-                    .await;
-            channel.map_err(|error| RequestFailure::from_connect_error(&error))
-        };
-        let connection = attempt.get_or_init(connect).await.clone()?;
+        let connect =
+            || async { self.connect().await.map_err(|error| RequestFailure::from_connect_error(&error)) };
+        let shared = self.master.attempt.get_or_init(connect).await.clone()?;
+        let connection = HeldConnection::new(shared, self.clone());
         Ok(InterceptedService::new(
             EpochChannel { connection, epoch: self.epoch.clone() },
             self.bearer.clone(),
@@ -289,6 +292,19 @@ mod tests {
         tokio::task::yield_now().await;
         pool.current().channel().await.expect("the kernel accepts");
         assert_eq!(count_connections(listener), 1);
+    }
+
+    #[tokio::test]
+    async fn a_held_channel_connects_again() {
+        let (listener, pool) = pool_of_a_silent_master().await;
+        let mut held = resources(pool.current().channel().await.expect("the kernel accepts"));
+        drop(listener);
+        held.get(GetRequest::default()).await.expect_err("the master has gone");
+        tokio::task::yield_now().await;
+        let status = held.get(GetRequest::default()).await.expect_err("nobody listens");
+        let failure = RequestFailure::from_status(&status);
+        assert!(failure.error.message.contains("refused"), "{failure:?}");
+        assert_eq!(failure.outcome, crate::failover::request_failure::RequestOutcome::NotExecuted);
     }
 
     #[tokio::test]

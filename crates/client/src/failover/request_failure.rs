@@ -3,7 +3,7 @@
 
 use std::error::Error;
 
-use tonic::{Code, Status};
+use tonic::{Code, ConnectError, Status};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::error::{STATUS_TRAILER, from_status};
 
@@ -72,6 +72,9 @@ impl RequestFailure {
     }
 
     fn from_transport_error(source: &(dyn Error + 'static)) -> Self {
+        if causes(source).any(|error| error.is::<ConnectError>()) {
+            return Self::from_connect_error(source);
+        }
         if causes(source).any(is_unprocessed) {
             let error = ApiError::new(Reason::ServiceUnavailable, error_text(source));
             return Self { error, outcome: RequestOutcome::NotExecuted, broken: true };
@@ -173,6 +176,6 @@ mod tests {
     #[test]
     fn causes_are_formatted_in_one_line() {
         let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
-        assert_eq!(error_text(&tonic::ConnectError(Box::new(refused))), "connection refused");
+        assert_eq!(error_text(&ConnectError(Box::new(refused))), "connection refused");
     }
 }
