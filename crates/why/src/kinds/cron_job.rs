@@ -33,14 +33,8 @@ pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
     };
     let jobs = facts.owned("Job", cron_job);
     let due = schedule.latest_run(previous, now);
-    if let Some((state, fix)) = due.and_then(|due| find_obstacle(facts, cron_job, &jobs, due)) {
-        let waiting = Explanation::unhealthy(cron_job, format!("{state}.")).fix(fix);
-        let mut unfinished =
-            jobs.iter().filter(|job| final_condition(job).is_none()).map(|it| job::explain(facts, it));
-        return match unfinished.find(|job| !job.healthy) {
-            Some(stuck) => waiting.caused_by(stuck),
-            None => waiting,
-        };
+    if let Some(obstacle) = due.and_then(|due| explain_obstacle(facts, cron_job, &jobs, due)) {
+        return obstacle;
     }
     let wait = time::human_duration(next.as_second() - facts.now);
     let healthy = Explanation::healthy(cron_job, format!("is healthy: its next run is in {wait}."));
@@ -55,24 +49,27 @@ pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
     }
 }
 
-/// Why a run that is due has not started, and the fix.
-fn find_obstacle(
+/// Why a run that is due has not started.
+fn explain_obstacle(
     facts: &ClusterFacts,
     cron_job: &Object,
     jobs: &[&Object],
     due: Timestamp,
-) -> Option<(String, &'static str)> {
+) -> Option<Explanation> {
     if let Some(error) = job::creation_error(facts, cron_job) {
         let cause = inline_message(error.trim_start_matches("Error creating job: "));
-        let fix = "Correct its jobTemplate, or change the quota or policy that rejects it.";
-        return Some((format!("cannot create its Job: {cause}"), fix));
+        let refused = Explanation::unhealthy(cron_job, format!("cannot create its Job: {cause}."));
+        return Some(refused.fix("Correct its jobTemplate, or change the quota or policy that rejects it."));
     }
     let forbids_overlap = spec::CONCURRENCY_POLICY.is(cron_job, ConcurrencyPolicy::Forbid);
     if let Some(running) = jobs.iter().find(|job| forbids_overlap && final_condition(job).is_none()) {
-        let state = format!("waits for {}, because its concurrencyPolicy is Forbid", kind_and_name(running));
-        return Some((state, "Let that Job finish, or delete it."));
+        let summary =
+            format!("waits for {}, because its concurrencyPolicy is Forbid.", kind_and_name(running));
+        let waiting = Explanation::unhealthy(cron_job, summary).fix("Let that Job finish, or delete it.");
+        let awaited = job::explain(facts, running);
+        return Some(if awaited.healthy { waiting } else { waiting.caused_by(awaited) });
     }
     let deadline = spec::STARTING_DEADLINE_SECONDS.find(cron_job)?;
-    let state = format!("missed its run of {}", time::rfc3339(due));
-    (facts.now - due.as_second() > deadline).then_some((state, "Raise its startingDeadlineSeconds."))
+    let missed = Explanation::unhealthy(cron_job, format!("missed its run of {}.", time::rfc3339(due)));
+    (facts.now - due.as_second() > deadline).then(|| missed.fix("Raise its startingDeadlineSeconds."))
 }

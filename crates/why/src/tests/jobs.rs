@@ -74,10 +74,15 @@ fn idle_cron_jobs() {
     let cron_job = |spec| situation("CronJob", spec);
     cron_job(json!({"schedule": "@never"})).check("CronJob/sum", &expect!["CronJob sum starts no Jobs because of its spec.schedule: unrecognized descriptor: @never; correct this field."]);
     cron_job(json!({"schedule": "0 0 30 2 *"})).check("CronJob/sum", &expect!["CronJob sum never runs, because the day in its schedule does not exist; correct its spec.schedule."]);
-    cron_job(json!({"schedule": "5 * * * *", "startingDeadlineSeconds": 9})).check(
-        "CronJob/sum",
-        &expect!["CronJob sum missed its run of 2026-11-24T10:05:00Z; raise its startingDeadlineSeconds."],
-    );
+    // Without Forbid, a Job that is stuck does not hold up the next one.
+    cron_job(json!({"schedule": "5 * * * *", "startingDeadlineSeconds": 9}))
+        .with(owned_by(with_spec("Job", json!({})), "CronJob/sum"))
+        .check(
+            "CronJob/sum",
+            &expect![
+                "CronJob sum missed its run of 2026-11-24T10:05:00Z; raise its startingDeadlineSeconds."
+            ],
+        );
     cron_job(json!({"schedule": "5 * * * *", "concurrencyPolicy": "Forbid"}))
         .with(owned_by(with_spec("Job", json!({})), "CronJob/sum"))
         .check("CronJob/sum", &expect!["Job sum runs no pod yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader. As a result, CronJob sum waits for Job sum, because its concurrencyPolicy is Forbid. Let that Job finish, or delete it."]);
