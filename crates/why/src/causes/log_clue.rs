@@ -10,7 +10,7 @@ mod variables;
 use xebec_api::object::Object;
 use xebec_model::{Container, pod, service};
 
-pub(crate) use self::host_names::{explain_alias, explain_host, is_cluster_name};
+pub(crate) use self::host_names::{explain_alias, explain_host, explain_member, is_cluster_name};
 pub(crate) use self::variables::find_forward_reference;
 use crate::evidence::cluster_facts::ClusterFacts;
 

@@ -3,10 +3,9 @@
 use xebec_api::object::Object;
 use xebec_model::container_state_terminated::EXIT_CODE;
 use xebec_model::container_status::state::TERMINATED;
-use xebec_model::service::is_headless;
-use xebec_model::service::spec::PUBLISH_NOT_READY_ADDRESSES;
 use xebec_model::{RestartPolicy, pod};
 
+use super::log_clue::{LogClue, explain_member};
 use super::service_dependency::hosts;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
@@ -32,29 +31,26 @@ pub(crate) fn explain_endless_helper(pod: &Object) -> Option<Explanation> {
     )))
 }
 
-/// A pod that is not ready because it looks for its peers, whose names exist only once they are ready. Returns `unready`
-/// for any other.
+/// A pod that is not ready because it waits for a peer that has no name in DNS. Returns `unready` for any other.
 pub(crate) fn check_hidden_peers(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
     unready: Explanation,
 ) -> Explanation {
-    let service = match facts.find("Service", pod.namespace(), pod::spec::SUBDOMAIN.get(pod)) {
-        Some(service) if is_headless(service) && !PUBLISH_NOT_READY_ADDRESSES.get(service) => service,
-        _ => return unready,
+    let Some(service) = facts.find("Service", pod.namespace(), pod::spec::SUBDOMAIN.get(pod)) else {
+        return unready;
     };
     let log = log_tail::for_current_run(facts, pod, container);
-    let is_unready_peer = |host: &&str| {
+    let explain_peer = |host: &str| {
         let mut labels = host.split('.');
-        let peer = labels.next().and_then(|name| facts.find("Pod", pod.namespace(), name));
-        labels.next() == Some(service.name()) && peer.is_some_and(|peer| !pod::is_ready(peer))
+        let peer = labels.next()?;
+        if labels.next()? != service.name() || labels.next().is_some_and(|it| it != pod.namespace()) {
+            return None;
+        }
+        let LogClue { cause, fix } = explain_member(facts, service, peer)?;
+        Some(Explanation::unhealthy(pod, format!("is not ready: it waits for {host}, but {cause}.")).fix(fix))
     };
-    let Some(name) = log.lines.last().and_then(|line| hosts(line).find(is_unready_peer)) else {
-        return log.request_log(unready);
-    };
-    let summary =
-        format!("is not ready: it waits for {name}, a name that exists only once that pod is ready.");
-    Explanation::unhealthy(pod, summary)
-        .fix(format!("Set publishNotReadyAddresses: true in Service {}.", service.name()))
+    let waiting = log.lines.last().and_then(|line| hosts(line).find_map(explain_peer));
+    waiting.unwrap_or_else(|| log.request_log(unready))
 }

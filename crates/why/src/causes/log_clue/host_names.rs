@@ -190,7 +190,7 @@ fn explain_own_service(own: &Object, pod: &Object) -> Option<LogClue> {
 }
 
 /// Why `MEMBER.SERVICE` does not name a pod.
-fn explain_member(facts: &ClusterFacts, parent: &Object, member: &str) -> Option<LogClue> {
+pub(crate) fn explain_member(facts: &ClusterFacts, parent: &Object, member: &str) -> Option<LogClue> {
     let name = parent.name();
     let pods = facts.in_namespace("Pod", parent.namespace());
     let is_named = |pod: &&&Object| pod.name() == member || pod::spec::HOSTNAME.get(pod) == member;
