@@ -97,96 +97,93 @@ impl<'a> MountedVolume<'a> {
     }
 
     fn explain(&self, line: &LogLine<'_>, path: &str) -> Option<LogClue> {
-        let (cause, fix) = if line.has_any(&["read-only file system"]) {
-            self.explain_read_only(path)?
+        if line.has_any(&["read-only file system"]) {
+            self.explain_read_only(path)
         } else if line.has_any(&["is a directory", "eisdir"]) && Path::new(path) == self.at {
-            self.explain_folder(path)?
+            self.explain_folder(path)
         } else if line.has_any(DENIED) {
-            self.explain_denial(line, path)?
+            self.explain_denial(line, path)
         } else if line.has_any(MISSING) && Path::new(path) != self.at && !path.starts_with(TOKEN_MOUNT_PATH) {
-            self.explain_hidden(path)?
+            self.explain_hidden(path)
         } else {
-            return None;
-        };
-        Some(LogClue { cause, fix })
+            None
+        }
     }
 
-    fn explain_read_only(&self, path: &str) -> Option<(String, String)> {
+    fn explain_read_only(&self, path: &str) -> Option<LogClue> {
         let opening = format!("writes to {path}, but its volume {}", self.name);
         match &self.source {
-            Some(source) => Some((
-                format!("{opening} is a {}, which is always read-only", source.kind),
-                "Copy its files to an emptyDir with an init container, and mount that there.".to_owned(),
-            )),
-            None => self.is_read_only.then(|| {
-                (
-                    format!("{opening} is mounted read-only"),
-                    "Remove readOnly from the volumeMount.".to_owned(),
-                )
+            Some(source) => Some(LogClue {
+                cause: format!("{opening} is a {}, which is always read-only", source.kind),
+                fix: "Copy its files to an emptyDir with an init container, and mount that there.".to_owned(),
+            }),
+            None => self.is_read_only.then(|| LogClue {
+                cause: format!("{opening} is mounted read-only"),
+                fix: "Remove readOnly from the volumeMount.".to_owned(),
             }),
         }
     }
 
-    fn explain_folder(&self, path: &str) -> Option<(String, String)> {
+    fn explain_folder(&self, path: &str) -> Option<LogClue> {
         let FileSource { kind, name, keys, .. } = self.source.as_ref()?;
         let known = keys.as_deref().map(|keys| format!(" ({})", list(keys))).unwrap_or_default();
-        let cause = match self.sub_path {
+        let reason = match self.sub_path {
             Some(key) => format!("its subPath {key} is no key of {kind} {name}"),
             None => format!("the whole {kind} {name} is mounted there"),
         };
-        Some((
-            format!("finds a folder at {path}, because {cause}"),
-            format!("Set the subPath of the volumeMount to the file's key{known}."),
-        ))
+        Some(LogClue {
+            cause: format!("finds a folder at {path}, because {reason}"),
+            fix: format!("Set the subPath of the volumeMount to the file's key{known}."),
+        })
     }
 
-    fn explain_denial(&self, line: &LogLine<'_>, path: &str) -> Option<(String, String)> {
+    fn explain_denial(&self, line: &LogLine<'_>, path: &str) -> Option<LogClue> {
         let volume = self.name;
         let user = user_id(line).filter(|user| *user != 0);
         let lacks_group = !pod::spec::security_context::FS_GROUP.is_set(line.pod);
         match (&self.source, user) {
-            (Some(FileSource { mode, .. }), Some(user)) if mode & OTHERS_READ == 0 && lacks_group => Some((
-                format!(
-                    "may not read {path} as user {user}, because the files of its volume {volume} have the mode {mode:04o}"
-                ),
-                "Set securityContext.fsGroup, or a wider defaultMode.".to_owned(),
-            )),
-            (Some(FileSource { mode, .. }), _) if mode & ANY_EXECUTE == 0 => Some((
-                format!(
+            (Some(FileSource { mode, .. }), Some(user)) if mode & OTHERS_READ == 0 && lacks_group => {
+                Some(LogClue {
+                    cause: format!(
+                        "may not read {path} as user {user}, because the files of its volume {volume} have the mode {mode:04o}"
+                    ),
+                    fix: "Set securityContext.fsGroup, or a wider defaultMode.".to_owned(),
+                })
+            }
+            (Some(FileSource { mode, .. }), _) if mode & ANY_EXECUTE == 0 => Some(LogClue {
+                cause: format!(
                     "cannot run {path}, because the files of its volume {volume} have the mode {mode:04o}"
                 ),
-                "Set defaultMode: 0755 in that volume.".to_owned(),
-            )),
-            (None, Some(user)) if lacks_group => Some((
-                format!(
+                fix: "Set defaultMode: 0755 in that volume.".to_owned(),
+            }),
+            (None, Some(user)) if lacks_group => Some(LogClue {
+                cause: format!(
                     "has no permission for {path}, because its volume {volume} does not belong to its user {user}"
                 ),
-                format!(
+                fix: format!(
                     "Set securityContext.fsGroup: {user} in the pod's spec, or change the owner with an init container."
                 ),
-            )),
+            }),
             _ => None,
         }
     }
 
-    fn explain_hidden(&self, path: &str) -> Option<(String, String)> {
+    fn explain_hidden(&self, path: &str) -> Option<LogClue> {
         let Self { name, at, .. } = self;
         let opening = format!("cannot find {path}: its volume {name} hides what the image has in {at}");
         let Some(source) = &self.source else {
             let fix = "Mount the volume at another path, or put the file there with an init container.";
-            return Some((opening, fix.to_owned()));
+            return Some(LogClue { cause: opening, fix: fix.to_owned() });
         };
-        let keys = source
-            .keys
-            .as_ref()
-            .filter(|keys| !keys.iter().any(|key| Path::new(at).join(key) == Path::new(path)))?;
-        Some((
-            format!(
-                "{opening}, and has only {}",
-                if keys.is_empty() { "an empty folder".to_owned() } else { list(keys) }
-            ),
-            "Mount single files with subPath, or correct the file's name.".to_owned(),
-        ))
+        let keys = source.keys.as_ref()?;
+        if keys.iter().any(|key| Path::new(at).join(key) == Path::new(path)) {
+            return None;
+        }
+        let content = if keys.is_empty() { "an empty folder".to_owned() } else { list(keys) };
+        Some(LogClue {
+            cause: format!("{opening}, and has only {content}"),
+            fix: "Mount single files with subPath, or correct the file's name.".to_owned(),
+        })
     }
 }
 
