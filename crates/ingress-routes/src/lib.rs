@@ -42,7 +42,7 @@ pub use backend::{ExternalServer, IngressBackend};
 pub use certificates::CertificateUser;
 pub use ingress_table::IngressTable;
 pub use nginx_annotations::{
-    access_policy, is_passthrough, only_redirects, reads_as_pattern, rewrite_target,
+    PREFIX as NGINX_PREFIX, PathSyntax, access_policy, is_passthrough, only_redirects,
 };
 pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY};
 pub use problem::{IngressProblem, ProblemReason};

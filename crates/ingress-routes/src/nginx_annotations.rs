@@ -20,7 +20,8 @@ use crate::route_policy::{
     HttpsRedirect, RoutePolicy, SecureAttribute, SessionCookie, UrlTemplate,
 };
 
-const PREFIX: &str = "nginx.ingress.kubernetes.io/";
+/// What the keys of these annotations start with.
+pub const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 /// The annotations that this module reads.
 const NAMES: &str = "ssl-redirect force-ssl-redirect app-root use-regex rewrite-target
     permanent-redirect permanent-redirect-code temporal-redirect temporal-redirect-code
@@ -75,34 +76,35 @@ pub fn is_passthrough(ingress: &Object) -> bool {
     NginxAnnotations::from_ingress(ingress).policy.is_passthrough
 }
 
-/// Whether an Ingress has this path as a regular expression.
-#[must_use]
-pub fn reads_as_pattern(ingress: &Object, path: &str) -> bool {
-    NginxAnnotations::from_ingress(ingress).path_syntax.is_pattern(path)
-}
-
-/// The `rewrite-target` of an Ingress, if it applies to this path.
-#[must_use]
-pub fn rewrite_target<'a>(ingress: &'a Object, path: &str) -> Option<&'a str> {
-    let syntax = NginxAnnotations::from_ingress(ingress).path_syntax;
-    if syntax.is_rewritten(path) { syntax.rewrite_target } else { None }
-}
-
 /// How the paths of an Ingress are read.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct PathSyntax<'a> {
+pub struct PathSyntax<'a> {
     uses_regex: bool,
     rewrite_target: Option<&'a str>,
 }
 
-impl PathSyntax<'_> {
-    /// A path that equals its target is not rewritten, as in the common `rewrite-target: /` with the path `/`.
-    pub(crate) fn is_rewritten(&self, path: &str) -> bool {
-        self.rewrite_target.is_some_and(|target| target != path)
+impl<'a> PathSyntax<'a> {
+    /// Reads the two annotations that decide it.
+    #[must_use]
+    pub fn from_ingress(ingress: &'a Object) -> Self {
+        Self::read(&mut AnnotationReader::new(ingress))
     }
 
-    pub(crate) fn is_pattern(&self, path: &str) -> bool {
-        self.uses_regex || self.is_rewritten(path)
+    fn read(reader: &mut AnnotationReader<'a>) -> Self {
+        Self { uses_regex: reader.is_on("use-regex"), rewrite_target: reader.text("rewrite-target") }
+    }
+
+    /// What this path is rewritten to. A path that equals its target is not rewritten, as in the common
+    /// `rewrite-target: /` with the path `/`.
+    #[must_use]
+    pub fn rewrite_target(&self, path: &str) -> Option<&'a str> {
+        self.rewrite_target.filter(|target| *target != path)
+    }
+
+    /// Whether this path is a regular expression.
+    #[must_use]
+    pub fn is_pattern(&self, path: &str) -> bool {
+        self.uses_regex || self.rewrite_target(path).is_some()
     }
 }
 
@@ -127,10 +129,7 @@ impl<'a> NginxAnnotations<'a> {
         let mut reader = AnnotationReader::new(ingress);
         Self {
             policy: read_policy(&mut reader, ingress.namespace(), dialect),
-            path_syntax: PathSyntax {
-                uses_regex: reader.is_on("use-regex"),
-                rewrite_target: reader.text("rewrite-target"),
-            },
+            path_syntax: PathSyntax::read(&mut reader),
             canary: reader.is_on("canary").then(|| read_canary(&mut reader)),
             uses_cluster_ip: reader.is_on("service-upstream"),
             problems: reader.problems,

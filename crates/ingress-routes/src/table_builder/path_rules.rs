@@ -148,7 +148,7 @@ impl<'a> IngressBuilder<'_, 'a> {
         match allowance.compile(&format!("(?i)^{path}")) {
             Ok(pattern) => {
                 backend.pattern = Some(Arc::new(pattern));
-                backend.is_rewritten = self.path_syntax.is_rewritten(path);
+                backend.is_rewritten = self.path_syntax.rewrite_target(path).is_some();
             }
             Err(error) => {
                 backend.policy =

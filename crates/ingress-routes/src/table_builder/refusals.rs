@@ -8,7 +8,7 @@ use xebec_model::{PathType, http_ingress_path};
 
 use super::{IngressBuilder, describe_rule, hosts, owner_of, path_of, paths};
 use crate::annotations::{RestrictionScope, describe_restriction, unenforced_restrictions};
-use crate::nginx_annotations::NginxAnnotations;
+use crate::nginx_annotations::PathSyntax;
 use crate::path_guard::is_pattern;
 use crate::path_normalization::normalize_path;
 use crate::{IngressBackend, IngressProblem, IngressTable, ProblemReason};
@@ -56,7 +56,7 @@ pub(super) fn find_refusal_by_other(table: &IngressTable, ingress: &Object) -> O
             })
             .map(|it| owner_of(it))
     };
-    let syntax = NginxAnnotations::from_ingress(ingress).path_syntax;
+    let syntax = PathSyntax::from_ingress(ingress);
     // No pattern runs here, which would multiply the rules by the patterns.
     let of_paths = paths(ingress).find_map(|(host, rule)| {
         let path = path_of(rule);

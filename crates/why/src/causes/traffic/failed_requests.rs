@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use xebec_api::object::Object;
+use xebec_ingress_routes::NGINX_PREFIX;
 use xebec_model::{ServicePort, pod};
 use xebec_traffic::{FailingRequests, IngressFault, Protocol, RequestKey, RequestOutcome, TrafficReport};
 
@@ -17,7 +18,6 @@ use crate::kinds::{ingress, service};
 use crate::policy_rules::{INGRESS, PodSet};
 use crate::wording::uncapitalized;
 
-pub(super) const ANNOTATION_PREFIX: &str = "nginx.ingress.kubernetes.io";
 /// The most ports that one explanation has greeted in TLS.
 const MAX_GREETINGS: usize = 3;
 
@@ -129,7 +129,7 @@ impl<'a> FailedRoute<'a> {
             IngressFault::InvalidResponse => self.with_log(
                 self.because(&format!("{server} closes the connections of {route}, or answers in another protocol"))
                     .fix(format!(
-                        "Check that the rule names its port for HTTP, and that {ANNOTATION_PREFIX}/backend-protocol says what it speaks."
+                        "Check that the rule names its port for HTTP, and that {NGINX_PREFIX}backend-protocol says what it speaks."
                     )),
             ),
             IngressFault::ResponseTimedOut => self
@@ -173,7 +173,7 @@ impl<'a> FailedRoute<'a> {
         ));
         if status == 404 {
             return explanation.fix(format!(
-                "Check that it serves the path that clients use: the ingress passes that on whole, unless {ANNOTATION_PREFIX}/rewrite-target changes it."
+                "Check that it serves the path that clients use: the ingress passes that on whole, unless {NGINX_PREFIX}rewrite-target changes it."
             ));
         }
         let explanation = self.with_log(explanation);
@@ -257,7 +257,7 @@ impl<'a> FailedRoute<'a> {
         let key = self.failing.key;
         match key.route_kind_and_name() {
             ("Ingress", name) => {
-                let words = format!("annotate --overwrite ingress {name} {ANNOTATION_PREFIX}/{annotation}");
+                let words = format!("annotate --overwrite ingress {name} {NGINX_PREFIX}{annotation}");
                 format!("Run {}.", self.facts.command(&key.namespace, words))
             }
             _ => format!("Give it {for_route}."),

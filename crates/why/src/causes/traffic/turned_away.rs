@@ -4,12 +4,11 @@
 //! A scanner causes the same counts. So they are a problem only while no request at all is served.
 
 use xebec_api::object::Object;
-use xebec_ingress_routes::{only_redirects, reads_as_pattern, rewrite_target};
+use xebec_ingress_routes::{NGINX_PREFIX, PathSyntax, only_redirects};
 use xebec_model::ingress::spec::RULES;
 use xebec_model::{HttpIngressPath, PathType, http_ingress_path, ingress_rule};
 use xebec_traffic::{IngressFault, RequestOutcome};
 
-use super::failed_requests::ANNOTATION_PREFIX;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::{list, uncapitalized};
@@ -66,9 +65,10 @@ struct FlatRewrite {
 }
 
 fn find_flat_rewrite(ingress: &Object) -> Option<FlatRewrite> {
+    let syntax = PathSyntax::from_ingress(ingress);
     paths(ingress).filter(|rule| !is_exact(rule)).find_map(|rule| {
         let path = http_ingress_path::PATH.get(rule);
-        let target = rewrite_target(ingress, path).filter(|it| it.starts_with('/') && !it.contains('$'))?;
+        let target = syntax.rewrite_target(path).filter(|it| it.starts_with('/') && !it.contains('$'))?;
         let [start, new_start] = [literal_start(path), target].map(|path| path.trim_end_matches('/'));
         Some(FlatRewrite {
             cause: format!("rewrite-target turns every path of the rule {path} into {target}"),
@@ -91,9 +91,9 @@ fn explain_redirects(ingress: &Object, requests: u64) -> Explanation {
 }
 
 fn explain_addresses(ingress: &Object, requests: u64) -> Explanation {
-    let settings = SOURCE_RANGE_KEYS.iter().filter_map(|key| {
-        Some(format!("{key} {}", ingress.annotation(&format!("{ANNOTATION_PREFIX}/{key}"))?))
-    });
+    let settings = SOURCE_RANGE_KEYS
+        .iter()
+        .filter_map(|key| Some(format!("{key} {}", ingress.annotation(&format!("{NGINX_PREFIX}{key}"))?)));
     let settings = Vec::from_iter(settings);
     let rule = if settings.is_empty() { "access rule".to_owned() } else { list(&settings) };
     Explanation::unhealthy(
@@ -107,16 +107,17 @@ fn explain_addresses(ingress: &Object, requests: u64) -> Explanation {
 /// Explains a path that was meant as a pattern. Its requests get a 404, or go to a wider rule.
 pub(crate) fn explain_literal_pattern(ingress: &Object) -> Option<Explanation> {
     let all = Vec::from_iter(paths(ingress).map(|rule| http_ingress_path::PATH.get(rule)));
+    let syntax = PathSyntax::from_ingress(ingress);
     // Charts for several controllers have both `/` and `/*`.
     let has_plain_twin = |path: &str| {
         all.iter().any(|it| it.trim_end_matches('/') == literal_start(path).trim_end_matches('/'))
     };
-    let path = all.iter().find(|path| {
-        path.contains(PATTERN_MARKS) && !reads_as_pattern(ingress, path) && !has_plain_twin(path)
-    })?;
+    let path = all
+        .iter()
+        .find(|path| path.contains(PATTERN_MARKS) && !syntax.is_pattern(path) && !has_plain_twin(path))?;
     let summary = format!("takes its path {path} literally, so that rule matches no request.");
     Some(Explanation::unhealthy(ingress, summary).fix(format!(
-        "Write {} with pathType Prefix, or set {ANNOTATION_PREFIX}/use-regex to true for a regular expression.",
+        "Write {} with pathType Prefix, or set {NGINX_PREFIX}use-regex to true for a regular expression.",
         literal_start(path)
     )))
 }
