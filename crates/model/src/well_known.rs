@@ -11,6 +11,10 @@ pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 /// The annotation of a Deployment and its ReplicaSets with the revision of the template.
 pub const REVISION: &str = "deployment.kubernetes.io/revision";
+/// The label by which a Deployment tells its ReplicaSets and their pods apart. Their names end with its value.
+pub const POD_TEMPLATE_HASH: &str = "pod-template-hash";
+/// The label with the hash of a DaemonSet's template. On a StatefulSet's pod, it has the revision's whole name.
+pub const CONTROLLER_REVISION_HASH: &str = "controller-revision-hash";
 /// The deprecated annotation with the class of an Ingress.
 pub const INGRESS_CLASS: &str = "kubernetes.io/ingress.class";
 /// The annotation of the default IngressClass.

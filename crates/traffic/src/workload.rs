@@ -6,9 +6,8 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::{LABELS, OWNER_REFERENCES};
 use xebec_model::owner_reference;
+use xebec_model::well_known::POD_TEMPLATE_HASH;
 
-/// The label by which a Deployment tells its ReplicaSets apart. Their names end with its value.
-const TEMPLATE_HASH: &str = "pod-template-hash";
 /// The name of a CronJob's Job ends with its time in Unix minutes, which have this many digits from 1989 to 2160.
 const SCHEDULED_TIME_DIGITS: usize = 8;
 
@@ -39,7 +38,7 @@ impl Workload {
         match (kind, name.rsplit_once('-')) {
             // A static pod.
             ("Node", _) => new("Pod", pod.name()),
-            ("ReplicaSet", Some((deployment, hash))) if hash == LABELS.get(pod).text(TEMPLATE_HASH) => {
+            ("ReplicaSet", Some((deployment, hash))) if hash == LABELS.get(pod).text(POD_TEMPLATE_HASH) => {
                 new("Deployment", deployment)
             }
             ("Job", Some((cron_job, time))) if is_scheduled_time(time) => new("CronJob", cron_job),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::object::Object;
 use xebec_json::{Value, json};
+use xebec_model::well_known::{CONTROLLER_REVISION_HASH, POD_TEMPLATE_HASH};
 use xebec_service_routes::Protocol;
 use xebec_service_routes::load_balancer::TransportPort;
 
@@ -23,12 +24,12 @@ const PASSING_LABELS: [&str; 11] = [
     "apps.kubernetes.io/pod-index",
     "batch.kubernetes.io/controller-uid",
     "batch.kubernetes.io/job-completion-index",
-    "controller-revision-hash",
+    CONTROLLER_REVISION_HASH,
     "controller-uid",
     "helm.sh/chart",
     "job-name",
     "pod-template-generation",
-    "pod-template-hash",
+    POD_TEMPLATE_HASH,
     "statefulset.kubernetes.io/pod-name",
 ];
 

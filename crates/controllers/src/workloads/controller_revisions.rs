@@ -5,6 +5,7 @@ use xebec_api::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::well_known::CHANGE_CAUSE;
+use xebec_model::well_known::CONTROLLER_REVISION_HASH;
 use xebec_model::{controller_revision, workload};
 use xebec_schema::{equality, schema_table};
 
@@ -14,9 +15,6 @@ use crate::resources::CONTROLLER_REVISIONS;
 use crate::view::ClusterView;
 use crate::workloads;
 
-/// The label with the hash of a template. On a StatefulSet's pod, it has the revision's whole name.
-pub(crate) const HASH_LABEL: &str = "controller-revision-hash";
-
 /// The hash of the set's template. It includes the collision count.
 pub(crate) fn template_hash(set: &Object) -> String {
     let template = workload::spec::TEMPLATE.json(set).map(ToString::to_string).unwrap_or_default();
@@ -25,7 +23,7 @@ pub(crate) fn template_hash(set: &Object) -> String {
 
 /// The template hash of a pod or revision.
 pub(crate) fn hash_label(object: &Object) -> String {
-    metadata::LABELS.get(object).text(HASH_LABEL).to_owned()
+    metadata::LABELS.get(object).text(CONTROLLER_REVISION_HASH).to_owned()
 }
 
 /// Ensures that the current template has the newest revision, and deletes unused revisions beyond
@@ -104,7 +102,7 @@ fn new_revision(set: &Object, hash: &str, data: Value, number: i64) -> Object {
     let mut revision = Object::default();
     set_dependent_metadata(&mut revision, "apps/v1", "ControllerRevision", &format!("{stem}-{hash}"), set);
     workload::spec::template::metadata::LABELS.copy_to(set, metadata::LABELS, &mut revision);
-    metadata::LABELS.insert(&mut revision, HASH_LABEL, hash);
+    metadata::LABELS.insert(&mut revision, CONTROLLER_REVISION_HASH, hash);
     controller_revision::DATA.set(&mut revision, data);
     controller_revision::REVISION.set(&mut revision, number);
     with_change_cause(set, revision)

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use xebec_model::well_known::POD_TEMPLATE_HASH;
+
 use crate::{NodeInfo, PodInfo};
 
 /// The priority of `system-cluster-critical`.
@@ -24,5 +26,5 @@ pub(super) fn spares_user_pods(pod: &PodInfo, nodes: &[NodeInfo]) -> bool {
 
 /// The app and the template hash of a system Deployment's pod.
 fn system_template(pod: &PodInfo) -> Option<(&str, &str)> {
-    if is_system_pod(pod) { pod.label("k8s-app").zip(pod.label("pod-template-hash")) } else { None }
+    if is_system_pod(pod) { pod.label("k8s-app").zip(pod.label(POD_TEMPLATE_HASH)) } else { None }
 }

@@ -7,6 +7,7 @@ use xebec_model::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};
 use xebec_model::pod::{is_active, is_ready, node_name};
 use xebec_model::stateful_set::{spec, status};
 use xebec_model::storage::claim_names;
+use xebec_model::well_known::CONTROLLER_REVISION_HASH;
 use xebec_model::{
     PodManagementPolicy, StatefulSetUpdateType, object, persistent_volume, persistent_volume_claim,
 };
@@ -44,7 +45,7 @@ fn ordinal(pod: &Object) -> i64 {
 }
 
 fn is_outdated(set: &Object, pod: &Object) -> bool {
-    object::metadata::LABELS.get(pod).text("controller-revision-hash") != status::UPDATE_REVISION.get(set)
+    object::metadata::LABELS.get(pod).text(CONTROLLER_REVISION_HASH) != status::UPDATE_REVISION.get(set)
 }
 
 fn suggest_deletion(facts: &ClusterFacts, pod: &Object) -> String {

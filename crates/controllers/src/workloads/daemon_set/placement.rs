@@ -7,13 +7,13 @@ use xebec_model::object::metadata;
 use xebec_model::pod::is_host_network;
 use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_AFFINITY;
 use xebec_model::taint::{MEMORY_PRESSURE, NOT_READY, Toleration, UNREACHABLE, taints, tolerations};
+use xebec_model::well_known::CONTROLLER_REVISION_HASH;
 use xebec_model::{
     TaintEffect, TolerationSpec, node_selector, node_selector_requirement, node_selector_term, pod,
 };
 
 use super::RolloutContext;
 use crate::pods;
-use crate::workloads::controller_revisions::HASH_LABEL;
 
 /// Whether a DaemonSet runs a pod on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +108,7 @@ pub(super) fn new_daemon_pod(rollout: &RolloutContext<'_>, node: &str) -> Object
     let set = rollout.set;
     let mut pod = pods::from_template_with_infix(set, "", rollout.now, node.as_bytes());
     add_default_tolerations(&mut pod);
-    metadata::LABELS.insert(&mut pod, HASH_LABEL, rollout.hash.as_str());
+    metadata::LABELS.insert(&mut pod, CONTROLLER_REVISION_HASH, rollout.hash.as_str());
     metadata::LABELS.insert(&mut pod, "pod-template-generation", set.generation().to_string());
     let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
     let required = json!({"nodeSelectorTerms": [{"matchFields": [field]}]});

@@ -4,6 +4,7 @@ use expect_test::expect;
 use proptest::prelude::*;
 use xebec_json::{Value, json};
 use xebec_model::pod;
+use xebec_model::well_known::CONTROLLER_REVISION_HASH;
 
 use super::*;
 use crate::tests::{TestCluster, status_count};
@@ -224,7 +225,7 @@ fn revisions_are_kept_up_to_the_limit() {
     let revision = &cluster.list(CONTROLLER_REVISIONS, None)[0];
     assert_eq!(revision.get(&["data", "spec", "template", "$patch"]), Some(&json!("replace")));
     for pod in cluster.list(PODS, None) {
-        let hash = pod.text(&["metadata", "labels", controller_revisions::HASH_LABEL]).to_owned();
+        let hash = pod.text(&["metadata", "labels", CONTROLLER_REVISION_HASH]).to_owned();
         assert!(cluster.get(CONTROLLER_REVISIONS, "default", &format!("log-{hash}")).is_some(), "{hash}");
     }
 }

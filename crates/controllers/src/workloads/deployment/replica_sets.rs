@@ -4,6 +4,7 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
+use xebec_model::well_known::POD_TEMPLATE_HASH;
 use xebec_model::{well_known, workload};
 
 use super::{COMPONENT, RolloutBounds, status, template};
@@ -73,9 +74,8 @@ impl ReplicaSets {
         old.sort_by(|a, b| a.creation_order().cmp(&b.creation_order()));
         let hash = template::hash(deployment);
         let by_template = old.iter().position(|set| template::matches(deployment, &set.object));
-        let by_hash = || {
-            old.iter().position(|set| metadata::LABELS.get(&set.object).text(template::HASH_LABEL) == hash)
-        };
+        let by_hash =
+            || old.iter().position(|set| metadata::LABELS.get(&set.object).text(POD_TEMPLATE_HASH) == hash);
         // Earlier releases rolled out equivalent templates. The last of those has the pods.
         let by_meaning = || {
             let equivalent =

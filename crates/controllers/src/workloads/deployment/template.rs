@@ -3,7 +3,7 @@
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_json::Value;
 use xebec_model::object::metadata;
-use xebec_model::well_known::REVISION;
+use xebec_model::well_known::{POD_TEMPLATE_HASH, REVISION};
 use xebec_model::{pod_template_spec, workload};
 use xebec_schema::equality::is_same_template;
 
@@ -13,8 +13,6 @@ use crate::workloads;
 pub(super) const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 pub(super) const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
 pub(super) const MAX_REPLICAS: &str = "deployment.kubernetes.io/max-replicas";
-/// The label that distinguishes the pods of different templates.
-pub(super) const HASH_LABEL: &str = "pod-template-hash";
 
 /// Annotations that are not copied from a Deployment to its ReplicaSets.
 const NOT_COPIED: [&str; 6] = [
@@ -29,7 +27,7 @@ const NOT_COPIED: [&str; 6] = [
 /// The pod template without the hash label, for comparison.
 fn template_without_hash(owner: &Object) -> Value {
     let mut template = workload::spec::TEMPLATE.get(owner).clone();
-    pod_template_spec::metadata::LABELS.remove_key(&mut template, HASH_LABEL);
+    pod_template_spec::metadata::LABELS.remove_key(&mut template, POD_TEMPLATE_HASH);
     let mut template = Value::from(template);
     remove_nulls(&mut template);
     template
@@ -65,13 +63,13 @@ pub(super) fn hash(deployment: &Object) -> String {
 /// Builds the ReplicaSet of the current template with zero replicas.
 pub(super) fn new_replica_set(deployment: &Object, hash: &str, revision: i64) -> Object {
     let mut template = workload::spec::TEMPLATE.get(deployment).clone();
-    pod_template_spec::metadata::LABELS.insert(&mut template, HASH_LABEL, hash);
+    pod_template_spec::metadata::LABELS.insert(&mut template, POD_TEMPLATE_HASH, hash);
     let mut set = Object::default();
     set_dependent_metadata(&mut set, "apps/v1", "ReplicaSet", &name(deployment, hash), deployment);
     pod_template_spec::metadata::LABELS.copy_to(&template, metadata::LABELS, &mut set);
     workload::spec::REPLICAS.set(&mut set, 0);
     workload::spec::SELECTOR.copy(deployment, &mut set);
-    workload::spec::selector::MATCH_LABELS.insert(&mut set, HASH_LABEL, hash);
+    workload::spec::selector::MATCH_LABELS.insert(&mut set, POD_TEMPLATE_HASH, hash);
     workload::spec::TEMPLATE.set(&mut set, template);
     copy_settings(deployment, &mut set);
     metadata::ANNOTATIONS.insert(&mut set, REVISION, revision.to_string());

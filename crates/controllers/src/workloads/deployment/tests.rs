@@ -3,6 +3,7 @@
 use expect_test::expect;
 use proptest::prelude::*;
 use xebec_json::{Value, json};
+use xebec_model::well_known::POD_TEMPLATE_HASH;
 use xebec_model::{condition, pod};
 
 use super::*;
@@ -101,7 +102,7 @@ fn new_deployment_creates_one_replica_set_and_becomes_available() {
     .assert_eq(&cluster.status(DEPLOYMENTS, "default", "web").replace(&name, "NAME"));
     let set = cluster.get(REPLICA_SETS, "default", &name).expect("the object exists");
     assert_eq!(set.annotation("note"), Some("kept"));
-    assert_eq!(set.text(&["spec", "selector", "matchLabels", template::HASH_LABEL]), &name["web-".len()..]);
+    assert_eq!(set.text(&["spec", "selector", "matchLabels", POD_TEMPLATE_HASH]), &name["web-".len()..]);
 }
 
 #[test]

@@ -3,13 +3,13 @@
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::stateful_set::spec;
+use xebec_model::well_known::CONTROLLER_REVISION_HASH;
 use xebec_model::{controller_revision, pod};
 
 use super::members::SetMembers;
 use super::volume_claims;
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
-use crate::workloads::controller_revisions::HASH_LABEL;
 
 const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 const POD_INDEX_LABEL: &str = "apps.kubernetes.io/pod-index";
@@ -20,7 +20,7 @@ pub(super) fn new_pod(set: &Object, revision: &Object, ordinal: i64) -> Object {
     let mut pod = pod::from_template(spec::TEMPLATE.in_json().get(patch));
     let name = format!("{}-{ordinal}", set.name());
     set_dependent_metadata(&mut pod, "v1", "Pod", &name, set);
-    metadata::LABELS.insert(&mut pod, HASH_LABEL, revision.name());
+    metadata::LABELS.insert(&mut pod, CONTROLLER_REVISION_HASH, revision.name());
     pod::spec::HOSTNAME.set(&mut pod, name);
     spec::SERVICE_NAME.copy_to(set, pod::spec::SUBDOMAIN, &mut pod);
     volume_claims::add_volumes(set, &mut pod);

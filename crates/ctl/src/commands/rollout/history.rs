@@ -5,15 +5,13 @@ use xebec_api::object::Object;
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::Parent as _;
-use xebec_model::well_known::{CHANGE_CAUSE, REVISION};
+use xebec_model::well_known::{CHANGE_CAUSE, POD_TEMPLATE_HASH, REVISION};
 use xebec_model::{PodTemplateSpec, controller_revision, pod_template_spec, replica_set, workload};
 
 use crate::output::Output;
 use crate::output::printable::printable_yaml;
 use crate::session::{Session, reference};
 
-/// The label that distinguishes ReplicaSets. It is not part of the user's template.
-pub(super) const TEMPLATE_HASH: &str = "pod-template-hash";
 /// The patch directive in a ControllerRevision. It makes the patch replace the whole template.
 const DIRECTIVE: &str = "$patch";
 
@@ -52,7 +50,7 @@ pub(super) fn template(stored: &Object) -> Option<PodTemplateSpec> {
     let mut template = workload::spec::TEMPLATE.find(stored).or_else(in_patch)?.clone();
     #[allow(clippy::disallowed_methods, reason = "a patch directive is not a field")]
     template.entries_mut().remove(DIRECTIVE);
-    pod_template_spec::metadata::LABELS.remove_key(&mut template, TEMPLATE_HASH);
+    pod_template_spec::metadata::LABELS.remove_key(&mut template, POD_TEMPLATE_HASH);
     Some(template)
 }
 

@@ -62,16 +62,16 @@ fn find_revision(revisions: &[(i64, Object)], to_revision: i64) -> Result<&Objec
 #[cfg(test)]
 mod tests {
     use xebec_json::{Value, json};
+    use xebec_model::well_known::POD_TEMPLATE_HASH;
 
     use super::*;
-    use crate::commands::rollout::history::TEMPLATE_HASH;
 
     fn object(value: &Value) -> Object {
         Object::from_json(value.to_string().as_bytes()).expect("valid object")
     }
 
     fn set(revision: i64) -> (i64, Object) {
-        let labels = json!({"app": "web", TEMPLATE_HASH: "x"});
+        let labels = json!({"app": "web", POD_TEMPLATE_HASH: "x"});
         let template = json!({"metadata": {"labels": labels}, "spec": {"n": revision}});
         (revision, object(&json!({"spec": {"template": template}})))
     }

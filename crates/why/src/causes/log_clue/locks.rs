@@ -3,6 +3,7 @@
 use xebec_api::object::Object;
 use xebec_model::object::metadata::LABELS;
 use xebec_model::storage::{claim_names, uses_claim};
+use xebec_model::well_known::POD_TEMPLATE_HASH;
 use xebec_model::{PodPhase, pod};
 use xebec_traffic::Workload;
 
@@ -21,7 +22,6 @@ const TAKEN: &[&str] = &[
 ];
 const NOT_LEADING: &[&str] =
     &["not the leader", "attempting to acquire leader lease", "waiting to become leader"];
-const TEMPLATE_HASH: &str = "pod-template-hash";
 const RECREATE: &str = "Set the Deployment's strategy to Recreate, which ends the old pod first.";
 
 pub(super) fn find(line: &LogLine<'_>) -> Option<LogClue> {
@@ -67,5 +67,5 @@ fn other_pods<'a>(line: &LogLine<'a>) -> Vec<&'a Object> {
 /// Whether two pods come from different templates of one Deployment.
 fn is_other_version(pod: &Object, other: &Object) -> bool {
     Workload::from_pod(pod) == Workload::from_pod(other)
-        && LABELS.get(pod).text(TEMPLATE_HASH) != LABELS.get(other).text(TEMPLATE_HASH)
+        && LABELS.get(pod).text(POD_TEMPLATE_HASH) != LABELS.get(other).text(POD_TEMPLATE_HASH)
 }
