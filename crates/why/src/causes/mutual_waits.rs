@@ -12,6 +12,10 @@ use crate::evidence::container::{self, ContainerInfo};
 use crate::evidence::log_tail;
 use crate::explanation::Explanation;
 
+/// Phrases in lower case of a program that is trying to reach somebody.
+const WAITING_PHRASES: [&str; 8] =
+    ["wait", "retry", "trying", "unable", "cannot", "can't", "could not", "unreachable"];
+
 /// A pod that should end, whose work is done while a helper runs on.
 pub(crate) fn explain_endless_helper(pod: &Object) -> Option<Explanation> {
     let mut containers = container::in_start_order(pod);
@@ -51,6 +55,13 @@ pub(crate) fn check_hidden_peers(
         let LogClue { cause, fix } = explain_member(facts, service, peer)?;
         Some(Explanation::unhealthy(pod, format!("is not ready: it waits for {host}, but {cause}.")).fix(fix))
     };
-    let waiting = log.lines.last().and_then(|line| hosts(line).find_map(explain_peer));
+    let complaint = log.lines.last().filter(|line| reports_wait(line));
+    let waiting = complaint.and_then(|line| hosts(line).find_map(explain_peer));
     waiting.unwrap_or_else(|| log.request_log(unready))
+}
+
+/// Members also print names that they do not need, such as their own or that of a peer that has left.
+fn reports_wait(line: &str) -> bool {
+    let lower_case = line.to_lowercase();
+    log_tail::has_error_word(line) || WAITING_PHRASES.iter().any(|phrase| lower_case.contains(phrase))
 }
