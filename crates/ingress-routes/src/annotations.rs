@@ -8,13 +8,13 @@ use xebec_api::object::Object;
 use xebec_model::ingress_class::IngressDialect;
 use xebec_service_routes::trimming::is_traefik_setting;
 
-use crate::nginx_annotations::{NginxAnnotations, access_policy, is_implemented};
+use crate::nginx_annotations::{self, NginxAnnotations, access_policy, is_implemented};
 use crate::traefik_annotations::{EntryPoint, TraefikService, is_router_setting};
 use RestrictionScope::{Hosts, Paths};
 
 /// What the keys of other controllers start with.
 const PREFIXES: &[&str] = &[
-    "nginx.ingress.kubernetes.io/",
+    nginx_annotations::PREFIX,
     "ingress.kubernetes.io/",
     "traefik.ingress.kubernetes.io/",
     "traefik.",

@@ -4,8 +4,7 @@
 use xebec_api::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::object::metadata;
-use xebec_model::well_known::CHANGE_CAUSE;
-use xebec_model::well_known::CONTROLLER_REVISION_HASH;
+use xebec_model::well_known::{CHANGE_CAUSE, CONTROLLER_REVISION_HASH};
 use xebec_model::{controller_revision, workload};
 use xebec_schema::{equality, schema_table};
 

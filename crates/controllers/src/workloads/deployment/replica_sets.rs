@@ -4,8 +4,8 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
-use xebec_model::well_known::POD_TEMPLATE_HASH;
-use xebec_model::{well_known, workload};
+use xebec_model::well_known::{POD_TEMPLATE_HASH, REVISION};
+use xebec_model::workload;
 
 use super::{COMPONENT, RolloutBounds, status, template};
 use crate::plan::Plan;
@@ -105,7 +105,7 @@ impl ReplicaSets {
     /// The revision of the current ReplicaSet.
     pub(super) fn revision(&self) -> Option<String> {
         let current = self.current.as_ref()?;
-        current.object.annotation(well_known::REVISION).map(str::to_owned)
+        current.object.annotation(REVISION).map(str::to_owned)
     }
 
     /// Ensures that there is a current ReplicaSet with the newest revision. If another object has its
