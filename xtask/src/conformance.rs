@@ -69,8 +69,9 @@ impl ConformanceArgs {
         }
     }
 
+    /// Half of these tests wait for containers with a small CPU limit, so more run at once.
     pub(crate) fn guest_suite(binary: &Path) -> Self {
-        Self { guests: true, ..Self::whole_suite(binary) }
+        Self { guests: true, jobs: 2 * DEFAULT_JOBS, ..Self::whole_suite(binary) }
     }
 
     /// Most of these tests wait, so more run at once.
