@@ -39,6 +39,9 @@ pub struct DeviceClaimEntry<'a> {
 /// The name of the entry that stands for the claim of a pod's extended resources. It is no valid name in a spec.
 pub const EXTENDED_RESOURCES_ENTRY: &str = "<extended-resources>";
 
+/// The reason of the warning that a pod did not get a ResourceClaim of its own.
+pub const FAILED_CLAIM_CREATION: &str = "FailedResourceClaimCreation";
+
 /// The entries of `spec.resourceClaims`, without those for which the status says that no claim is needed. The
 /// claim of the pod's extended resources follows them.
 pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>> {
@@ -62,6 +65,12 @@ pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>>
         })
     });
     entries.chain(extended)
+}
+
+/// The first entry whose ResourceClaim is not yet generated from its template.
+#[must_use]
+pub fn awaited_device_claim(pod: &Object) -> Option<DeviceClaimEntry<'_>> {
+    device_claims(pod).find(|entry| entry.template.is_some() && entry.claim.is_none())
 }
 
 /// Whether all its main containers run Xebec itself, as those of the proxy, DNS and the ingress do.

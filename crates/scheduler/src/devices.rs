@@ -84,11 +84,6 @@ impl DeviceInventory {
 
     /// The claims of a pod, if it can use them all.
     fn claims_of(&self, pod: &PodDeviceClaims) -> Result<Vec<&Object>, String> {
-        if let Some(name) = &pod.awaited {
-            return Err(format!(
-                "waiting for the ResourceClaim of \"{name}\" to be created from its template"
-            ));
-        }
         let find = |name: &str| {
             let claim = self.claim(&pod.namespace, name);
             let claim =

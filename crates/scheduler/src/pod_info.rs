@@ -4,7 +4,7 @@ use xebec_api::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::pod::spec::affinity::node_affinity;
-use xebec_model::pod::{is_terminal, node_name, spec, status};
+use xebec_model::pod::{awaited_device_claim, is_terminal, node_name, spec, status};
 use xebec_model::resources::Resources;
 use xebec_model::taint::{Toleration, placement_tolerations};
 use xebec_model::{PreemptionPolicy, WhenUnsatisfiable, object};
@@ -138,12 +138,13 @@ impl PodInfo {
 }
 
 /// Whether a pod waits for this scheduler: it has no node, is neither terminated nor terminating,
-/// has no scheduling gates, and names no other scheduler.
+/// has no scheduling gates, waits for no claim from a template, and names no other scheduler.
 #[must_use]
 pub fn is_pending(pod: &Object) -> bool {
     node_name(pod).is_none()
         && !pod.is_terminating()
         && !is_terminal(pod)
         && spec::SCHEDULING_GATES.get(pod).is_empty()
+        && awaited_device_claim(pod).is_none()
         && matches!(spec::SCHEDULER_NAME.get(pod), "" | "default-scheduler")
 }

@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::admission::quota::{CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM};
 use xebec_model::object::metadata;
-use xebec_model::pod::node_name;
+use xebec_model::pod::{FAILED_CLAIM_CREATION, node_name};
 use xebec_model::resources::requests;
 use xebec_model::well_known::MAX_DEVICES_PER_CLAIM;
 use xebec_model::{container, device_class, pod, resource_claim};
@@ -22,7 +22,6 @@ use crate::resources::{DEVICE_CLASSES, PODS, RESOURCE_CLAIMS};
 use crate::view::ClusterView;
 
 const COMPONENT: &str = "extended-resources";
-const FAILURE_REASON: &str = "FailedResourceClaimCreation";
 
 /// The controller of the claims for extended resources.
 pub(crate) struct ExtendedResources;
@@ -44,7 +43,7 @@ impl Controller for ExtendedResources {
         let mut plan = Plan::empty();
         let Some(pod) = view.get(PODS, &key.namespace, &key.name).filter(is_waiting) else { return plan };
         if let Some(error) = view.last_rejection(key) {
-            plan.warn(COMPONENT, &pod, FAILURE_REASON, error);
+            plan.warn(COMPONENT, &pod, FAILED_CLAIM_CREATION, error);
         }
         match DeviceRequests::for_pod(&pod, &view.list(DEVICE_CLASSES, None)) {
             Some(wanted) if wanted.requests.is_empty() => {}
@@ -52,7 +51,7 @@ impl Controller for ExtendedResources {
             None => {
                 let message =
                     format!("a pod can get at most {MAX_DEVICES_PER_CLAIM} devices as extended resources");
-                plan.warn_once(view, COMPONENT, &pod, FAILURE_REASON, message);
+                plan.warn_once(view, COMPONENT, &pod, FAILED_CLAIM_CREATION, message);
             }
         }
         plan
@@ -207,7 +206,7 @@ mod tests {
     fn too_many_devices_are_refused() {
         let mut cluster = cluster_with_pod(json!({"containers": [user("a", "1000000000")]}));
         cluster.reconcile(&ExtendedResources, &ObjectKey::new(PODS, "default", "train"));
-        assert!(cluster.take_log().contains(FAILURE_REASON));
+        assert!(cluster.take_log().contains(FAILED_CLAIM_CREATION));
         assert_eq!(cluster.list(RESOURCE_CLAIMS, None), []);
     }
 }

@@ -13,8 +13,6 @@ pub struct PodDeviceClaims {
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) uid: String,
-    /// An entry of `spec.resourceClaims` whose claim does not exist yet.
-    pub(super) awaited: Option<String>,
     claims: BTreeSet<String>,
     /// The part of `claims` that comes from templates.
     generated: BTreeSet<String>,
@@ -26,13 +24,10 @@ impl PodDeviceClaims {
     pub fn from_pod(pod: &Object) -> Self {
         let mut all = Self::default();
         for entry in device_claims(pod) {
-            match entry.claim {
-                Some(claim) => {
-                    all.claims.insert(claim.to_owned());
-                    all.generated.extend(entry.template.map(|_| claim.to_owned()));
-                }
-                None => all.awaited = Some(entry.name.to_owned()),
-            }
+            // A pod is not queued until all its claims are generated.
+            let Some(claim) = entry.claim else { continue };
+            all.claims.insert(claim.to_owned());
+            all.generated.extend(entry.template.map(|_| claim.to_owned()));
         }
         if all.is_empty() {
             return all;
@@ -43,10 +38,10 @@ impl PodDeviceClaims {
     /// Whether the pod needs no claim.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.claims.is_empty() && self.awaited.is_none()
+        self.claims.is_empty()
     }
 
-    /// The names of the claims that are known so far.
+    /// The names of the claims.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.claims.iter().map(String::as_str)
     }

@@ -1,6 +1,6 @@
 //! Which changes make a waiting pod be tried again, and when.
 
-use xebec_json::json;
+use xebec_json::{Value, json};
 
 use super::*;
 use crate::tests::{TestScheduler, node, pod, schedule, with};
@@ -61,6 +61,21 @@ fn a_gated_pod_is_placed_once_its_last_gate_is_removed() {
     assert_eq!(scheduler.put("pods", gated(&["quota", "review"])).pass(), "");
     assert_eq!(scheduler.put("pods", gated(&["review"])).pass(), "");
     assert_eq!(scheduler.put("pods", gated(&[])).pass(), "p -> n1");
+}
+
+#[test]
+fn a_pod_is_left_alone_until_its_status_settles_each_claim_from_a_template() {
+    let entries = json!([{"name": "gpu", "resourceClaimTemplateName": "large"}]);
+    let waiting = with(pod("p", "1"), "spec.resourceClaims", entries);
+    let settled = |status: Value| with(waiting.clone(), "status.resourceClaimStatuses", json!([status]));
+    let mut scheduler = TestScheduler::with_two_nodes();
+    assert_eq!(scheduler.put("pods", waiting.clone()).pass(), "");
+
+    let generated = settled(json!({"name": "gpu", "resourceClaimName": "p-gpu"}));
+    assert!(scheduler.put("pods", generated).pass().contains(r#"ResourceClaim "default/p-gpu""#));
+
+    let not_needed = settled(json!({"name": "gpu"}));
+    assert_eq!(scheduler.put("pods", not_needed).pass(), "p -> n1");
 }
 
 #[test]

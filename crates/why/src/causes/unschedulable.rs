@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
-use xebec_model::pod::is_ready;
+use xebec_model::pod::{FAILED_CLAIM_CREATION, awaited_device_claim, is_ready};
 use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::Taint;
-use xebec_model::{condition, object, pod, pod_scheduling_gate};
+use xebec_model::{condition, event, object, pod, pod_scheduling_gate};
 use xebec_scheduler::{FilterFailure, PodInfo, SchedulingCache, filter_failures, is_pending};
 
 use super::{node_selection, preemption, quantity_mistake, volume_conflict};
@@ -35,6 +35,9 @@ const SCHEDULER_KINDS: [(&str, &str); 9] = [
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     let age = since(object::metadata::CREATION_TIMESTAMP.text(pod), facts.now);
     let opening = format!("has been Pending{age}: ");
+    if let Some(awaited) = explain_awaited_device_claim(facts, pod, &opening) {
+        return awaited;
+    }
     if !is_pending(pod) {
         return explain_gates_or_scheduler(pod, &opening);
     }
@@ -153,6 +156,20 @@ impl NodeCheck {
 
 fn is_affinity_failure(failure: &FilterFailure) -> bool {
     matches!(failure, FilterFailure::NodeAffinity | FilterFailure::NotInNodeNames | FilterFailure::OtherNode)
+}
+
+fn explain_awaited_device_claim(facts: &ClusterFacts, pod: &Object, opening: &str) -> Option<Explanation> {
+    let entry = awaited_device_claim(pod)?;
+    let template = entry.template?;
+    let waiting =
+        format!("{opening}its claim {} is not yet created from the template {template}", entry.name);
+    let Some(failure) = facts.latest_event(pod, FAILED_CLAIM_CREATION) else {
+        return Some(Explanation::unhealthy(pod, format!("{waiting}.")).fix(workload::RETRY_SHORTLY));
+    };
+    let cause = inline_message(event::MESSAGE.get(failure));
+    let templates = facts.command(pod.namespace(), "get resourceclaimtemplates");
+    let fix = format!("Check the template with {templates}, and the namespace's quota of claims.");
+    Some(Explanation::unhealthy(pod, format!("{waiting}: {cause}.")).fix(fix))
 }
 
 fn explain_gates_or_scheduler(pod: &Object, opening: &str) -> Explanation {

@@ -89,6 +89,17 @@ fn pods_that_do_not_wait_for_the_scheduler() {
 }
 
 #[test]
+fn a_claim_is_not_yet_created_from_its_template() {
+    let spec = json!({"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "large"}]});
+    let waiting = || two_nodes().with(pending(&json!({}), &spec));
+    waiting().check("Pod/big", &expect!["Pod big has been Pending for 10m: its claim gpu is not yet created from the template large; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."]);
+
+    let message = r#"PodResourceClaim gpu: resource claim template "large" not found"#;
+    let failure = event("Pod/big", "FailedResourceClaimCreation", message, 1);
+    waiting().with(failure).check("Pod/big", &expect![[r#"Pod big has been Pending for 10m: its claim gpu is not yet created from the template large: PodResourceClaim gpu: resource claim template "large" not found; check the template with `xctl get resourceclaimtemplates`, and the namespace's quota of claims."#]]);
+}
+
+#[test]
 fn unsatisfied_pod_affinity() {
     let term =
         json!({"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": "kubernetes.io/hostname"});

@@ -6,7 +6,7 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_json::json;
 use xebec_model::object::metadata;
-use xebec_model::pod::{DeviceClaimEntry, device_claims, node_name};
+use xebec_model::pod::{DeviceClaimEntry, FAILED_CLAIM_CREATION, device_claims, node_name};
 use xebec_model::{
     pod, resource_claim, resource_claim_consumer_reference as consumer, resource_claim_template,
 };
@@ -27,7 +27,7 @@ const MAX_STEM_CHARS: usize = 57;
 
 pub(super) fn provide(view: &dyn ClusterView, key: &ObjectKey, pod: &Object, plan: &mut Plan) {
     if let Some(error) = view.last_rejection(key) {
-        plan.warn(COMPONENT, pod, "FailedResourceClaimCreation", error);
+        plan.warn(COMPONENT, pod, FAILED_CLAIM_CREATION, error);
     }
     let mut new = pod.clone();
     for entry in device_claims(pod) {
@@ -70,7 +70,7 @@ fn create(
     let Some(template) = view.get(RESOURCE_CLAIM_TEMPLATES, pod.namespace(), template_name) else {
         let message =
             format!("PodResourceClaim {}: resource claim template \"{template_name}\" not found", entry.name);
-        plan.warn_once(view, COMPONENT, pod, "FailedResourceClaimCreation", message);
+        plan.warn_once(view, COMPONENT, pod, FAILED_CLAIM_CREATION, message);
         plan.requeue(RETRY_INTERVAL);
         return false;
     };
