@@ -80,14 +80,15 @@ impl AccessRecord {
         self.metrics = Some(metrics);
     }
 
-    /// Sets why the request failed.
+    /// Sets the words at the end of the line.
     pub(crate) fn set_reason(&mut self, reason: &'static str) {
         self.reason = reason;
     }
 
-    /// Marks the response as the ingress's own.
-    pub(crate) fn set_fault(&mut self, fault: IngressFault) {
+    /// Sets why the client gets no usable answer, for the counts and for the line.
+    pub(crate) fn set_fault(&mut self, fault: IngressFault, reason: &'static str) {
         self.fault = Some(fault);
+        self.set_reason(reason);
     }
 
     pub(crate) fn add_bytes(&mut self, bytes: usize) {

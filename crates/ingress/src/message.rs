@@ -8,6 +8,7 @@ pub(crate) mod endpoint_request;
 pub(crate) mod forwarded;
 pub(crate) mod headers;
 pub(crate) mod request_body;
+pub(crate) mod request_url;
 pub(crate) mod response_body;
 mod timed_body;
 pub(crate) mod upload_progress;

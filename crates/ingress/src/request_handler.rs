@@ -36,6 +36,7 @@ use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
     add_forwarded_port, has_valid_host, host, is_forwarded_https, prepare_for_endpoint,
 };
+use crate::message::request_url::RequestUrl;
 use crate::message::response_body::ResponseBody;
 use crate::metrics::IngressMetrics;
 use crate::upstream::attempts;
@@ -258,12 +259,14 @@ impl RequestHandler {
         let backend =
             if let Ok(RouteDecision::Forward(forwarding)) = &decision { forwarding.backend } else { rule };
         record.set_metrics(self.metrics.of_backend(backend));
+        let url = RequestUrl::from_head(&head, is_https);
         let forwarding = match decision? {
-            RouteDecision::Redirect(status, url) => {
-                return Ok(RuleResponse::WithoutBody(
-                    status,
-                    HeaderMap::from_iter([(header::LOCATION, url)]),
-                ));
+            RouteDecision::Redirect(status, location) => {
+                let fields = HeaderMap::from_iter([(header::LOCATION, location)]);
+                if url.is_some_and(|url| url.is_repeated_after(status, &fields)) {
+                    record.set_fault(IngressFault::RuleRedirectLoop, "the rule redirects to the same URL");
+                }
+                return Ok(RuleResponse::WithoutBody(status, fields));
             }
             RouteDecision::Preflight(fields) => {
                 return Ok(RuleResponse::WithoutBody(StatusCode::NO_CONTENT, fields));
@@ -297,6 +300,9 @@ impl RequestHandler {
         let (mut response, mut lease) = attempts::send(&mut exchange, &mut head, body).await?;
         lease.request = Some(admitted);
         prepare_for_client(&mut response, upgrade)?;
+        if url.is_some_and(|url| url.is_repeated_after(response.status(), response.headers())) {
+            record.set_fault(IngressFault::EndpointRedirectLoop, "the endpoint redirects to the same URL");
+        }
         if let Some(cookie) = forwarding.new_session_cookie(lease.endpoint()) {
             response.headers_mut().append(header::SET_COOKIE, cookie);
         }
@@ -328,8 +334,7 @@ fn error_response(
 ) -> Response<ResponseBody> {
     let ErrorReason { status, text: reason, fault } = error;
     record.set_status(status.as_u16());
-    record.set_reason(reason);
-    record.set_fault(fault);
+    record.set_fault(fault, reason);
     let text = error_text(status, reason);
     let length = HeaderValue::from(text.len());
     let body = if is_head { String::new() } else { text };

@@ -25,7 +25,7 @@ impl ConnectionOutcome {
     }
 }
 
-/// Why the ingress could not get an answer for a request.
+/// Why the ingress has no usable answer to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum IngressFault {
     /// The Service has no ready endpoint.
@@ -42,6 +42,10 @@ pub enum IngressFault {
     InvalidResponse,
     /// The endpoint did not answer in time.
     ResponseTimedOut,
+    /// The endpoint has redirected the request to its own URL.
+    EndpointRedirectLoop,
+    /// The rule has redirected the request to its own URL.
+    RuleRedirectLoop,
     /// The request's body is larger than the rule allows.
     BodyTooLarge,
     /// An Ingress names the host, but none of the host's rules has the path.
@@ -57,7 +61,7 @@ pub enum IngressFault {
 pub struct RequestOutcome {
     /// The status of the response, or [`Self::ABANDONED`].
     pub status: u16,
-    /// `None` if an endpoint has answered, or the rule redirects.
+    /// `None` if an endpoint has answered or the rule redirects, unless that is a loop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<IngressFault>,
 }
@@ -69,6 +73,9 @@ impl RequestOutcome {
     /// Whether the request has failed through no fault of its client.
     #[must_use]
     pub fn is_failure(self) -> bool {
-        self.status >= 500 || self.fault == Some(IngressFault::BodyTooLarge)
+        use IngressFault::{BodyTooLarge, EndpointRedirectLoop, RuleRedirectLoop};
+
+        self.status >= 500
+            || matches!(self.fault, Some(BodyTooLarge | EndpointRedirectLoop | RuleRedirectLoop))
     }
 }

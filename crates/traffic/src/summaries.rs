@@ -146,6 +146,7 @@ impl RequestOutcome {
             Some(IngressFault::HandshakeFailed) => "TLS fails",
             Some(IngressFault::InvalidResponse) => "invalid response",
             Some(IngressFault::ResponseTimedOut) => "too slow",
+            Some(IngressFault::EndpointRedirectLoop | IngressFault::RuleRedirectLoop) => "redirect loop",
             Some(IngressFault::BodyTooLarge) => "body too large",
             Some(IngressFault::NoRule) => "no rule",
             Some(IngressFault::AddressDenied) => "address denied",

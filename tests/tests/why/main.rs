@@ -40,6 +40,7 @@ fn main() -> ExitCode {
             traffic::windows_line_ends_are_named,
             traffic::a_backend_that_speaks_tls_is_found,
             traffic::requests_that_the_ingress_turns_away_are_explained,
+            traffic::loops_of_redirects_are_not_healthy,
             traffic::the_failing_calls_of_ready_pods_are_named,
             traffic::the_printed_policies_allow_only_what_was_seen,
             traffic::a_tenant_sees_only_its_own_traffic,

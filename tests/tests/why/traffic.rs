@@ -58,7 +58,7 @@ pub(crate) fn deploy(demo: &Demo) {
     };
     deploy_one("loopback", &SERVE.replace("-p ", "-p 127.0.0.1:"), "1");
     deploy_one("throttled", &format!("yes >/dev/null & {SERVE}"), "20m");
-    for namespace in ["closed", "egress", "calls"] {
+    for namespace in ["closed", "egress", "calls", "loops"] {
         deploy_one(namespace, SERVE, "1");
     }
     apply_policy(demo, "closed", "podSelector: {}, ingress: [{from: [{podSelector: {}}]}]");
@@ -175,6 +175,35 @@ pub(crate) fn requests_that_the_ingress_turns_away_are_explained(demo: &Demo) {
             Ok(())
         });
     }
+}
+
+/// The web server redirects `/shop` to `/shop/`, because that is a folder.
+pub(crate) fn loops_of_redirects_are_not_healthy(demo: &Demo) {
+    let url = format!("{}/shop/", demo.access().ingress.trim_end_matches('/'));
+    eventually("the folder", TIMEOUT, || {
+        demo.xctl(&["exec", "-n", "loops", "deployment/web", "--", "mkdir", "-p", "/tmp/shop"])
+    });
+    for (name, setting, cause) in [
+        (
+            "by-rule",
+            "permanent-redirect=http://by-rule.example.com/shop/",
+            "redirects requests to their own URL",
+        ),
+        ("by-pod", "rewrite-target=/shop", "in circles because the rewrite-target turns every path"),
+    ] {
+        let rule = format!("--rule={name}.example.com/*=web:80");
+        let annotation = format!("--annotation=nginx.ingress.kubernetes.io/{setting}");
+        demo.xctl(&["create", "-n", "loops", "ingress", name, &rule, &annotation]).expect("created");
+        eventually(cause, TIMEOUT, || {
+            curl(&["-H", &format!("Host: {name}.example.com"), &url])?;
+            let actual = demo.xctl(&["why", "-n", "loops", &format!("ingress/{name}")])?;
+            ensure!(actual.contains(cause), "{actual}");
+            Ok(())
+        });
+        let table = demo.xctl(&["top", "ingresses", "-n", "loops", name]).expect("it succeeds");
+        assert!(table.contains(" redirect loop"), "{table}");
+    }
+    demo.xctl(&["delete", "namespace", "loops", "--wait=false"]).expect("deleted");
 }
 
 pub(crate) fn a_config_map_is_found_in_another_namespace(demo: &Demo) {

@@ -11,6 +11,7 @@ pub(crate) mod failed_requests;
 pub(crate) mod listening;
 pub(crate) mod missing_servers;
 pub(crate) mod policy_denial;
+pub(crate) mod redirect_loops;
 pub(crate) mod summary;
 pub(crate) mod throttling;
 pub(crate) mod turned_away;

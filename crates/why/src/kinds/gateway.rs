@@ -5,7 +5,7 @@ use xebec_ingress_routes::gateway::{GatewayKind, GatewayStatus};
 use xebec_model::well_known::GATEWAY_GROUP;
 
 use crate::causes::certificate_orders;
-use crate::causes::traffic::{failed_requests, summary};
+use crate::causes::traffic::{failed_requests, redirect_loops, summary};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::inline_message;
@@ -50,5 +50,6 @@ pub fn counts_requests(kind: &str) -> bool {
 fn check_requests(facts: &ClusterFacts, route: &Object, healthy: Explanation) -> Explanation {
     let name = format!("{}/{}", route.kind(), route.name());
     failed_requests::explain(facts, route, |key| key.route == name)
+        .or_else(|| redirect_loops::find_rule(facts, route, &name))
         .unwrap_or_else(|| summary::add_for_route(facts, route.namespace(), &name, healthy))
 }

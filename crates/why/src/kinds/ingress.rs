@@ -24,7 +24,9 @@ use xebec_model::{
 use xebec_tls::key_pair_of_secret;
 
 use super::service;
-use crate::causes::traffic::{failed_requests, missing_servers, summary, throttling, turned_away};
+use crate::causes::traffic::{
+    failed_requests, missing_servers, redirect_loops, summary, throttling, turned_away,
+};
 use crate::causes::{certificate_orders, sleep};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::format_ports;
@@ -103,6 +105,7 @@ fn explain_traffic(
     };
     missing_servers::explain_missing_ingress(facts, ingress)
         .or_else(|| failed_requests::explain(facts, ingress, |key| key.route == ingress.name()))
+        .or_else(|| redirect_loops::find_rule(facts, ingress, ingress.name()))
         .or_else(|| backends.iter().find_map(explain_backend))
         .or_else(|| turned_away::explain(facts, ingress))
 }

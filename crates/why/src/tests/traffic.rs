@@ -246,6 +246,20 @@ fn the_ingress_turns_every_request_away() {
 }
 
 #[test]
+fn a_redirect_to_the_same_url_is_a_failure() {
+    let looping = || working().requests(301, Some(IngressFault::EndpointRedirectLoop), 20, 5);
+    looping().check("Ingress/shop", &expect!["Pod web-1 redirects requests of Ingress shop in circles; if the program insists on HTTPS, make it trust X-Forwarded-Proto, or switch its redirect off. The last 20 requests have failed, most recently 5s ago. Otherwise check that it gets the host and the path of its configured URL, which a rewrite changes."]);
+    assert!(!looping().explain("Service", "web").healthy);
+    assert!(looping().requests(200, None, 1, 2).explain("Ingress", "shop").healthy);
+
+    // A rule that only redirects has no Service.
+    let mut by_rule = working().requests(308, Some(IngressFault::RuleRedirectLoop), 20, 5);
+    by_rule.report().requests[0].key.service.clear();
+    by_rule.check("Ingress/shop", &expect!["Ingress shop redirects requests to their own URL, so browsers go in circles; let its annotation for redirects name another host or path. The last 20 requests have failed, most recently 5s ago."]);
+    assert!(by_rule.requests(200, None, 1, 2).explain("Ingress", "shop").healthy);
+}
+
+#[test]
 fn a_probe_is_refused_where_the_program_does_not_listen() {
     let refused = |address| {
         let mut situation = listening_at(address).with(event(

@@ -8,7 +8,7 @@ use xebec_model::{ServicePort, pod};
 use xebec_traffic::{FailingRequests, IngressFault, Protocol, RequestKey, RequestOutcome, TrafficReport};
 
 use super::policy_denial::{self, CallEnd};
-use super::{describe_span, explain_own_calls, listening, throttling};
+use super::{describe_span, explain_own_calls, listening, redirect_loops, throttling};
 use crate::causes::{log_clue, sleep};
 use crate::evidence::cluster_facts::{ClusterFacts, PodPort};
 use crate::evidence::service_backend::{ServiceBackend, target_port};
@@ -135,6 +135,11 @@ impl<'a> FailedRoute<'a> {
             IngressFault::ResponseTimedOut => self
                 .explain_slowness("the ingress gives up")
                 .fix(format!("If it needs that long, {}", uncapitalized(&self.suggest_setting("proxy-read-timeout=300", "longer timeouts")))),
+            IngressFault::EndpointRedirectLoop => {
+                let looping = self.because(&format!("{server} redirects requests of {route} in circles"));
+                redirect_loops::add_endpoint_causes(self.facts, self.failing.key, looping)
+            }
+            IngressFault::RuleRedirectLoop => redirect_loops::explain_rule(self.traffic, self.subject, &self.failing),
             IngressFault::BodyTooLarge => self
                 .because(&format!("{route} refuses requests whose body is larger than it allows"))
                 .fix(self.suggest_setting("proxy-body-size=100m", "a larger limit")),

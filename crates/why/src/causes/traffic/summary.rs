@@ -116,7 +116,7 @@ impl SeenTraffic {
         healthy.reason(sentence).reason_if_some(self.describe_missing_success()).reason_if_some(gaps)
     }
 
-    /// A loop of redirects, or a login that nobody passes, fails no request.
+    /// A loop over several URLs, or a login that nobody passes, fails no request.
     fn describe_missing_success(&self) -> Option<String> {
         let is_success = |status: &u16| *status < 300 || *status == 304;
         if self.statuses.is_empty() || self.statuses.iter().any(is_success) {

@@ -30,7 +30,8 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Option<Explanat
     };
     let own = [ingress.name()];
     let answered = total(&own, &|outcome| outcome.fault.is_none());
-    let redirected = total(&own, &|outcome| matches!(outcome.status, 301 | 302 | 303 | 307));
+    let redirected =
+        total(&own, &|outcome| outcome.fault.is_none() && matches!(outcome.status, 301 | 302 | 303 | 307));
     if redirected >= MIN_REQUESTS && redirected == answered {
         return (!only_redirects(ingress)).then(|| explain_redirects(ingress, redirected));
     }
@@ -59,12 +60,12 @@ pub(crate) fn add_flat_rewrite(ingress: &Object, explanation: Explanation) -> Ex
 }
 
 /// A `rewrite-target` that gives all paths of a rule the same answer.
-struct FlatRewrite {
-    cause: String,
-    fix: String,
+pub(super) struct FlatRewrite {
+    pub(super) cause: String,
+    pub(super) fix: String,
 }
 
-fn find_flat_rewrite(ingress: &Object) -> Option<FlatRewrite> {
+pub(super) fn find_flat_rewrite(ingress: &Object) -> Option<FlatRewrite> {
     let syntax = PathSyntax::from_ingress(ingress);
     paths(ingress).filter(|rule| !is_exact(rule)).find_map(|rule| {
         let path = http_ingress_path::PATH.get(rule);
@@ -79,7 +80,8 @@ fn find_flat_rewrite(ingress: &Object) -> Option<FlatRewrite> {
     })
 }
 
-/// A site that only leads to another one or to a login has the same counts as a loop, so that alone is no problem.
+/// A site that only leads to another one or to a login has the same counts as a loop over several URLs, so that alone
+/// is no problem.
 fn explain_redirects(ingress: &Object, requests: u64) -> Explanation {
     let opening = format!("has answered all of {requests} requests with a redirect");
     match find_flat_rewrite(ingress) {
