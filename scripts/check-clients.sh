@@ -7,5 +7,6 @@ RUFF=ruff==0.17.8
 TOOLS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/$RUFF
 
 [ -x "$TOOLS/bin/ruff" ] || python3 -m pip install --quiet --upgrade --target "$TOOLS" $RUFF
-"$TOOLS/bin/ruff" check --quiet --no-cache --line-length 120 --select ANN,B,E,F,I python
-npx --yes @biomejs/biome@2.6.12 check --error-on-warnings --indent-style=space --line-width=120 javascript/tour.js
+"$TOOLS/bin/ruff" check --quiet --no-cache --line-length 120 --target-version py315 \
+    --select ANN,B,E,F,I,UP python
+npx --yes @biomejs/biome@2.6.13 check --error-on-warnings --indent-style=space --line-width=120 javascript/tour.js

@@ -4,6 +4,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../crates/page/src/assets"
 
-npx --yes @biomejs/biome@2.6.12 check --error-on-warnings "$@"
+npx --yes @biomejs/biome@2.6.13 check --error-on-warnings "$@"
 npx --yes --package typescript@7.1.2 tsc --noEmit --checkJs --strict --noUncheckedIndexedAccess \
     --target esnext --module esnext page.js

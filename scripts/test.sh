@@ -20,6 +20,6 @@ else
     echo "NOT ROOT: everything that needs namespaces, mounts or cgroups is SKIPPED" >&2
 fi
 # The tests build grpcurl, kubectl and helm with it.
-command -v go >/dev/null || die "go is missing: install Go 1.26 or newer (https://go.dev/dl)"
+command -v go >/dev/null || die "go is missing: install Go 1.27 or newer (https://go.dev/dl)"
 [ $# = 0 ] || exec cargo test --workspace --locked "$@"
 exec cargo xtask test

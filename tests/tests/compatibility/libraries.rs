@@ -108,6 +108,7 @@ fn java(class: &str) -> Command {
     expect_success(maven.arg(format!("-Dmdep.outputFile={}", libraries.display())));
     let class_path = format!("{}:{}", folder.display(), fs::read_to_string(libraries).expect("a class path"));
     let mut compiler = Command::new("javac");
+    compiler.args(["--release", "25"]);
     compiler.args(["-Xlint:all,-classfile,-path", "-proc:none", "-Werror", "-cp", &class_path, "-d"]);
     expect_success(compiler.arg(folder).arg(file.with_extension("java")));
     let mut java = Command::new("java");

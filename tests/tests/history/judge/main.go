@@ -6,6 +6,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -60,22 +61,23 @@ func contradiction(part []porcupine.Operation, info porcupine.LinearizationInfo)
 		}
 	}
 	explained := map[int]bool{}
-	text := "linearizable up to:\n"
+	var text strings.Builder
+	text.WriteString("linearizable up to:\n")
 	for position, index := range longest {
 		explained[index] = true
 		if position+contextOperations >= len(longest) {
-			text += formatOperation(part[index])
+			text.WriteString(formatOperation(part[index]))
 		}
 	}
-	text += "cannot be followed by:\n"
+	text.WriteString("cannot be followed by:\n")
 	remaining := contextOperations
 	for index, operation := range part {
 		if !explained[index] && remaining > 0 {
-			text += formatOperation(operation)
+			text.WriteString(formatOperation(operation))
 			remaining--
 		}
 	}
-	return text
+	return text.String()
 }
 
 func formatOperation(operation porcupine.Operation) string {

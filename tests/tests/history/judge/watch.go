@@ -24,11 +24,11 @@ func modelOf(history []porcupine.Operation) porcupine.Model {
 		events = append(events, operation.Output.(answer).Events...)
 	}
 	return porcupine.Model{
-		Init: func() interface{} { return watchedObject{} },
-		Step: func(state, input, output interface{}) (bool, interface{}) {
+		Init: func() any { return watchedObject{} },
+		Step: func(state, input, output any) (bool, any) {
 			return watchedStep(state.(watchedObject), events, input.(request), output.(answer))
 		},
-		DescribeOperation: func(input, output interface{}) string {
+		DescribeOperation: func(input, output any) string {
 			return describe(input.(request), output.(answer))
 		},
 	}

@@ -40,8 +40,7 @@ type field struct {
 
 func fieldsOf(structure reflect.Type) []field {
 	var found []field
-	for i := 0; i < structure.NumField(); i++ {
-		at := structure.Field(i)
+	for at := range structure.Fields() {
 		name, options, _ := strings.Cut(at.Tag.Get("json"), ",")
 		if strings.Contains(options, "inline") {
 			found = append(found, fieldsOf(at.Type)...)

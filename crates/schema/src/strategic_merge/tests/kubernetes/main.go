@@ -108,7 +108,7 @@ func newCase(random *rand.Rand, kind objectKind) (mergeCase, error) {
 		return mergeCase{}, errNothing
 	}
 	found := mergeCase{Kind: kind.name, Source: source, Object: current, Patch: patch}
-	for attempt := 0; attempt < 12; attempt++ {
+	for attempt := range 12 {
 		result, err := strategicpatch.StrategicMergePatchUsingLookupPatchMeta(current, patch, schema)
 		if err != nil {
 			return found, err

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 
 	core "k8s.io/api/core/v1"
@@ -107,9 +108,7 @@ func (g generator) ports(from []any) []any {
 	}
 	for _, old := range from {
 		port := map[string]any{}
-		for key, value := range old.(map[string]any) {
-			port[key] = value
-		}
+		maps.Copy(port, old.(map[string]any))
 		switch g.random.Intn(8) {
 		case 0, 1:
 			continue
