@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests create namespaces, mounts and cgroups.
       options: --privileged --cgroupns=host --init
       # A pod's overlay cannot be on top of the container's.
@@ -32,7 +32,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       # The container's user does not own the checkout.
       - run: git config --global --add safe.directory "$PWD"

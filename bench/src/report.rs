@@ -13,7 +13,7 @@ impl Report {
     /// Starts a new table.
     pub(crate) fn start_table(&mut self, title: &str, headers: &[&str]) {
         let mut table = Table::new();
-        table.load_preset(ASCII_MARKDOWN).set_header(headers.to_vec());
+        table.load_style(ASCII_MARKDOWN).set_header(headers.to_vec());
         self.tables.push((title.to_owned(), table));
     }
 

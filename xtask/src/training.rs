@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 
 use crate::architecture::Architecture;
 use crate::commands::{WorkspaceDirs, build_release, cargo_command, is_root, read_output, run_checked};
@@ -28,13 +28,8 @@ const IGNORE_MISSING_SYMBOLS: &str = "-Clink-arg=-Wl,--unresolved-symbols=ignore
 /// Trains, builds the binary, and prints its path.
 pub(crate) fn run() -> Result<()> {
     ensure!(is_root(), "run as root: the training starts clusters in namespaces of its own");
-    let llvm = llvm_version()?;
-    let merger = format!("llvm-profdata-{llvm}");
-    for (program, package) in [
-        (merger.as_str(), format!("llvm-{llvm}")),
-        ("h2load", "nghttp2-client".into()),
-        ("dnsperf", "dnsperf".into()),
-    ] {
+    let merger = profile_merger()?;
+    for (program, package) in [("h2load", "nghttp2-client"), ("dnsperf", "dnsperf")] {
         let is_installed = Command::new(program).arg("-h").output().is_ok();
         ensure!(is_installed, "{program} is missing: install the package {package}");
     }
@@ -92,9 +87,10 @@ fn run_load(dirs: &WorkspaceDirs, binary: &Path, counts: &Path) -> Result<()> {
     run_checked(load.env("LLVM_PROFILE_FILE", counts.join("%m.profraw")))
 }
 
-/// The major version of the compiler's LLVM. Only its own tools read the counts.
-fn llvm_version() -> Result<String> {
-    let about = read_output(Command::new("rustc").arg("-vV"))?;
-    let version = about.lines().find_map(|line| line.strip_prefix("LLVM version: ")?.split('.').next());
-    Ok(version.context("`rustc -vV` names no version of LLVM")?.to_owned())
+/// The compiler's own `llvm-profdata`. That of another version of LLVM may not read the counts.
+fn profile_merger() -> Result<PathBuf> {
+    let libraries = read_output(Command::new("rustc").args(["--print", "target-libdir"]))?;
+    let merger = Path::new(libraries.trim()).with_file_name("bin").join("llvm-profdata");
+    ensure!(merger.exists(), "llvm-profdata is missing: run `rustup component add llvm-tools`");
+    Ok(merger)
 }

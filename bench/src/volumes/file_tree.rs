@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use rand::RngCore as _;
+use rand::Rng as _;
 
 const FILES_PER_FOLDER: usize = 1000;
 const FILE_BYTES: usize = 2048;

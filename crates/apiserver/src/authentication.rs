@@ -12,6 +12,7 @@ pub(crate) mod request_identity;
 pub(crate) mod revocation;
 pub(crate) mod secret_token;
 pub mod service_account;
+mod signed_token;
 mod stream_token;
 mod verified_tokens;
 
@@ -19,9 +20,6 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde::de::DeserializeOwned;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
 use xebec_json::Value;
@@ -30,6 +28,7 @@ use xebec_state::State;
 use crate::authentication::certificate_revocation::CertificateExpiry;
 use crate::authentication::secret_token::SecretTokenClaims;
 use crate::authentication::service_account::{TokenClaims, TokenError, TokenObjects};
+use crate::authentication::signed_token::SignedToken;
 use crate::{AUTHENTICATED_GROUP, Authentication, User};
 
 /// The prefix of ServiceAccount user names.
@@ -122,7 +121,7 @@ impl Authentication<'_> {
         if claimed_issuer(token).as_deref() == Some(secret_token::ISSUER) {
             let (claims, secret_uid) = secret_token::verify(&keys, token, state)?;
             if !audiences.contains(&issuer.as_str()) {
-                return Err(TokenError::OtherAudience.into());
+                return Err(TokenError::OnlyForApiServer.into());
             }
             return Ok((secret_user(&claims, secret_uid), vec![issuer.clone()]));
         }
@@ -144,11 +143,7 @@ pub(crate) fn bearer_token(header: &str) -> Option<&str> {
 /// The issuer that a JWT names. This does not verify it.
 #[allow(clippy::disallowed_methods, reason = "a JWT is no Kubernetes object")]
 fn claimed_issuer(token: &str) -> Option<String> {
-    unverified_claims::<Value>(token)?.get("iss")?.as_str().map(str::to_owned)
-}
-
-fn unverified_claims<T: DeserializeOwned>(token: &str) -> Option<T> {
-    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
+    SignedToken::parse(token)?.unverified_claims::<Value>()?.get("iss")?.as_str().map(str::to_owned)
 }
 
 impl From<TokenError> for ApiError {

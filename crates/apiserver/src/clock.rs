@@ -2,7 +2,7 @@
 //! wall clock.
 
 use jiff::Timestamp;
-use rand::Rng;
+use rand::RngExt as _;
 pub use xebec_api::time::{rfc3339, rfc3339_micro};
 use xebec_state::ProposalId;
 

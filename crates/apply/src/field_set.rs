@@ -178,7 +178,7 @@ pub(crate) fn field_step(name: &str) -> SmolStr {
 
 /// A step that names an item by JSON: `k:` and its keys, or `v:` and its value.
 pub(crate) fn json_step(prefix: &str, json: &impl Serialize) -> SmolStr {
-    let mut step = SmallVec::<[u8; USUAL_STEP_BYTES]>::from_slice(prefix.as_bytes());
+    let mut step = SmallVec::<u8, USUAL_STEP_BYTES>::from(prefix.as_bytes());
     serde_json::to_writer(&mut step, json).expect("values with string keys are JSON");
     str::from_utf8(&step).expect("JSON is text").into()
 }

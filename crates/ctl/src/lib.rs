@@ -34,7 +34,6 @@ use output::{Output, error_hints};
 const EXIT_FAILURE: u8 = 1;
 
 /// Runs one command. The first argument is the program's name, as in `std::env::args_os`.
-#[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let cli = match parse(args) {
         Ok(cli) => cli,

@@ -254,12 +254,10 @@ impl<'b> ResponseWriter<'b> {
             Some(before) => OwnerName::QuestionSuffix { label: None, position: HEADER_BYTES + before.len() },
             None => OwnerName::Name(zone.wire()),
         };
-        let mut numbers = [0; 20];
         let values = [table.serial(), REFRESH_SECONDS, RETRY_SECONDS, EXPIRE_SECONDS, TTL_SECONDS];
-        for (field, value) in numbers.chunks_exact_mut(4).zip(values) {
-            field.copy_from_slice(&value.to_be_bytes());
-        }
-        let data: [&[u8]; 4] = [table.server().wire(), HOSTMASTER, table.server().wire(), &numbers];
+        let numbers = values.map(u32::to_be_bytes);
+        let data: [&[u8]; 4] =
+            [table.server().wire(), HOSTMASTER, table.server().wire(), numbers.as_flattened()];
         self.add_record(section, owner, SOA, TTL_SECONDS, &data);
     }
 

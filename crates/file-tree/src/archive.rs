@@ -56,7 +56,7 @@ impl<W: Write> ArchiveWriter<W> {
         if entry.metadata.file_type().is_socket() {
             return Ok(());
         }
-        let name_in_archive = if path == "" { Path::new(".") } else { path };
+        let name_in_archive = if path.is_empty() { Path::new(".") } else { path };
         self.append_one(entry, name_in_archive).map_err(at(name_in_archive))?;
         if entry.metadata.is_dir() {
             check_depth(path.iter().count())?;

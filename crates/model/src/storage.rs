@@ -102,7 +102,7 @@ pub fn csi_volume_name(driver: &str, handle: &str) -> String {
 /// The name of the VolumeAttachment of a CSI volume to a node. Drivers compute it too.
 #[must_use]
 pub fn attachment_name(driver: &str, handle: &str, node: &str) -> String {
-    format!("csi-{:x}", Sha256::digest([handle, driver, node].concat()))
+    format!("csi-{}", hex::encode(Sha256::digest([handle, driver, node].concat())))
 }
 
 /// The class of a claim or volume. `Some("")` asks for no class, and `None` for the default.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::libc::NETLINK_ROUTE;
 use nix::libc::{IFLA_INFO_KIND, IFLA_LINKINFO, RTM_GETLINK};
 
 use crate::message::{Attributes, MessageBatch, NetlinkError};

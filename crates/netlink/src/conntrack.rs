@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use netlink_sys::protocols::NETLINK_NETFILTER;
+use nix::libc::NETLINK_NETFILTER;
 use xebec_api::ip::{IpFamily, from_octets};
 
 use crate::message::{Attributes, MessageBatch, NetlinkError, connect, family_number};

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
+use nix::libc::NETLINK_SOCK_DIAG;
 use xebec_api::ip::{IpFamily, from_octets};
 
 use crate::message::{Attributes, MessageBatch, NetlinkError, family_number};

@@ -115,7 +115,7 @@ impl MessageBatch {
     ///
     /// # Errors
     /// The first refusal.
-    pub(crate) fn send(self, protocol: isize) -> Result<(), NetlinkError> {
+    pub(crate) fn send(self, protocol: i32) -> Result<(), NetlinkError> {
         self.send_on(&connect(protocol)?)
     }
 
@@ -166,7 +166,7 @@ impl MessageBatch {
 
     /// Lists objects, and returns the attributes of each. The arguments are those of [`Self::add`].
     pub(crate) fn dump(
-        protocol: isize,
+        protocol: i32,
         action: &'static str,
         kind: u16,
         fixed: &[u8],
@@ -178,7 +178,7 @@ impl MessageBatch {
 
     /// Like [`Self::dump`], but returns all that follows the header of each message.
     pub(crate) fn dump_bodies(
-        protocol: isize,
+        protocol: i32,
         action: &'static str,
         kind: u16,
         fixed: &[u8],
@@ -202,11 +202,11 @@ impl MessageBatch {
 }
 
 /// Opens a socket that never waits: the kernel queues each answer during the previous call.
-pub(crate) fn connect(protocol: isize) -> std::io::Result<Socket> {
-    let mut socket = Socket::new(protocol)?;
+pub(crate) fn connect(protocol: i32) -> std::io::Result<Socket> {
+    let socket = Socket::new(protocol)?;
     socket.bind_auto()?;
     socket.connect(&SocketAddr::new(0, 0))?;
-    socket.set_non_blocking(true)?;
+    socket.set_nonblocking(true)?;
     Ok(socket)
 }
 

@@ -9,8 +9,8 @@ use std::task::Poll;
 use std::time::Duration;
 
 use netlink_sys::Socket;
-use netlink_sys::protocols::{NETLINK_KOBJECT_UEVENT, NETLINK_NETFILTER, NETLINK_ROUTE};
 use nix::libc;
+use nix::libc::{NETLINK_KOBJECT_UEVENT, NETLINK_NETFILTER, NETLINK_ROUTE};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -61,7 +61,7 @@ impl NetworkWatch {
         Self::start_with(&[(NETLINK_ROUTE, &ADDRESS_GROUPS)])
     }
 
-    fn start_with(groups_by_protocol: &[(isize, &[u32])]) -> Self {
+    fn start_with(groups_by_protocol: &[(i32, &[u32])]) -> Self {
         let sockets = groups_by_protocol.iter().map(|(protocol, groups)| subscribe(*protocol, groups));
         let sockets = sockets
             .collect::<io::Result<_>>()
@@ -93,10 +93,10 @@ impl NetworkWatch {
     }
 }
 
-fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
-    let mut socket = Socket::new(protocol)?;
+fn subscribe(protocol: i32, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
+    let socket = Socket::new(protocol)?;
     socket.bind_auto()?;
-    socket.set_non_blocking(true)?;
+    socket.set_nonblocking(true)?;
     socket.set_no_enobufs(true)?;
     for group in groups {
         socket.add_membership(*group)?;
@@ -113,7 +113,7 @@ pub(crate) fn register(socket: Socket) -> io::Result<AsyncFd<Socket>> {
 fn discard_notifications(socket: &AsyncFd<Socket>) {
     for _ in 0..MAX_DISCARDED {
         // The kernel drops the part of a datagram that does not fit.
-        if socket.try_io(Interest::READABLE, |socket| socket.recv(&mut &mut [0_u8; 1][..], 0)).is_err() {
+        if socket.try_io(Interest::READABLE, |socket| socket.recv(&mut [0; 1], 0)).is_err() {
             return;
         }
     }

@@ -3,10 +3,10 @@
 //! The numbers are from `linux/netfilter/nfnetlink_log.h`.
 
 use std::io;
-use std::os::fd::{AsFd as _, FromRawFd as _, IntoRawFd as _, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 
 use netlink_sys::Socket;
-use netlink_sys::protocols::NETLINK_NETFILTER;
+use nix::libc::NETLINK_NETFILTER;
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -65,10 +65,8 @@ impl PacketLog {
     ///
     /// # Errors
     /// The runtime cannot watch it.
-    #[allow(unsafe_code, reason = "netlink-sys takes no owned descriptor")]
     pub fn new(socket: OwnedFd) -> io::Result<Self> {
-        // SAFETY: the descriptor is open, and its owner has just given it up.
-        Ok(Self(register(unsafe { Socket::from_raw_fd(socket.into_raw_fd()) })?))
+        Ok(Self(register(Socket::from(socket))?))
     }
 
     /// Waits for packets.

@@ -7,7 +7,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use ipnet::IpNet;
-use netlink_sys::protocols::NETLINK_GENERIC;
+use nix::libc::NETLINK_GENERIC;
 use xebec_api::ip::{IpFamily, octets};
 
 use crate::message::{Attributes, MessageBatch, NetlinkError, family_number};

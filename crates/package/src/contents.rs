@@ -9,6 +9,7 @@ use std::io::{self, BufRead as _, BufReader, Read};
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use digest_io::IoWrapper;
 use flate2::read::GzDecoder;
 use semver::Version;
 use sha2::{Digest as _, Sha256};
@@ -118,7 +119,7 @@ fn read_file(
 }
 
 pub(crate) fn sha256(content: &mut dyn Read) -> io::Result<String> {
-    let mut hash = Sha256::new();
+    let mut hash = IoWrapper(Sha256::new());
     io::copy(content, &mut hash)?;
-    Ok(format!("{:x}", hash.finalize()))
+    Ok(hex::encode(hash.0.finalize()))
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use xebec_api::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
@@ -62,7 +62,7 @@ impl<'a> AccessScope<'a> {
 pub(super) struct PageFrame<'a> {
     data: &'a Arc<ClusterData>,
     pub(super) route: &'a Route,
-    pub(super) now: Zoned,
+    pub(super) now: ZonedDateTime,
     /// Something that the page shows has not arrived yet.
     pub(super) is_loading: Cell<bool>,
     names: RefCell<KnownNames>,

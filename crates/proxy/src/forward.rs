@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures::future::{Abortable, Aborted, OptionFuture};
 use ipnet::IpNet;
 use nix::sys::socket::{setsockopt, sockopt};
-use rand::Rng as _;
+use rand::RngExt as _;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;

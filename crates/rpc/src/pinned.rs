@@ -28,7 +28,7 @@ pub enum PinnedConnectError {
 /// The SHA-256 hash of a DER certificate, in lower-case hex.
 #[must_use]
 pub fn hash(certificate: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(certificate))
+    hex::encode(Sha256::digest(certificate))
 }
 
 /// Connects to `address` (host:port) of the cluster whose CA has this hash.

@@ -92,7 +92,7 @@ pub async fn hash_file(path: &Path) -> io::Result<String> {
     while let Some(part) = parts.try_next().await? {
         hash.update(&part);
     }
-    Ok(format!("{:x}", hash.finalize()))
+    Ok(hex::encode(hash.finalize()))
 }
 
 #[cfg(test)]

@@ -33,6 +33,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use futures::{FutureExt as _, Stream, TryStreamExt as _};
 use ipnet::IpNet;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
@@ -284,7 +285,29 @@ type ConnectionTask = AbortOnDropHandle<()>;
 pub(crate) fn connect() -> Result<(rtnetlink::Handle, ConnectionTask), RuntimeError> {
     let (connection, handle, _) = rtnetlink::new_connection()
         .map_err(|error| RuntimeError::Network(format!("opening rtnetlink: {error}")))?;
-    Ok((handle, AbortOnDropHandle::new(tokio::spawn(connection))))
+    // If the connection fails, its requests report that.
+    let task = tokio::spawn(connection.map(drop));
+    Ok((handle, AbortOnDropHandle::new(task)))
+}
+
+/// Reads a whole table of the kernel, and begins again if the table changes meanwhile.
+async fn dump<T, S>(
+    operation: &str,
+    request: impl Fn(&rtnetlink::Handle) -> S,
+) -> Result<Vec<T>, RuntimeError>
+where
+    S: Stream<Item = Result<T, rtnetlink::Error>>,
+{
+    const MAX_ATTEMPTS: usize = 64;
+    for _ in 0..MAX_ATTEMPTS {
+        // A socket refuses a new dump while the rest of the last one waits.
+        let (handle, _connection) = connect()?;
+        match request(&handle).try_collect().await {
+            Err(rtnetlink::Error::IncompleteDump) => tracing::debug!(operation, "the table has changed"),
+            outcome => return outcome.map_err(network_error(operation)),
+        }
+    }
+    Err(network_error(operation)(rtnetlink::Error::IncompleteDump))
 }
 
 /// Adds the failed operation to an error.
@@ -295,7 +318,9 @@ fn network_error(operation: &str) -> impl Fn(rtnetlink::Error) -> RuntimeError +
 /// Treats one errno as success.
 fn ignore_errno(outcome: Result<(), rtnetlink::Error>, errno: i32) -> Result<(), rtnetlink::Error> {
     match outcome {
-        Err(rtnetlink::Error::NetlinkError(message)) if message.raw_code() == -errno => Ok(()),
+        Err(rtnetlink::Error::NetlinkError(message)) if message.to_io().raw_os_error() == Some(errno) => {
+            Ok(())
+        }
         other => other,
     }
 }

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, bail};
 use futures::future::BoxFuture;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use serde::de::DeserializeOwned;
 use tonic::{Response, Status};
 use xebec_client::{Channel, ClientSettings, Reason};
@@ -19,8 +19,8 @@ const MAX_ANSWER_BYTES: usize = 128 << 20;
 
 impl Session {
     /// The current time in the user's time zone.
-    pub fn local_time(&self) -> Zoned {
-        Timestamp::from_second((self.now)()).unwrap_or_default().to_zoned((self.time_zone)())
+    pub fn local_time(&self) -> ZonedDateTime {
+        Timestamp::from_second((self.now)()).unwrap_or_default().to_zoned_datetime((self.time_zone)())
     }
 
     /// A request for the session's namespace, or for a kind or an object in it. `at` is as the user wrote it.

@@ -1,13 +1,13 @@
 //! Parses a point in the past: a revision, an age, or a time in the user's zone.
 
 use anyhow::{Context as _, Result, ensure};
-use jiff::{Timestamp, Zoned, civil};
+use jiff::{Timestamp, ZonedDateTime, civil};
 use xebec_history::Moment;
 
 use super::durations;
 
 /// Parses what the user wrote. A time without a date is today if it has passed, and otherwise yesterday.
-pub(crate) fn parse(text: &str, now: &Zoned) -> Result<Moment> {
+pub(crate) fn parse(text: &str, now: &ZonedDateTime) -> Result<Moment> {
     let moment =
         text.parse().ok().or_else(|| parse_relative(text, now).map(Moment::Time)).with_context(|| {
             format!("{text:?} is no revision or time: write it like 4711, 10m, 14:02 or \"2026-01-31 14:02\"")
@@ -18,7 +18,7 @@ pub(crate) fn parse(text: &str, now: &Zoned) -> Result<Moment> {
     Ok(moment)
 }
 
-fn parse_relative(text: &str, now: &Zoned) -> Option<Timestamp> {
+fn parse_relative(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     // Text with a colon is a time of day, although the parser of durations accepts 14:02:03 too.
     if !text.contains(':')
         && let Ok(age) = durations::parse(text)

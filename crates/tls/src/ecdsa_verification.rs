@@ -39,7 +39,7 @@ static ADDED: [(SignatureScheme, DynAlgorithm); 5] = [
 #[must_use]
 pub fn signature_algorithms() -> WebPkiSupportedAlgorithms {
     static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
-        let ring = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        let ring = crate::provider::ring_provider().signature_verification_algorithms;
         let mut all = ring.all.to_vec();
         let mut by_scheme: Vec<_> =
             ring.mapping.iter().map(|(scheme, all)| (*scheme, all.to_vec())).collect();

@@ -6,13 +6,19 @@ use crate::ecdsa_verification;
 use crate::p521_key_exchange::P521KeyExchange;
 use crate::private_keys::PrivateKeys;
 
+/// ring's algorithms alone.
+#[expect(deprecated, reason = "it lacks only a post-quantum key exchange, and the manual says so")]
+pub(crate) fn ring_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// ring's algorithms, and ECDSA with P-521 or SHA-512.
 #[must_use]
 pub fn provider() -> CryptoProvider {
     CryptoProvider {
         signature_verification_algorithms: ecdsa_verification::signature_algorithms(),
         key_provider: &PrivateKeys,
-        ..rustls::crypto::ring::default_provider()
+        ..ring_provider()
     }
 }
 

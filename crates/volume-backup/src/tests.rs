@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use jiff::Timestamp;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
+use rustic_core::jiff::Timestamp;
 use tempfile::TempDir;
 use xebec_backup::BackupLocation;
 use xebec_file_tree::TreeReceiver;
@@ -157,7 +157,7 @@ impl TestRepository {
 
 fn write_noise(path: &Path, seed: u64, bytes: usize) {
     let mut noise = vec![0; bytes];
-    rand::RngCore::fill_bytes(&mut StdRng::seed_from_u64(seed), &mut noise);
+    rand::Rng::fill_bytes(&mut StdRng::seed_from_u64(seed), &mut noise);
     fs::write(path, noise).expect("written");
 }
 

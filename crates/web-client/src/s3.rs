@@ -313,7 +313,8 @@ impl MultipartUpload<'_> {
         let etags = self.etags.iter().map(String::as_str);
         let request = address.complete_multipart_upload(Some(credentials), self.key, &self.id, etags);
         let url = request.sign(SIGNATURE_LIFETIME);
-        let text = read_text(self.bucket.send(Method::POST, url, request.body().into()).await?).await?;
+        let parts = request.body()?;
+        let text = read_text(self.bucket.send(Method::POST, url, parts.into()).await?).await?;
         // S3 sends the status before it begins to join the parts.
         if text.contains("<Error>") {
             bail!(refusal(StatusCode::INTERNAL_SERVER_ERROR, &text));

@@ -18,10 +18,6 @@ const MAX_SPARE_BYTES: i32 = 1 << 20;
 /// Both thresholds of a process that reuses large blocks. A pack of a backup is larger, and goes back at once.
 const MAX_REUSED_BYTES: i32 = 2 << 20;
 
-unsafe extern "C" {
-    safe fn mi_collect(force: bool);
-}
-
 /// Fixes the C library's thresholds, which would grow to 64 MiB. Must run before any thread starts.
 pub(crate) fn configure() {
     set_thresholds(MIN_MAPPED_BYTES, MAX_SPARE_BYTES);
@@ -42,7 +38,7 @@ fn set_thresholds(min_mapped_bytes: i32, max_spare_bytes: i32) {
 
 /// Returns free memory to the kernel.
 pub(crate) fn release_free_memory() {
-    mi_collect(true);
+    mimalloc::collect(true);
     // SAFETY: any thread may call it at any time.
     unsafe { libc::malloc_trim(0) };
 }

@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::containers::ObservedWorkload;
 
@@ -203,7 +203,7 @@ fn draw_links(random: &mut StdRng) -> Vec<OneWayLink> {
     others.retain(|other| *other != victim);
     let count = random.random_range(1..=others.len());
     let mut links = Vec::new();
-    for &other in others.choose_multiple(random, count) {
+    for &other in others.sample(random, count) {
         let outward = OneWayLink { from: victim, to: other };
         let inward = OneWayLink { from: other, to: victim };
         links.extend(pick::<&[OneWayLink]>(random, &[&[outward], &[inward], &[outward, inward]]));

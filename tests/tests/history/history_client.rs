@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Instant;
 
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::master_connection::{MasterConnection, Protocol};
 use crate::operation::{ObjectVersion, Operation, OperationCall, OperationKind, OperationResult};

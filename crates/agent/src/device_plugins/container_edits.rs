@@ -1,9 +1,9 @@
 //! Applies a plugin's answer to a container. The pod's own variables and mounts win, as with the kubelet.
 
-use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
 use walkdir::WalkDir;
+use walkdir::os::unix::FileTypeExt as _;
 use xebec_runtime::{BlockDevice, ContainerSpec, Mount};
 
 use crate::data_dir::DataDir;

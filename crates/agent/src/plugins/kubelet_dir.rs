@@ -15,7 +15,7 @@ const FOLDERS: [&str; 4] = [DEVICE_PLUGINS, "plugins", REGISTRY, "pods"];
 
 /// Whether a `hostPath` gives a pod the folders of all pods.
 pub(crate) fn reaches_pod_folders(path: &str) -> bool {
-    Path::new(path).strip_prefix(PLUGIN_VIEW).is_ok_and(|below| below == "" || below == "pods")
+    Path::new(path).strip_prefix(PLUGIN_VIEW).is_ok_and(|below| below.is_empty() || below == "pods")
 }
 
 /// The node's own `/var/lib/kubelet`.

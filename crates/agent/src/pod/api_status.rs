@@ -24,7 +24,7 @@ pub(crate) fn is_reported_running(status: &ContainerStatus) -> bool {
 
 /// The 64 hex digits that tools expect of a container's ID.
 pub(crate) fn hex_container_id(uid: &str, run: &str) -> String {
-    format!("{:x}", Sha256::digest(format!("{uid}/{run}")))
+    hex::encode(Sha256::digest(format!("{uid}/{run}")))
 }
 
 /// A run's ID in the API. A run keeps the ID that an agent of release 0.2.0 or earlier has reported for it.

@@ -5,7 +5,6 @@
 
 mod oidc;
 mod provider_keys;
-mod signed_token;
 mod token_webhook;
 
 use std::net::IpAddr;

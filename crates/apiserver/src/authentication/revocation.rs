@@ -126,7 +126,6 @@ impl StreamCredentials {
 
 impl Authentication<'_> {
     /// Completes with the refusal once the credentials of a request expire or are revoked, by this master's own state.
-    #[must_use]
     pub fn credentials_revoked(&self, ctx: &RequestContext) -> BoxFuture<'static, ApiError> {
         let mut credentials = StreamCredentials::new(ctx);
         if !credentials.is_revocable() {

@@ -12,7 +12,7 @@ use xebec_model::secret;
 use xebec_state::State;
 
 use crate::authentication::account_user_name;
-use crate::authentication::service_account::{TokenError, TokenKeys};
+use crate::authentication::service_account::{KeyValidity, TokenError, TokenKeys};
 use crate::store::lookup;
 
 /// The issuer, independent of the cluster's name.
@@ -53,7 +53,10 @@ pub(crate) fn verify(
     token: &str,
     state: &State,
 ) -> Result<(SecretTokenClaims, String), TokenError> {
-    let claims: SecretTokenClaims = keys.verify_non_expiring(token, ISSUER)?;
+    let claims: SecretTokenClaims = keys.signed_claims(token, KeyValidity::SecretTokens)?;
+    if claims.iss != ISSUER {
+        return Err(TokenError::OtherIssuer);
+    }
     let read = |resource: &str, name: &str| {
         lookup::find(state, resource, &claims.namespace, name).filter(|object| !object.is_terminating())
     };

@@ -3,7 +3,6 @@
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jiff::Timestamp;
-use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde::de::DeserializeOwned;
@@ -11,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::error::{ApiError, Reason};
 use xebec_json::{Value, json};
 
+use super::signed_token::{PublicKey, SignedToken};
 use super::verified_tokens::{TokenDigest, VerifiedTokens};
 
 /// Where an issuer publishes its OpenID configuration.
@@ -21,16 +21,16 @@ const POINT_BYTES: usize = 65;
 
 /// The key that signs tokens, and those that verify them.
 pub struct TokenKeys {
-    signing: EncodingKey,
+    signing: EcdsaKeyPair,
     /// The first belongs to `signing`.
-    public: Vec<PublicKey>,
+    public: Vec<TokenKey>,
     verified: VerifiedTokens,
 }
 
-struct PublicKey {
+struct TokenKey {
     id: String,
     point: Vec<u8>,
-    verifying: DecodingKey,
+    verifying: PublicKey,
     validity: KeyValidity,
 }
 
@@ -43,10 +43,10 @@ pub enum KeyValidity {
     AllTokens,
 }
 
-impl PublicKey {
+impl TokenKey {
     fn new(point: &[u8], validity: KeyValidity) -> Self {
         let id = URL_SAFE_NO_PAD.encode(ring::digest::digest(&ring::digest::SHA256, point));
-        Self { id, point: point.to_vec(), verifying: DecodingKey::from_ec_der(point), validity }
+        Self { id, point: point.to_vec(), verifying: PublicKey::P256(point.to_vec()), validity }
     }
 
     /// A P-256 SubjectPublicKeyInfo ends with the point.
@@ -72,8 +72,14 @@ pub(crate) enum TokenError {
     UnknownKey,
     #[error("its key was replaced: request a new one")]
     ReplacedKey,
-    #[error("it is not valid: {0}")]
-    Invalid(#[from] jsonwebtoken::errors::Error),
+    #[error("its signature is not valid")]
+    WrongSignature,
+    #[error("it lacks the claims of a ServiceAccount token")]
+    OtherKind,
+    #[error("it is from another issuer")]
+    OtherIssuer,
+    #[error("it is for another audience")]
+    OtherAudience,
     #[error("it has expired: request a new one")]
     Expired,
     #[error("it is not valid yet: check that the masters' clocks are in sync")]
@@ -81,7 +87,7 @@ pub(crate) enum TokenError {
     #[error("its timestamps are out of range")]
     TimeOutOfRange,
     #[error("it is only valid for this API server")]
-    OtherAudience,
+    OnlyForApiServer,
     #[error("its Secret was deleted or contains another token")]
     SecretGone,
     #[error("its ServiceAccount was deleted")]
@@ -106,8 +112,8 @@ impl TokenKeys {
     pub fn from_pkcs8(der: &[u8]) -> Result<Self, KeyError> {
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, der, &SystemRandom::new())
             .map_err(|rejected| KeyError(rejected.to_string()))?;
-        let public = vec![PublicKey::new(pair.public_key().as_ref(), KeyValidity::AllTokens)];
-        Ok(Self { signing: EncodingKey::from_ec_der(der), public, verified: VerifiedTokens::default() })
+        let public = vec![TokenKey::new(pair.public_key().as_ref(), KeyValidity::AllTokens)];
+        Ok(Self { signing: pair, public, verified: VerifiedTokens::default() })
     }
 
     /// Reads a PKCS#8 private key and its public key, both PEM, on the curve P-256.
@@ -116,7 +122,7 @@ impl TokenKeys {
     /// [`KeyError`], also if the keys do not match.
     pub fn from_pem(private: &[u8], public: &[u8]) -> Result<Self, KeyError> {
         let keys = Self::from_pkcs8(&pem_body(private)?)?;
-        if PublicKey::from_pem(public, KeyValidity::AllTokens)?.id != keys.public[0].id {
+        if TokenKey::from_pem(public, KeyValidity::AllTokens)?.id != keys.public[0].id {
             return Err(KeyError("the public key does not match the private key".into()));
         }
         Ok(keys)
@@ -127,13 +133,13 @@ impl TokenKeys {
     /// # Errors
     /// [`KeyError`].
     pub fn with_public_key(mut self, public: &[u8], validity: KeyValidity) -> Result<Self, KeyError> {
-        self.public.push(PublicKey::from_pem(public, validity)?);
+        self.public.push(TokenKey::from_pem(public, validity)?);
         Ok(self)
     }
 
     /// The keys of the tokens that expire, as JSON Web Keys (RFC 7518, section 6.2).
     pub(crate) fn public_jwks(&self) -> Vec<Value> {
-        let to_jwk = |key: &PublicKey| {
+        let to_jwk = |key: &TokenKey| {
             let [x, y] = [1..33, 33..65].map(|coordinate| URL_SAFE_NO_PAD.encode(&key.point[coordinate]));
             // Unchecked keys: a JSON Web Key.
             json!({"use": "sig", "kty": "EC", "kid": key.id, "crv": "P-256", "alg": "ES256", "x": x, "y": y})
@@ -143,46 +149,36 @@ impl TokenKeys {
 
     /// Signs a token with these claims.
     pub(crate) fn sign(&self, claims: &impl Serialize) -> Result<String, ApiError> {
-        let mut header = Header::new(Algorithm::ES256);
-        header.kid = Some(self.public[0].id.clone());
-        jsonwebtoken::encode(&header, claims, &self.signing)
-            .map_err(|error| ApiError::new(Reason::InternalError, format!("signing a token: {error}")))
+        let failure = |why: &str| ApiError::new(Reason::InternalError, format!("signing a token: {why}"));
+        // Unchecked keys: the header of a JWT.
+        let header = json!({"typ": "JWT", "alg": "ES256", "kid": self.public[0].id}).to_string();
+        let claims = serde_json::to_string(claims).map_err(|error| failure(&error.to_string()))?;
+        let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part)).join(".");
+        let signature = self.signing.sign(&SystemRandom::new(), signed.as_bytes());
+        let signature = signature.map_err(|_| failure("no randomness"))?;
+        Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
-    /// Verifies a token of `issuer` that has no expiry and no audience, and returns its claims.
-    pub(crate) fn verify_non_expiring<T: DeserializeOwned>(
-        &self,
-        token: &str,
-        issuer: &str,
-    ) -> Result<T, TokenError> {
-        let mut validation = Validation::new(Algorithm::ES256);
-        validation.required_spec_claims.clear();
-        validation.validate_exp = false;
-        validation.validate_aud = false;
-        validation.set_issuer(&[issuer]);
-        self.decode(token, KeyValidity::SecretTokens, validation)
-    }
-
-    /// The claims of a token with a valid signature.
-    fn decode<T: DeserializeOwned>(
+    /// The claims of a token with a valid signature. The caller checks them.
+    pub(super) fn signed_claims<T: DeserializeOwned>(
         &self,
         token: &str,
         needed: KeyValidity,
-        mut validation: Validation,
     ) -> Result<T, TokenError> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Malformed)?;
-        let key = self.verifying_key(&header.kid.unwrap_or_default(), needed)?;
+        let parsed = SignedToken::parse(token).ok_or(TokenError::Malformed)?;
+        let key = self.verifying_key(parsed.key_id().unwrap_or_default(), needed)?;
         let digest = TokenDigest::new(token);
-        if self.verified.contains(digest) {
-            validation.insecure_disable_signature_validation();
+        if !self.verified.contains(digest) {
+            if !parsed.is_signed_by(key) {
+                return Err(TokenError::WrongSignature);
+            }
+            self.verified.insert(digest);
         }
-        let claims = jsonwebtoken::decode(token, key, &validation)?.claims;
-        self.verified.insert(digest);
-        Ok(claims)
+        parsed.unverified_claims().ok_or(TokenError::OtherKind)
     }
 
     /// The public key that a token names in its header.
-    pub(super) fn verifying_key(&self, id: &str, needed: KeyValidity) -> Result<&DecodingKey, TokenError> {
+    pub(super) fn verifying_key(&self, id: &str, needed: KeyValidity) -> Result<&PublicKey, TokenError> {
         let key = self.public.iter().find(|key| key.id == id).ok_or(TokenError::UnknownKey)?;
         if key.validity < needed { Err(TokenError::ReplacedKey) } else { Ok(&key.verifying) }
     }
@@ -196,12 +192,13 @@ impl TokenKeys {
         audiences: &[&str],
         now: Timestamp,
     ) -> Result<TokenClaims, TokenError> {
-        // Expiry is checked below, with the injected clock.
-        let mut validation = Validation::new(Algorithm::ES256);
-        validation.validate_exp = false;
-        validation.set_audience(audiences);
-        validation.set_issuer(&[issuer]);
-        let claims: TokenClaims = self.decode(token, KeyValidity::AllTokens, validation)?;
+        let claims: TokenClaims = self.signed_claims(token, KeyValidity::AllTokens)?;
+        if claims.iss != issuer {
+            return Err(TokenError::OtherIssuer);
+        }
+        if !claims.aud.iter().any(|audience| audiences.contains(&audience.as_str())) {
+            return Err(TokenError::OtherAudience);
+        }
         let now = now.as_second();
         if claims.exp <= now {
             return Err(TokenError::Expired);

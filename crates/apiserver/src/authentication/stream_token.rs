@@ -9,7 +9,7 @@ use xebec_state::{Key, State, json_scan};
 
 use super::secret_token::SecretTokenClaims;
 use super::service_account::{KeyValidity, TokenClaims, TokenError, TokenKeys};
-use super::unverified_claims;
+use super::signed_token::SignedToken;
 use super::verified_tokens::TokenDigest;
 
 /// What a token depends on, beside the objects that its user names.
@@ -23,11 +23,12 @@ pub(super) enum StreamToken {
 impl StreamToken {
     /// `None` unless this is a ServiceAccount token.
     pub(super) fn from_verified(token: &str) -> Option<Self> {
-        if let Some(claims) = unverified_claims::<TokenClaims>(token) {
-            let key_id = jsonwebtoken::decode_header(token).ok()?.kid?;
+        let parsed = SignedToken::parse(token)?;
+        if let Some(claims) = parsed.unverified_claims::<TokenClaims>() {
+            let key_id = parsed.key_id()?.to_owned();
             return Some(Self::Expiring { key_id, expires_at: claims.exp });
         }
-        let claims: SecretTokenClaims = unverified_claims(token)?;
+        let claims: SecretTokenClaims = parsed.unverified_claims()?;
         let secret = Key::new("secrets", &claims.namespace, &claims.secret);
         Some(Self::InSecret { secret, digest: TokenDigest::new(&STANDARD.encode(token)) })
     }

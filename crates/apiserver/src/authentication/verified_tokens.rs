@@ -95,10 +95,10 @@ mod tests {
             user
             user
             it has expired: request a new one
-            it is not valid: InvalidAudience
-            it is not valid: InvalidIssuer
-            it is not valid: InvalidSignature
-            it is not valid: InvalidSignature"#]]
+            it is for another audience
+            it is from another issuer
+            its signature is not valid
+            its signature is not valid"#]]
         .assert_eq(&outcomes.join("\n"));
     }
 }

@@ -188,7 +188,7 @@ fn search_field<'a>(
 #[cfg(test)]
 mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
     use xebec_api::object::Object;
     use xebec_json::{Value, json};
     use xebec_kinds::resource_table;

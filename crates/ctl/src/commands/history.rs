@@ -111,7 +111,7 @@ fn print_changes(session: &Session, changes: &[ObjectChange], out: &mut Output) 
         let cells = [
             change.target.namespace.clone(),
             change.revision.to_string(),
-            change.time.to_zoned(now.time_zone().clone()).strftime("%F %T").to_string(),
+            change.time.to_zoned_datetime(now.time_zone().clone()).strftime("%F %T").to_string(),
             format!("{sender}{}", change.user),
             change.client.clone(),
             format!("{} {}", change.action.past_verb(), object_reference(&change.target)),

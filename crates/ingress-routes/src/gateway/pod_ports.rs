@@ -58,7 +58,7 @@ pub fn bundle_copy_name((namespace, name): &NamespacedName) -> String {
 }
 
 pub(crate) fn digest(text: &str) -> String {
-    format!("{:.40x}", Sha256::digest(text))
+    hex::encode(&Sha256::digest(text)[..20])
 }
 
 /// A port that a Gateway listens on.

@@ -9,7 +9,7 @@ const INLINE_BYTES: usize = 96;
 
 /// The text of a path.
 #[derive(Clone, Default)]
-pub(crate) struct PathText(SmallVec<[u8; INLINE_BYTES]>);
+pub(crate) struct PathText(SmallVec<u8, INLINE_BYTES>);
 
 impl PathText {
     /// The path of a field below this one. `keys` lead to it.
@@ -19,7 +19,7 @@ impl PathText {
             if !path.0.is_empty() {
                 path.0.push(b'.');
             }
-            path.0.extend_from_slice(key.as_bytes());
+            path.0.extend_from_slice_copy(key.as_bytes());
         }
         path
     }
@@ -35,8 +35,8 @@ impl PathText {
     }
 
     fn followed_by<const N: usize>(&self, parts: [&str; N]) -> Self {
-        let mut bytes = SmallVec::from_slice(&self.0);
-        parts.iter().for_each(|part| bytes.extend_from_slice(part.as_bytes()));
+        let mut bytes = SmallVec::from(self.0.as_slice());
+        parts.iter().for_each(|part| bytes.extend_from_slice_copy(part.as_bytes()));
         Self(bytes)
     }
 }

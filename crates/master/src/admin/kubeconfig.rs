@@ -147,7 +147,7 @@ mod tests {
         let key = decode(&config.content["users"][0]["user"][KEY]).expect("a key");
         assert!(key.starts_with("-----BEGIN EC PRIVATE KEY-----\n"), "{key}");
         let key = xebec_files::pem::key(key.as_bytes()).expect("PEM");
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = xebec_rpc::tls::provider();
         rustls::sign::CertifiedKey::from_der(vec![pair.cert.der().clone()], key, &provider).expect("a pair");
     }
 }

@@ -1,14 +1,14 @@
 //! Reads a folder of manifests with its subfolders, in the order of the names. A file is parsed once for each change.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, Metadata};
+use std::fs;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use tokio::time::Instant;
-use walkdir::{DirEntry, WalkDir};
+use walkdir::os::unix::MetadataExt as _;
+use walkdir::{DirEntry, Metadata, WalkDir};
 use xebec_api::error::ApiError;
 use xebec_kinds::manifest::{ParsedManifest, is_manifest};
 
@@ -130,7 +130,7 @@ impl ManifestFile {
             return Err(io::Error::other(format!("the file is larger than {MAX_FILE_MIB} MiB: split it")));
         }
         let text = xebec_files::text_file::decode(fs::read(path)?).map_err(io::Error::other)?;
-        if version_of(&fs::metadata(path)?) != self.version {
+        if version_of(&walkdir::metadata(path)?) != self.version {
             return Ok(());
         }
         let modified = Timestamp::try_from(found.modified()?).map_err(io::Error::other)?;

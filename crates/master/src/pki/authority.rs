@@ -243,7 +243,7 @@ fn days(purpose: &CertificatePurpose) -> i64 {
 
 fn set_validity_and_serial(params: &mut CertificateParams, now: Timestamp, days: i64) {
     let date = |seconds: i64| {
-        let time = Timestamp::from_second(seconds).unwrap_or(now).to_zoned(jiff::tz::TimeZone::UTC);
+        let time = Timestamp::from_second(seconds).unwrap_or(now).to_zoned_datetime(jiff::tz::TimeZone::UTC);
         rcgen::date_time_ymd(i32::from(time.year()), time.month().unsigned_abs(), time.day().unsigned_abs())
     };
     // Whole days are precise enough. Starting a day early covers clock differences.

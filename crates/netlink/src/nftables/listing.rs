@@ -1,6 +1,6 @@
 //! Reads tables, chains and rules from the kernel, including those of other programs.
 
-use netlink_sys::protocols::NETLINK_NETFILTER;
+use nix::libc::NETLINK_NETFILTER;
 
 use super::{Family, Hook, NftTable, RESTORED_TAG, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NetlinkError};

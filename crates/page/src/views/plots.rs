@@ -136,7 +136,7 @@ fn find_marks(
         let at = u32::try_from(change.time.as_second()).ok().filter(|at| *at >= start)?;
         let is_related = target.kind == "NetworkPolicy" && !subject.pods.is_empty()
             || related.contains(&(target.kind.as_str(), target.name.as_str()));
-        let time = change.time.to_zoned(frame.now.time_zone().clone()).strftime("%H:%M");
+        let time = change.time.to_zoned_datetime(frame.now.time_zone().clone()).strftime("%H:%M");
         is_related.then(|| ChangeMark {
             at,
             text: format!("{time} {} {} {}", change.action.past_verb(), target.kind, target.name),

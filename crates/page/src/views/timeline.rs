@@ -67,7 +67,7 @@ impl<'a> UndoTarget<'a> {
 pub(super) fn entry(frame: &PageFrame<'_>, change: &ObjectChange) -> Markup {
     let ObjectName { group, resource, namespace, name, .. } = &change.target;
     let kind = frame.kind(format!("{resource}.{group}").trim_end_matches('.')).ok();
-    let time = change.time.to_zoned(frame.now.time_zone().clone());
+    let time = change.time.to_zoned_datetime(frame.now.time_zone().clone());
     // The permission that an undo needs. The page offers none for a creation.
     let verb = match change.action {
         WriteAction::Create => None,

@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use nix::sys::socket::{setsockopt, sockopt};
-use rand::Rng as _;
+use rand::RngExt as _;
 use socket2::Type;
 use tokio::net::{TcpSocket, TcpStream};
 use xebec_api::ip::IpFamily;

@@ -52,7 +52,7 @@ impl UnansweredAppends {
             // A refusal answers no request.
             let _ = unanswered
                 .count
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1));
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1));
             let open = answer.is_ok().then_some((unanswered, answers));
             Some((answer, open))
         })

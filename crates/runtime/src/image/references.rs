@@ -87,7 +87,8 @@ impl ImageStore {
 
     pub(super) fn mark_used(&self, manifest: &Digest, now: Timestamp) {
         // A failure only changes the order in which unused images are removed.
-        let _ = File::open(self.blob_path(manifest)).and_then(|file| file.set_modified(now.into()));
+        let Ok(now) = now.try_into() else { return };
+        let _ = File::open(self.blob_path(manifest)).and_then(|file| file.set_modified(now));
     }
 
     /// The manifest that a name refers to. Its digest may be that of a pulled index.

@@ -5,13 +5,13 @@ use std::net::IpAddr;
 
 use futures::TryStreamExt;
 use ipnet::IpNet;
-use netlink_packet_route::address::{AddressAttribute, AddressFlags};
+use netlink_packet_route::address::AddressFlags;
 use netlink_packet_route::link::{
     InfoData, InfoKind, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage,
 };
-use rtnetlink::Handle;
+use rtnetlink::{AddressMessageBuilder, Handle, NeighbourMessageBuilder};
 
-use super::{ignore_errno, network_error};
+use super::{dump, ignore_errno, network_error};
 use crate::RuntimeError;
 
 /// The name of the tunnel device.
@@ -85,9 +85,9 @@ fn tunnel_source(info: &LinkInfo) -> Option<IpAddr> {
     })
 }
 
-pub(super) async fn list(handle: &Handle) -> Result<HostLinks, RuntimeError> {
-    let links = handle.link().get().execute().map_ok(|link| (link.header.index, HostLink::parse(link)));
-    links.try_collect().await.map_err(network_error("listing interfaces"))
+pub(super) async fn list() -> Result<HostLinks, RuntimeError> {
+    let links = dump("listing interfaces", |handle| handle.link().dump().execute()).await?;
+    Ok(links.into_iter().map(|link| (link.header.index, HostLink::parse(link))).collect())
 }
 
 /// Finds an interface and its index.
@@ -107,30 +107,32 @@ pub(super) async fn add_address(
     index: u32,
     address: IpAddr,
 ) -> Result<(), rtnetlink::Error> {
-    let mut request = handle.address().add(index, address, IpNet::from(address).prefix_len());
+    let prefix = IpNet::from(address).prefix_len();
+    let mut message = AddressMessageBuilder::<IpAddr>::new().ifindex(index).address(address, prefix);
     if address.is_ipv6() {
         // Many hosts turn IPv6 off for new interfaces. If it stays off, the request says so.
-        for link in handle
-            .link()
-            .get()
-            .match_index(index)
-            .execute()
-            .map_ok(HostLink::parse)
-            .try_collect::<Vec<_>>()
-            .await?
-        {
+        let links = handle.link().dump().match_ifindex(index).execute().map_ok(HostLink::parse);
+        for link in links.try_collect::<Vec<_>>().await? {
             let _ = std::fs::write(super::forwarding::ipv6_switch(&link.name), "0");
         }
-        request
-            .message_mut()
-            .attributes
-            .push(AddressAttribute::Flags(AddressFlags::Nodad | AddressFlags::Noprefixroute));
+        message = message.flags(AddressFlags::NoDad | AddressFlags::NoPrefixRoute);
     }
-    ignore_errno(request.execute().await, libc::EEXIST)
+    ignore_errno(handle.address().add(message.build()).execute().await, libc::EEXIST)
+}
+
+/// Sets a permanent neighbor entry.
+pub(super) async fn set_neighbor(
+    handle: &Handle,
+    index: u32,
+    address: IpAddr,
+    mac: [u8; 6],
+) -> Result<(), rtnetlink::Error> {
+    let entry = NeighbourMessageBuilder::new().ifindex(index).destination(address).link_layer_address(&mac);
+    handle.neighbour().replace(entry.build()).execute().await
 }
 
 /// Deletes an interface with its routes and neighbor entries, if it still exists.
 pub(super) async fn delete(handle: &Handle, index: u32) -> Result<(), RuntimeError> {
-    ignore_errno(handle.link().del(index).execute().await, libc::ENODEV)
+    ignore_errno(handle.link().del_ifindex(index).execute().await, libc::ENODEV)
         .map_err(network_error("removing an interface"))
 }

@@ -9,7 +9,7 @@ use netlink_packet_route::route::{
 };
 use rtnetlink::{Handle, RouteMessageBuilder};
 
-use super::network_error;
+use super::dump;
 use crate::RuntimeError;
 
 /// The protocol number that marks routes of this runtime, as in /etc/iproute2/rt_protos.
@@ -81,24 +81,23 @@ fn to_ip(address: &RouteAddress) -> Option<IpAddr> {
 
 /// Begins a route. The gateway must have the family of the destination.
 pub(super) fn route_to(destination: IpNet, gateway: Option<IpAddr>) -> RouteMessageBuilder<IpAddr> {
-    let route = RouteMessageBuilder::<IpAddr>::new()
+    let route = RouteMessageBuilder::<IpAddr>::new_static()
         .destination_prefix(destination.network(), destination.prefix_len());
-    route
-        .and_then(|route| match gateway {
-            Some(gateway) => route.gateway(gateway),
-            None => Ok(route),
-        })
-        .expect("the route has one family")
+    match gateway {
+        Some(gateway) => route.gateway(gateway),
+        None => route,
+    }
 }
 
 /// Lists the routes of all routing tables.
-pub(super) async fn list(handle: &Handle) -> Result<Vec<HostRoute>, RuntimeError> {
-    let routes = handle.route().get(RouteMessageBuilder::<IpAddr>::new().build()).execute();
-    routes.map_ok(HostRoute::parse).try_collect().await.map_err(network_error("listing routes"))
+pub(super) async fn list() -> Result<Vec<HostRoute>, RuntimeError> {
+    let routes = dump("listing routes", |handle| handle.route().dump().execute()).await?;
+    Ok(routes.into_iter().map(HostRoute::parse).collect())
 }
 
 /// The route that a packet to this address takes; `None` if the address is unreachable.
 pub(super) async fn lookup(handle: &Handle, address: IpAddr) -> Option<HostRoute> {
-    let query = route_to(address.into(), None).build();
-    handle.route().get(query).execute().try_next().await.ok()?.map(HostRoute::parse)
+    let query =
+        RouteMessageBuilder::<IpAddr>::new().destination_prefix(address, IpNet::from(address).prefix_len());
+    handle.route().lookup(query.build()).ok()?.execute().try_next().await.ok()?.map(HostRoute::parse)
 }

@@ -12,7 +12,7 @@ use super::host_routes::{self, HostRoute};
 use super::route_plan::{MIN_IPV6_MTU, PeerPath, RoutePlan, plan_routes};
 use crate::{NodeNetwork, RuntimeError};
 
-/// A snapshot, and the connection that read it.
+/// A snapshot, and a connection to change what it shows.
 pub(super) struct HostState {
     pub(super) handle: Handle,
     pub(super) links: HostLinks,
@@ -23,8 +23,8 @@ pub(super) struct HostState {
 impl HostState {
     pub(super) async fn read() -> Result<Self, RuntimeError> {
         let (handle, _connection) = connect()?;
-        let links = host_links::list(&handle).await?;
-        let routes = host_routes::list(&handle).await?;
+        let links = host_links::list().await?;
+        let routes = host_routes::list().await?;
         Ok(Self { handle, links, routes, _connection })
     }
 

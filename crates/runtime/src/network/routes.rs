@@ -68,7 +68,7 @@ async fn apply(host: &HostState, mut desired: BTreeMap<IpNet, RouteTarget>) -> R
     }
     // A range comes before the network around it.
     for (range, target) in desired.into_iter().rev() {
-        let added = host.handle.route().add(route_message(range, target)).replace().execute().await;
+        let added = host.handle.route().replace(route_message(range, target)).execute().await;
         let operation = format!("adding the route to {range} ({target:?})");
         outcome = outcome.and(added.map_err(network_error(&operation)));
     }

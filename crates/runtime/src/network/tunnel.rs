@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use netlink_packet_route::AddressFamily;
 use netlink_packet_route::link::InfoVxlan;
 use netlink_packet_route::neighbour::NeighbourFlags;
-use rtnetlink::{LinkUnspec, LinkVxlan};
+use rtnetlink::{LinkUnspec, LinkVxlan, NeighbourMessageBuilder};
 use xebec_api::ip::{IpFamily, to_bits};
 use xebec_netlink::pod_tunnel::{NETWORK_ID, PORT};
 
@@ -39,7 +40,7 @@ pub(super) async fn set(
     let handle = &host.handle;
     let index = device(host, *primary, source).await?;
     if !host.links.get(&index).is_some_and(|link| link.is_up && link.mtu == plan.mtu) {
-        let up = handle.link().set(LinkUnspec::new_with_index(index).mtu(plan.mtu).up().build()).execute();
+        let up = handle.link().set(LinkUnspec::new_with_ifindex(index).mtu(plan.mtu).up().build()).execute();
         up.await.map_err(network_error(&format!("starting the tunnel on UDP port {PORT}")))?;
     }
     for range in own {
@@ -58,11 +59,12 @@ pub(super) async fn set(
         } else {
             primary_ranges.get(node).copied().unwrap_or(*range)
         });
-        let entry = handle.neighbours().add(index, end).link_layer_address(&mac);
-        entry.replace().execute().await.map_err(network_error("adding a tunnel's neighbor entry"))?;
-        let entry = handle.neighbours().add_bridge(index, &mac).destination(*node);
-        let entry = entry.flags(NeighbourFlags::Own).replace().execute();
-        entry.await.map_err(network_error("adding a tunnel's forwarding entry"))?;
+        let entry = host_links::set_neighbor(handle, index, end, mac);
+        entry.await.map_err(network_error("adding a tunnel's neighbor entry"))?;
+        let entry = NeighbourMessageBuilder::new().family(AddressFamily::Bridge).ifindex(index);
+        let entry = entry.link_layer_address(&mac).destination(*node).flags(NeighbourFlags::Own);
+        let set = handle.neighbour().replace(entry.build()).execute();
+        set.await.map_err(network_error("adding a tunnel's forwarding entry"))?;
     }
     Ok(Some(index))
 }

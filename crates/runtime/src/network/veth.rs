@@ -90,7 +90,7 @@ pub(super) async fn restore_host_end(
         return Ok(());
     }
     let restored = async {
-        host.handle.link().set(LinkUnspec::new_with_index(index).up().build()).execute().await?;
+        host.handle.link().set(LinkUnspec::new_with_ifindex(index).up().build()).execute().await?;
         route_to_pod(&host.handle, index, ips, ranges).await
     };
     // The pod may have ended in the meantime.
@@ -108,10 +108,10 @@ async fn route_to_pod(
         host_links::add_address(handle, index, range.network()).await?;
     }
     for &ip in ips {
-        handle.neighbours().add(index, ip).link_layer_address(&pod_mac(ips)).replace().execute().await?;
+        host_links::set_neighbor(handle, index, ip, pod_mac(ips)).await?;
         let route =
             route_to(ip.into(), None).output_interface(index).scope(RouteScope::Link).protocol(PROTOCOL);
-        handle.route().add(route.build()).replace().execute().await?;
+        handle.route().replace(route.build()).execute().await?;
     }
     Ok(())
 }
@@ -124,7 +124,7 @@ fn pair(name: &str, pid: i32, ips: &[IpAddr], mtu: u32) -> LinkMessage {
         .setns_by_pid(pid as u32)
         .build();
     LinkVeth::new(name, POD_NAME)
-        .set_info_data(InfoData::Veth(InfoVeth::Peer(peer)))
+        .set_info_data(InfoData::Veth(vec![InfoVeth::Peer(peer)]))
         .address(HOST_MAC.to_vec())
         .mtu(mtu)
         .up()
@@ -163,11 +163,11 @@ async fn set_up(ips: &[IpAddr], end: PodEnd) -> Result<(), RuntimeError> {
     let index = match end {
         PodEnd::New => {
             let index = host_links::index_by_name(POD_NAME)?;
-            let up = LinkUnspec::new_with_index(index).up().build();
+            let up = LinkUnspec::new_with_ifindex(index).up().build();
             handle.link().set(up).execute().await.map_err(network_error("bringing the pod's link up"))?;
             index
         }
-        PodEnd::UpAgain => match host_links::find(&host_links::list(&handle).await?, POD_NAME) {
+        PodEnd::UpAgain => match host_links::find(&host_links::list().await?, POD_NAME) {
             Some((index, link)) if link.is_up && link.mac == pod_mac(ips) => index,
             // The pod has made something else of its link.
             _ => return Ok(()),
@@ -183,7 +183,7 @@ async fn add_address_and_gateway(handle: &Handle, index: u32, ip: IpAddr) -> Res
     let family = IpFamily::of(ip);
     let gateway = family.pick(IpAddr::V4(IPV4_GATEWAY), IpAddr::V6(IPV6_GATEWAY));
     host_links::add_address(handle, index, ip).await.map_err(network_error("adding the pod's address"))?;
-    let neighbor = handle.neighbours().add(index, gateway).link_layer_address(&HOST_MAC).replace().execute();
+    let neighbor = host_links::set_neighbor(handle, index, gateway, HOST_MAC);
     neighbor.await.map_err(network_error("adding the pod's neighbor entry"))?;
     let everything = IpNet::new_assert(family.unspecified(), 0);
     for route in [route_to(gateway.into(), None).scope(RouteScope::Link), route_to(everything, Some(gateway))]

@@ -103,7 +103,7 @@ impl WireGuardDevice {
         self.configured = Some((index, network.clone()));
         if !present.is_some_and(|(_, link)| link.is_up && link.mtu == mtu) {
             let up =
-                host.handle.link().set(LinkUnspec::new_with_index(index).mtu(mtu).up().build()).execute();
+                host.handle.link().set(LinkUnspec::new_with_ifindex(index).mtu(mtu).up().build()).execute();
             up.await.map_err(network_error(&format!("starting WireGuard on UDP port {WIREGUARD_PORT}")))?;
         }
         for range in own {
@@ -119,7 +119,7 @@ impl WireGuardDevice {
         let added = host.handle.link().add(LinkWireguard::new(WIREGUARD_NAME).build()).execute().await;
         ignore_errno(ignore_errno(added, libc::EEXIST), libc::EOPNOTSUPP)
             .map_err(network_error("creating the WireGuard device"))?;
-        let links = host_links::list(&host.handle).await?;
+        let links = host_links::list().await?;
         if host_links::find(&links, WIREGUARD_NAME).is_none_or(|(_, link)| !link.is_wireguard) {
             let action = format!("serving WireGuard with /dev/net/tun on UDP port {WIREGUARD_PORT}");
             self.worker = Some(

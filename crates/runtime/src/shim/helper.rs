@@ -118,6 +118,8 @@ fn container_builder(
     console: Option<&ConsoleSocket>,
     stdio: ContainerStdio,
 ) -> Result<ContainerBuilder, ShimFailure> {
+    // Until the program runs, its process holds files of the host. The pod's other processes must not open them.
+    nix::sys::prctl::set_dumpable(false).map_err(|error| io_failure("hiding the helper")(error.into()))?;
     let mut builder = ContainerBuilder::new(id.to_owned(), SyscallType::Linux)
         .with_root_path(&paths.libcontainer)
         .map_err(libcontainer_failure)?

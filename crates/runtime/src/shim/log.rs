@@ -67,8 +67,7 @@ impl CriLog {
     /// Writes incomplete lines as partial records, so that readers add no line end.
     pub(super) fn finish(&mut self, now: Timestamp) -> io::Result<()> {
         let mut records = Vec::new();
-        for stream in 0..STREAMS.len() {
-            let line = std::mem::take(&mut self.partial[stream]);
+        for (stream, line) in std::mem::take(&mut self.partial).into_iter().enumerate() {
             if !line.is_empty() {
                 record(&mut records, &record_start(stream, now), b'P', &line);
             }

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::Result;
-use jiff::Timestamp;
-use jiff::tz::TimeZone;
+use rustic_core::jiff::Timestamp;
+use rustic_core::jiff::tz::TimeZone;
 use rustic_core::repofile::SnapshotFile;
 use xebec_rpc::v1::VolumeBackup;
 

@@ -1,7 +1,7 @@
 //! The faults of a seeded run. Each begins with two current copies of both volumes, and ends with all hosts up.
 
 use anyhow::ensure;
-use rand::Rng as _;
+use rand::RngExt as _;
 use xebec_tests::guest_cluster::GUEST_TIMEOUT;
 use xebec_tests::replicated_claim::read_copies;
 use xebec_tests::waiting::eventually;

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use nix::sched::{CloneFlags, unshare};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use xebec_api::object::Object;
 use xebec_json::json;
 use xebec_network_policy::{PodIdentity, PolicyCompiler};

@@ -104,7 +104,7 @@ fn bind(pod: &mut Object, node_name: &str) -> Result<(), String> {
 
 /// Hashes the pod before its defaults, which may change with the version of the agent.
 fn content_uid(pod: &Object) -> String {
-    let digest = format!("{:x}", Sha256::digest(pod.to_json()));
+    let digest = hex::encode(Sha256::digest(pod.to_json()));
     format!("{UID_PREFIX}{digest:.32}")
 }
 

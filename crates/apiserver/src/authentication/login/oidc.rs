@@ -13,8 +13,8 @@ use xebec_json::Value;
 
 use super::provider_keys::ProviderKeys;
 use super::read_optional_file;
-use super::signed_token::SignedToken;
 use crate::User;
+use crate::authentication::signed_token::SignedToken;
 use crate::clock::Clock;
 
 /// How far the provider's clock may be ahead.

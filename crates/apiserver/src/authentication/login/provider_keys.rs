@@ -13,8 +13,8 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use xebec_json::Value;
 
 use super::CALL_TIMEOUT;
-use super::signed_token::PublicKey;
 use crate::authentication::service_account::DISCOVERY_PATH;
+use crate::authentication::signed_token::PublicKey;
 use crate::clock::Clock;
 use crate::outbound::WebhookClient;
 
@@ -144,8 +144,9 @@ mod tests {
     async fn documents_come_through_the_proxy_or_else_directly() {
         let provider = TlsServer::start(Router::new().fallback(async || "7")).await;
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let proxies =
-            Matcher::builder().https(format!("http://a:b@{}", listener.local_addr().expect("bound"))).build();
+        let proxies = Matcher::builder()
+            .https(format!("http://a:b@{}", listener.local_addr().expect("bound")))
+            .build_lossy();
         let port = provider.port();
         let proxy = tokio::spawn(async move {
             let (mut client, _) = listener.accept().await.expect("a connection");

@@ -127,7 +127,8 @@ async fn id_tokens_log_in_across_a_key_rotation() {
         let refusal = log_in(&rest, &sign(&changed)).await;
         assert!(refusal.starts_with("401") && refusal.contains(expected), "{refusal}");
     }
-    let symmetric = jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(b"abc"));
+    let secret = EncodingKey::from_secret(b"abc").expect("not empty");
+    let symmetric = jsonwebtoken::encode(&Header::default(), &claims, &secret);
     assert!(log_in(&rest, &symmetric.expect("signed")).await.starts_with("401"));
 
     keys.store(Arc::new(new_keys()));

@@ -51,7 +51,7 @@ fn valid_response(kind: usize) -> Vec<u8> {
             answer.add_authority(Record::from_rdata(other, 600, RData::SOA(soa)));
         }
         3 => {
-            let texts = TXT::new(vec!["x".repeat(255), String::new()]);
+            let texts = TXT::try_new([vec![b'x'; 255], Vec::new()].into_iter()).expect("they fit");
             answer.add_answer(Record::from_rdata(queried, 0, RData::TXT(texts)));
         }
         _ => answer.metadata.truncation = true,

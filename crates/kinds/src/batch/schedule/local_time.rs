@@ -6,18 +6,18 @@ use std::cmp::Ordering;
 use croner::{CivilDate, CivilDateTime, CivilTime, CronDateTime, CronError, Resolution, Weekday};
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 /// The longest time between two leap days.
 const MAX_SEARCH_YEARS: u32 = 8;
 
 /// A whole second in a time zone.
 #[derive(Clone)]
-pub(super) struct LocalTime(Zoned);
+pub(super) struct LocalTime(ZonedDateTime);
 
 impl LocalTime {
     pub(super) fn new(time: Timestamp, zone: &TimeZone) -> Option<Self> {
-        Some(Self(Timestamp::from_second(time.as_second()).ok()?.to_zoned(zone.clone())))
+        Some(Self(Timestamp::from_second(time.as_second()).ok()?.to_zoned_datetime(zone.clone())))
     }
 
     pub(super) fn timestamp(&self) -> Timestamp {

@@ -106,7 +106,9 @@ mod tests {
         let chain = vec![identity.cert.der().clone()];
         let transport = AcmeTransport::new(&chain).expect("a client");
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).expect("TLS");
+        let builder = ServerConfig::builder_with_provider(xebec_rpc::tls::provider());
+        let builder = builder.with_safe_default_protocol_versions().expect("supported");
+        let config = builder.with_no_client_auth().with_single_cert(chain, key).expect("TLS");
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let url = format!("https://{}/", listener.local_addr().expect("bound"));
         tokio::spawn(serve_busy_ca(listener, Arc::new(config).into(), url.clone()));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::distr::uniform::SampleUniform;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 thread_local! {
     static GENERATOR: RefCell<SmallRng> = RefCell::new(SmallRng::seed_from_u64(0));

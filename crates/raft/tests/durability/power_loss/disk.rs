@@ -118,7 +118,7 @@ extern "C" fn pwrite64(fd: c_int, buffer: *const c_void, length: size_t, offset:
 }
 
 #[unsafe(no_mangle)]
-extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t {
+unsafe extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t {
     // SAFETY: the caller's arguments are forwarded unchanged; a descriptor that cannot seek gives an error.
     let (offset, written) = unsafe {
         let offset = if watched(fd).is_some() { libc::lseek64(fd, 0, libc::SEEK_CUR) } else { -1 };

@@ -12,7 +12,7 @@ use std::io::Write as _;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::raw_tar::TarDialect::{Gnu, OldGo, Pax, Star, Ustar, V7};
 use super::raw_tar::{RawEntry, pax_record};

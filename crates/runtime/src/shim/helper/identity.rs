@@ -6,11 +6,12 @@
 
 use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd, RawFd};
+use std::os::fd::{AsRawFd, BorrowedFd, RawFd};
 use std::path::Path;
 
 use libcontainer::oci_spec::runtime::LinuxCapabilities;
 use libcontainer::syscall::syscall::create_syscall;
+use nix::sched::{CloneFlags, setns};
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use nix::unistd::{self, Gid, Uid};
@@ -122,7 +123,8 @@ impl PreparedIdentity {
     /// Enters the pod's user namespace. Returns whether there is one.
     pub(super) fn enter_user_namespace(&self) -> Result<bool, String> {
         let Some((namespace, _)) = self.user_namespace else { return Ok(false) };
-        let entered = create_syscall().set_ns(namespace, nix::sched::CloneFlags::CLONE_NEWUSER);
+        // SAFETY: this process has inherited the descriptor from the shim, and never closes it.
+        let entered = setns(unsafe { BorrowedFd::borrow_raw(namespace) }, CloneFlags::CLONE_NEWUSER);
         entered.map(|()| true).map_err(|error| format!("user namespace: {error}"))
     }
 
@@ -153,7 +155,7 @@ impl PreparedIdentity {
         let ProcessIdentity { uid, gid, groups, .. } = &self.identity;
         let groups: Vec<Gid> = groups.iter().copied().map(Gid::from_raw).collect();
         unistd::setgroups(&groups).map_err(|errno| format!("groups: {errno}"))?;
-        let changed = create_syscall().set_id(Uid::from_raw(*uid), Gid::from_raw(*gid));
+        let changed = create_syscall().set_id((*uid).into(), (*gid).into());
         changed.map_err(|error| format!("user: {error}"))?;
         if !self.has_ids(&groups).map_err(|errno| format!("checking the user: {errno}"))? {
             return Err(format!("the kernel did not change to user {uid} and group {gid}"));

@@ -55,6 +55,7 @@ const ARM_ABIS: [SyscallAbi; 2] = [
     SyscallAbi { arch: ScmpArch::Arm, audit_arch: 0x4000_0028, socket_call: 281, unnamed_calls: &[] },
 ];
 
+#[expect(clippy::single_range_in_vec_init, reason = "a list of ranges")]
 const X86_ABIS: [SyscallAbi; 2] = [
     // `uretprobe`.
     SyscallAbi {

@@ -226,5 +226,5 @@ fn create_folder(path: &Path) -> Result<(), VolumeError> {
 
 /// The hash of the joined parts, from which Kubernetes derives the handles of inline volumes and the staging paths.
 fn sha256_hex(parts: &[&str]) -> String {
-    format!("{:x}", Sha256::digest(parts.concat()))
+    hex::encode(Sha256::digest(parts.concat()))
 }

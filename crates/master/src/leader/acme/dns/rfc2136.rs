@@ -66,7 +66,7 @@ impl UpdateServer {
         record: &ChallengeRecord,
     ) -> Result<(), UpdateError> {
         let RecordOwner { name, zone } = self.find_owner(&record.name).await?;
-        let text = RData::TXT(TXT::new(vec![record.text.clone()]));
+        let text = RData::TXT(TXT::try_from(record.text.clone()).expect("a digest fits into a TXT record"));
         let records = Record::from_rdata(name, TTL_SECONDS, text).into();
         let must_exist = false;
         let uses_edns = false;
