@@ -56,6 +56,8 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use nix::mount::{MntFlags, MsFlags, mount, umount2};
     use nix::sched::{CloneFlags, unshare};
     use xebec_tests::skips::root_or_skip;
@@ -70,7 +72,7 @@ mod tests {
         fs::create_dir_all(dir.path().join("run/u1")).expect("mkdir");
         let _agent = DataDirLock::acquire(dir.path()).await.expect("free");
         let refused = remove_pods_below(dir.path(), NO_CGROUP).await;
-        assert!(matches!(refused, Err(AgentError::InUse { .. })), "{refused:?}");
+        assert_matches!(refused, Err(AgentError::InUse { .. }), "{refused:?}");
         assert!(dir.path().join("run/u1").exists());
     }
 

@@ -38,6 +38,7 @@ fn load_default_files(own_file: &Path, k3s_file: &Path) -> Result<RegistriesConf
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::fs;
 
     use super::*;
@@ -68,7 +69,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("registries.yaml");
         let load = || load_registries(RegistriesConfig::default(), Some(&path));
-        assert!(matches!(load(), Err(AgentError::Io { .. })));
+        assert_matches!(load(), Err(AgentError::Io { .. }));
         let windows = format!("\u{feff}{}", YAML.replace('\n', "\r\n"));
         for bytes in [windows.encode_utf16().flat_map(u16::to_le_bytes).collect(), windows.into_bytes()] {
             fs::write(&path, bytes).expect("written");

@@ -142,6 +142,8 @@ fn zone(domain: String, networks: [DualStackCidr; 2]) -> Result<ZoneSettings, Co
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn read(pairs: &[(&str, &str)]) -> Result<DnsConfig, ConfigError> {
@@ -153,7 +155,7 @@ mod tests {
         let service = ("KUBERNETES_SERVICE_HOST", "10.43.0.1");
         let config = read(&[service, ("XEBEC_SERVERS", "a:1, b:2,"), ("POD_IP", "10.42.0.7")]);
         let config = config.expect("a valid configuration");
-        assert!(matches!(&config.api, ApiAccess::Pod(pod) if pod.servers().len() == 3), "{:?}", config.api);
+        assert_matches!(&config.api, ApiAccess::Pod(pod) if pod.servers().len() == 3, "{:?}", config.api);
         let outside = read(&[service, ("KUBECONFIG", "/admin")]).expect("a valid configuration");
         assert_eq!(outside.api, ApiAccess::Kubeconfig("/admin".into()));
         assert_eq!(
@@ -168,6 +170,6 @@ mod tests {
         );
         let error = read(&[service, ("XEBEC_CLUSTER_DOMAIN", "a..b")]).expect_err("no domain");
         assert!(error.to_string().starts_with("XEBEC_CLUSTER_DOMAIN: expected a domain name"), "{error}");
-        assert!(matches!(read(&[]), Err(ConfigError::NoServers)));
+        assert_matches!(read(&[]), Err(ConfigError::NoServers));
     }
 }

@@ -216,6 +216,8 @@ fn hash(secret: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn at(second: i64) -> Timestamp {
@@ -255,7 +257,7 @@ mod tests {
         let mut joins = |holder: &str| match token.count_use(TokenUse::Node, holder, &state, at(1)) {
             Ok(Some(transaction)) => {
                 let reply = state.apply(&transaction, 1).expect("applies");
-                assert!(matches!(reply, xebec_state::TransactionReply::Applied { .. }), "{reply:?}");
+                assert_matches!(reply, xebec_state::TransactionReply::Applied { .. }, "{reply:?}");
                 "counted".to_owned()
             }
             Ok(None) => "known".to_owned(),
@@ -276,14 +278,11 @@ mod tests {
         let [one, other] = ["n1", "n2"].map(|holder| {
             token.count_use(TokenUse::Node, holder, &state, at(1)).expect("valid").expect("counted")
         });
-        assert!(matches!(
+        assert_matches!(
             state.apply(&one, 1).expect("applies"),
             xebec_state::TransactionReply::Applied { .. }
-        ));
-        assert!(matches!(
-            state.apply(&other, 1).expect("applies"),
-            xebec_state::TransactionReply::Refused(_)
-        ));
+        );
+        assert_matches!(state.apply(&other, 1).expect("applies"), xebec_state::TransactionReply::Refused(_));
     }
 
     #[test]

@@ -169,6 +169,8 @@ pub(crate) fn decode_event_kind(number: u32) -> Result<EventKind, SnapshotError>
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -258,6 +260,6 @@ mod tests {
             restored.events_after("pods", compacted.floor),
             state.events_after("pods", compacted.floor)
         );
-        assert!(matches!(compacted, Compacted { floor } if floor > 50));
+        assert_matches!(compacted, Compacted { floor } if floor > 50);
     }
 }

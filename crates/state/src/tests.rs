@@ -1,5 +1,6 @@
 //! Properties of the state machine over random histories, and the generators for them.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -249,7 +250,7 @@ fn listing(state: &State, resource: &str) -> BTreeMap<Key, Bytes> {
 fn newer_format_is_refused() {
     // Field 1, the format, is 7.
     let newer = Transaction::decode(vec![0x08, 7].into());
-    assert!(matches!(newer, Err(DecodeError::Newer { found: 7 })));
+    assert_matches!(newer, Err(DecodeError::Newer { found: 7 }));
 }
 
 #[test]

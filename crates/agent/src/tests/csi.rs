@@ -1,5 +1,6 @@
 //! Pods with the volumes of a CSI driver.
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
@@ -295,7 +296,7 @@ async fn block_volume_is_a_device_and_no_mount() {
         devices[0].host_path.ends_with("pv-data/mount") && devices[0].container_path.ends_with("dev/data")
     );
     let capability = driver.state().published.volume_capability.clone().expect("a capability");
-    assert!(matches!(capability.access_type, Some(AccessType::Block(_))));
+    assert_matches!(capability.access_type, Some(AccessType::Block(_)));
     delete_pod(&cluster, "a").await;
     delete_pod(&cluster, "mounts").await;
     cluster.stop().await;

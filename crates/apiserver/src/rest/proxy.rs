@@ -7,6 +7,7 @@ mod link_rewriter;
 mod node_paths;
 mod proxy_path;
 
+use std::debug_assert_matches;
 use std::sync::LazyLock;
 
 use axum::extract::Request;
@@ -64,7 +65,7 @@ pub(super) async fn serve(
         return node_paths::serve(server, address.name, verb, &path.rest, reply).await;
     }
     let destination = destination(server.outbound(), &object, &address)?;
-    debug_assert!(matches!(destination, Destination::Tunneled { .. }), "only an agent connects for a user");
+    debug_assert_matches!(destination, Destination::Tunneled { .. }, "only an agent connects for a user");
     let host = requested_host(&request).unwrap_or_else(|| destination.authority());
     let has_body = request.method() != Method::HEAD;
     let rest = if path.rest.is_empty() { "/" } else { &path.rest };

@@ -1,5 +1,6 @@
 //! Allocation of Service addresses and ports: no duplicates and no leaks.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -176,5 +177,5 @@ async fn concurrent_masters_never_allocate_the_same_address() {
     assert!(!(next..next + 50).contains(&address), "{created:?}");
     let key = Key::new("xebec/clusterips", "", created.text(&["spec", "clusterIP"]));
     let again = Transaction { preconditions: vec![Precondition::Absent(key)], ..Transaction::default() };
-    assert!(matches!(store.propose_elsewhere(&again), xebec_state::TransactionReply::Refused(_)));
+    assert_matches!(store.propose_elsewhere(&again), xebec_state::TransactionReply::Refused(_));
 }

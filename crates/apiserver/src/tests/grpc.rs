@@ -1,5 +1,6 @@
 //! The gRPC API, called as tonic calls it.
 
+use std::assert_matches;
 use std::sync::atomic::Ordering;
 
 use futures::StreamExt;
@@ -56,7 +57,7 @@ async fn responses_have_the_requested_encoding() {
 
     let get = v1::GetRequest { target: target("configmaps", "a"), encoding: v1::Encoding::Json.into() };
     let got = service.get(admin_request(get)).await.expect("exists").into_inner().object.expect("an object");
-    assert!(matches!(got.body, Some(v1::object::Body::Json(_))));
+    assert_matches!(got.body, Some(v1::object::Body::Json(_)));
     assert_eq!(decode(Some(got)).expect("an object"), created);
 
     let patch = v1::PatchRequest {

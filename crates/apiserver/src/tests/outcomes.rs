@@ -1,6 +1,8 @@
 //! Faults of the store during a write: a lost response, a lost proposal, a stale state, a change of
 //! leader.
 
+use std::assert_matches;
+
 use xebec_api::error::Reason;
 use xebec_json::json;
 use xebec_state::{Key, Operation, Transaction, TransactionReply};
@@ -134,7 +136,7 @@ async fn stale_masters_catch_up_before_refusing() {
     let FakeApiServer { server, store, .. } = FakeApiServer::new().await;
     let elsewhere = |operations| {
         let reply = store.propose_elsewhere(&Transaction { operations, ..Transaction::default() });
-        assert!(matches!(reply, TransactionReply::Applied { .. }));
+        assert_matches!(reply, TransactionReply::Applied { .. });
     };
     let mut created = config_map("a", "1");
     for (path, value) in [("name", "a"), ("namespace", "default"), ("uid", "1")] {

@@ -214,6 +214,8 @@ pub fn find_locked_user(copy: &str) -> Option<CredentialError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -221,7 +223,7 @@ mod tests {
         let copy =
             read_users("ann:plain\nbob:$6$salt$hash\neve:$5$rounds=999999999$salt$hash").expect("usable");
         assert_eq!(copy, "ann:!\nbob:$6$salt$hash\neve:!\n");
-        assert!(matches!(find_locked_user(&copy), Some(CredentialError::UnknownHash(user)) if user == "ann"));
-        assert!(matches!(read_users("ann:plain"), Err(CredentialError::UnknownHash(_))));
+        assert_matches!(find_locked_user(&copy), Some(CredentialError::UnknownHash(user)) if user == "ann");
+        assert_matches!(read_users("ann:plain"), Err(CredentialError::UnknownHash(_)));
     }
 }

@@ -104,6 +104,7 @@ impl TimedBody {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::future::poll_fn;
 
     use hyper_util::rt::TokioIo;
@@ -133,7 +134,7 @@ mod tests {
             }
         });
         let end = poll_fn(|context| quiet.poll_frame(context)).await;
-        assert!(matches!(end, Some(Err(BodyError::TimedOut(_)))));
+        assert_matches!(end, Some(Err(BodyError::TimedOut(_))));
         assert_eq!(started.elapsed().as_secs(), 3 * 50 + 60);
     }
 }

@@ -298,6 +298,8 @@ pub(crate) fn join_chunks(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn what() -> String {
@@ -326,7 +328,7 @@ mod tests {
         for bit in 16..sealed.len() * 8 {
             let mut damaged = sealed.to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(matches!(unseal(&damaged, &what), Err(DatabaseError::Checksum { .. })), "bit {bit}");
+            assert_matches!(unseal(&damaged, &what), Err(DatabaseError::Checksum { .. }), "bit {bit}");
         }
     }
 
@@ -334,6 +336,6 @@ mod tests {
     fn newer_format_is_reported() {
         let mut newer = seal(b"three masts").to_vec();
         newer[1] = 9;
-        assert!(matches!(unseal(&newer, &what), Err(DatabaseError::Newer { found: 9, .. })));
+        assert_matches!(unseal(&newer, &what), Err(DatabaseError::Newer { found: 9, .. }));
     }
 }

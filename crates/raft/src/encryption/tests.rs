@@ -1,5 +1,6 @@
 //! A member that restarts with changing configurations.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -192,7 +193,7 @@ async fn folder_without_its_log_is_not_rewritten() {
     folder.run(&[]).await;
     fs::remove_dir_all(folder.data.join("log")).expect("removed");
     let applied = folder.plan(&[&aesgcm("one", 1)]).await.expect("planned").apply("m1");
-    assert!(matches!(applied, Err(EncryptionError::Store(StartError::LostLog { .. }))));
+    assert_matches!(applied, Err(EncryptionError::Store(StartError::LostLog { .. })));
     assert!(folder.contains(MARKER) && !folder.data.join(DATA_KEY_FILE).exists());
 }
 

@@ -156,13 +156,15 @@ fn from_outcome(Outcome { applied, code, message }: Outcome) -> ForwardResult {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
     fn an_outcome_tells_whether_a_retry_is_safe() {
         let sent = |error| from_outcome(to_outcome(Err(to_status(error))));
-        assert!(matches!(sent(ProposeError::NotLeading), Err(ProposeError::NoLeader(_))));
-        assert!(matches!(sent(ProposeError::Unknown("late".into())), Err(ProposeError::Unknown(_))));
-        assert!(matches!(from_outcome(Outcome::default()), Err(ProposeError::Unknown(_))));
+        assert_matches!(sent(ProposeError::NotLeading), Err(ProposeError::NoLeader(_)));
+        assert_matches!(sent(ProposeError::Unknown("late".into())), Err(ProposeError::Unknown(_)));
+        assert_matches!(from_outcome(Outcome::default()), Err(ProposeError::Unknown(_)));
     }
 }

@@ -388,6 +388,8 @@ fn is_connect_error(status: &Status) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -424,6 +426,6 @@ mod tests {
         let mut client =
             PeerClient::new(peers.channel(2, &member, TrafficClass::Control).expect("an address"));
         let status = client.propose(v1::ProposeRequest::default()).await.expect_err("nobody listens");
-        assert!(matches!(from_status(&status), ProposeError::NoLeader(_)), "{status:?}");
+        assert_matches!(from_status(&status), ProposeError::NoLeader(_), "{status:?}");
     }
 }

@@ -131,6 +131,8 @@ pub(super) fn shim_error(pod_uid: &str, message: &str) -> RuntimeError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[tokio::test]
@@ -141,7 +143,7 @@ mod tests {
         let command = vec!["\u{1}".repeat(MAX_FRAME_BYTES / 5)];
         let request = Request::Exec { id: "web.0".into(), command, stdin: false, tty: false, size: None };
         let refused = sender.send(&request).await;
-        assert!(matches!(refused, Err(RuntimeError::Invalid(_))), "{refused:?}");
+        assert_matches!(refused, Err(RuntimeError::Invalid(_)), "{refused:?}");
         sender.send(&Request::CloseStdin).await.expect("the connection stays usable");
     }
 }

@@ -1,5 +1,6 @@
 //! Authentication and authorization over REST.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -149,7 +150,7 @@ async fn stalled_bodies_do_not_block_other_writers() {
     let mut late = 0;
     for response in waiting {
         let code = response.await.expect("it does not panic").expect("infallible").status().as_u16();
-        assert!(matches!(code, 429 | 504), "{code}");
+        assert_matches!(code, 429 | 504, "{code}");
         late += usize::from(code == 504);
     }
     assert_eq!(late, slots / 4, "requests that held a slot time out");

@@ -1,5 +1,6 @@
 //! Small requests that multiply, and what a master does for others meanwhile.
 
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::sync::{Arc, Mutex};
@@ -89,7 +90,7 @@ async fn errors_and_warnings_quote_little_of_the_input() {
     let variable = json!({"name": "A".repeat(100_000)});
     let twice = pod(vec![json!({"name": "a", "image": "b", "env": [variable, variable]})]);
     rest.api.0.create(&ctx, &target("pods", ""), object(twice)).await.expect("created");
-    assert!(matches!(&ctx.warnings.take()[..], [warning] if warning.len() <= 4 << 10));
+    assert_matches!(&ctx.warnings.take()[..], [warning] if warning.len() <= 4 << 10);
 }
 
 #[tokio::test]

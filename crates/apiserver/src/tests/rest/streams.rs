@@ -1,6 +1,8 @@
 //! Pod streams over REST: logs as a plain response, commands over a WebSocket, and refusals before
 //! the upgrade.
 
+use std::assert_matches;
+
 use futures::SinkExt;
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
@@ -53,7 +55,7 @@ async fn command_output_and_exit_code_arrive_on_channels() {
         }
     };
     // kubectl treats a close frame without a code as a failure.
-    assert!(matches!(end, Some(Ok(Message::Close(Some(frame)))) if frame.code == 1000.into()));
+    assert_matches!(end, Some(Ok(Message::Close(Some(frame)))) if frame.code == 1000.into());
     let status: Value = serde_json::from_slice(&messages.pop().expect("a status")[1..]).expect("JSON");
     assert_eq!(status["details"]["causes"][0]["message"], "3");
     assert_eq!(messages, [&b"\x01"[..], b"\x01text"]);

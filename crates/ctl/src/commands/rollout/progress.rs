@@ -93,6 +93,8 @@ fn stateful_set(object: &Object) -> RolloutProgress {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use xebec_json::{Value, json};
 
     use super::*;
@@ -146,7 +148,7 @@ mod tests {
         let mut set = object("StatefulSet", &status);
         assert_eq!(rollout_progress(&set), waiting(&set, "1 out of 3 new pods have been updated"));
         set.set(&["spec", "updateStrategy"], json!({"type": "OnDelete"}));
-        assert!(matches!(rollout_progress(&set), Failed(_)));
+        assert_matches!(rollout_progress(&set), Failed(_));
         set.set(&["spec", "updateStrategy"], json!({"rollingUpdate": {"partition": 2}}));
         assert_eq!(
             rollout_progress(&set),

@@ -1,5 +1,7 @@
 //! Failed and isolated leaders, masters of other clusters, and damaged data folders.
 
+use std::assert_matches;
+
 use super::partition::Isolation;
 use super::*;
 
@@ -10,10 +12,10 @@ async fn leader_change_keeps_writes_and_invalidates_the_fence() {
     let leader = wait_for_leader(&members).await;
     let term = members[leader].node.leadership().borrow().leading.expect("member is the leader");
     let fenced = Transaction { fence: Some(term), ..create("fenced", 10) };
-    assert!(matches!(
+    assert_matches!(
         members[leader].node.propose(&fenced).await.expect("fence matches the term"),
         TransactionReply::Applied { .. }
-    ));
+    );
     members.remove(leader).stop().await;
     members.iter().for_each(TestMember::allow_elections);
     let next = wait_for_leader(&members).await;
@@ -24,7 +26,7 @@ async fn leader_change_keeps_writes_and_invalidates_the_fence() {
     assert!(state.get(&key("fenced")).is_some() && state.get(&key("after")).is_some());
     let late = Transaction { fence: Some(term), ..create("late", 10) };
     let refused = members[next].node.propose(&late).await.expect("answered");
-    assert!(matches!(refused, TransactionReply::Refused(RefusalReason::Fenced { .. })), "{refused:?}");
+    assert_matches!(refused, TransactionReply::Refused(RefusalReason::Fenced { .. }), "{refused:?}");
     for member in members {
         member.stop().await;
     }
@@ -93,13 +95,13 @@ async fn isolated_leader_commits_nothing() {
             .expect("two are a quorum");
     };
     let (outcome, ()) = tokio::join!(isolated_write, ahead);
-    assert!(matches!(outcome, Err(ProposeError::Unknown(_) | ProposeError::NotLeading)), "{outcome:?}");
+    assert_matches!(outcome, Err(ProposeError::Unknown(_) | ProposeError::NotLeading), "{outcome:?}");
     let read = members[leader].node.barrier().await;
-    assert!(matches!(read, Err(ProposeError::NoLeader(_))), "{read:?}");
+    assert_matches!(read, Err(ProposeError::NoLeader(_)), "{read:?}");
     let known = members[leader].node.leadership().borrow().clone();
     assert_eq!((known.leader, known.leading), (None, None), "the isolated leader steps down");
     let refused = members[leader].node.propose(&create("refused", 10)).await;
-    assert!(matches!(refused, Err(ProposeError::NoLeader(_))), "nothing is written: {refused:?}");
+    assert_matches!(refused, Err(ProposeError::NoLeader(_)), "nothing is written: {refused:?}");
     drop(isolation);
     // The old leader follows the new one and drops its uncommitted entries.
     let mut leadership = members[leader].node.leadership();
@@ -186,7 +188,7 @@ async fn stopped_master_reports_the_reason() {
     // Drop the guard that `wait_for` returns, because it blocks the sender.
     leadership.wait_for(|leadership| leadership.leading.is_none()).await.map(drop).expect("leadership ends");
     let refused = single.node.propose(&create("late", 10)).await;
-    assert!(matches!(refused, Err(ProposeError::Stopped(_))), "{refused:?}");
+    assert_matches!(refused, Err(ProposeError::Stopped(_)), "{refused:?}");
     single.stop().await;
 }
 
@@ -205,10 +207,10 @@ async fn proposals_of_a_stopped_leader_have_an_unknown_outcome() {
         node.stop().await;
     };
     let (outcome, ()) = tokio::join!(node.propose(&transaction), stop_leader);
-    assert!(matches!(outcome, Err(ProposeError::Unknown(_))), "{outcome:?}");
+    assert_matches!(outcome, Err(ProposeError::Unknown(_)), "{outcome:?}");
     // Later proposals are known not to be written.
     let late = node.propose(&transaction).await;
-    assert!(matches!(late, Err(ProposeError::Stopped(_))), "{late:?}");
+    assert_matches!(late, Err(ProposeError::Stopped(_)), "{late:?}");
     drop(isolation);
     for member in members {
         member.stop().await;

@@ -1,5 +1,6 @@
 //! Tests of membership changes.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::FutureExt as _;
@@ -100,7 +101,7 @@ async fn second_bootstrap_and_removal_of_the_last_voter_are_refused() {
     let no_successor = single.node.transfer(None).await.expect_err("refused").to_string();
     assert_eq!(no_successor, "cannot transfer leadership: there is no other voter");
     let unknown = single.node.promote(77).await.expect_err("refused");
-    assert!(matches!(unknown, ProposeError::Refused(_)), "{unknown}");
+    assert_matches!(unknown, ProposeError::Refused(_), "{unknown}");
     single.node.propose(&create("still", 10)).await.expect("write succeeds");
     single.stop().await;
 }

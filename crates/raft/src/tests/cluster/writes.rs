@@ -1,5 +1,7 @@
 //! Writes and reads through any member, including lagging and restarted ones.
 
+use std::assert_matches;
+
 use super::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -9,10 +11,10 @@ async fn every_member_serves_writes_and_linearizable_reads() {
     for (index, member) in members.iter().enumerate() {
         let name = format!("from-{index}");
         let reply = member.node.propose(&create(&name, 10)).await.expect("accepted");
-        assert!(matches!(reply, TransactionReply::Applied { .. }));
+        assert_matches!(reply, TransactionReply::Applied { .. });
         assert!(member.node.state().get(&key(&name)).is_some(), "an acknowledged write is visible locally");
         let again = member.node.propose(&create(&name, 10)).await.expect("answered");
-        assert!(matches!(again, TransactionReply::Refused(RefusalReason::Precondition { index: 0, .. })));
+        assert_matches!(again, TransactionReply::Refused(RefusalReason::Precondition { index: 0, .. }));
         for reader in &members {
             reader.node.barrier().await.expect("read barrier passes");
             assert!(reader.node.state().get(&key(&name)).is_some());

@@ -95,6 +95,8 @@ fn create_directory(root: &OwnedFd, parent: &OwnedFd, name: &OsStr, prefix: &Pat
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use std::os::fd::AsRawFd;
     use std::os::unix::fs::symlink;
@@ -131,10 +133,10 @@ mod tests {
         assert_eq!(part("./new/folder"), volume.join("new/folder"));
         assert_eq!(part("inside/new"), volume.join("real/new"), "made behind a link that stays inside");
         for path in ["../x", "/etc", "trap", "trap/new", "out/new", "magic/new", "new/../../x"] {
-            assert!(matches!(opened(path), Err(SubPathError::Outside)), "{path}");
+            assert_matches!(opened(path), Err(SubPathError::Outside), "{path}");
         }
-        assert!(matches!(opened("dangling/new"), Err(SubPathError::Io(_))));
-        assert!(matches!(opened("color/new"), Err(SubPathError::Io(_))), "a file is not a directory");
+        assert_matches!(opened("dangling/new"), Err(SubPathError::Io(_)));
+        assert_matches!(opened("color/new"), Err(SubPathError::Io(_)), "a file is not a directory");
         assert_eq!(fs::read_dir(&host).expect("read_dir succeeds").count(), 0, "nothing was made outside");
     }
 

@@ -1,5 +1,6 @@
 //! A start that takes longer than the agent waits for it.
 
+use std::assert_matches;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -60,7 +61,7 @@ pub(super) async fn a_late_start_keeps_its_files() {
         })
     });
     let started = second_agent.join().expect("it does not panic");
-    assert!(matches!(started, Err(RuntimeError::NoAnswer { .. })), "{started:?}");
+    assert_matches!(started, Err(RuntimeError::NoAnswer { .. }), "{started:?}");
     eventually(async || node.state("u1", "a-0").await).await;
     assert_eq!(node.exec("u1", "a-0", "echo kept > /file && cat /file").await, (0, "kept\n".into()));
     let file = node.dir.join("data/pods/u1/a-0/upper/file");

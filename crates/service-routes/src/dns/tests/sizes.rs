@@ -1,5 +1,7 @@
 //! Headless Services whose records multiply.
 
+use std::assert_matches;
+
 use expect_test::expect;
 
 use super::*;
@@ -43,7 +45,7 @@ fn one_address_may_have_any_number_of_names() {
     let table = zone.publish(0);
     let name = Name::parse("1.0.42.10.in-addr.arpa").expect("a name");
     let found = table.lookup(name.wire(), RecordType::Ptr);
-    assert!(matches!(found, LookupResult::Found(Records::Names(names)) if names.len() == 4096));
+    assert_matches!(found, LookupResult::Found(Records::Names(names)) if names.len() == 4096);
     zone.set_service("default", "s0", None);
     assert_eq!(zone.publish(0).pointers.len(), 29_000);
 }

@@ -7,6 +7,7 @@
 //!   POD_UID/VOLUME.ready   the volume is set up for the pod's current sandbox
 //! ```
 
+use std::debug_assert_matches;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -48,7 +49,7 @@ impl VolumeRecord {
 
     /// Where the file system of a local disk is mounted. A raw device has none.
     pub(super) fn disk_mount_point(&self) -> Option<&Path> {
-        debug_assert!(matches!(self.backend, VolumeBackend::LocalDisk { .. }));
+        debug_assert_matches!(self.backend, VolumeBackend::LocalDisk { .. });
         if self.is_block { None } else { self.path.parent() }
     }
 

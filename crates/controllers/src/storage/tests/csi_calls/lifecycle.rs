@@ -1,5 +1,7 @@
 //! Attaching, expanding and deleting a volume that exists.
 
+use std::assert_matches;
+
 use xebec_model::{condition, persistent_volume_claim as pvc};
 
 use super::*;
@@ -32,7 +34,7 @@ fn a_volume_is_detached_from_a_deleted_node_before_it_is_deleted() {
     let error = attachment(&cluster)["status"]["attachError"].clone();
     assert_eq!((&error["message"], &error["errorCode"]), (&json!("no luck"), &json!(8)));
     let request = answer(&mut cluster, Ok(CsiAnswer::Published([("lun".into(), "3".into())].into())));
-    assert!(matches!(request, CsiRequest::Publish { node_id, .. } if node_id == "id-n2"));
+    assert_matches!(request, CsiRequest::Publish { node_id, .. } if node_id == "id-n2");
     assert_eq!(attachment(&cluster)["status"], json!({"attached": true, "attachmentMetadata": {"lun": "3"}}));
 
     for (resource, name) in [(PODS, "user"), (VOLUME_CLAIMS, "data"), (CSI_NODES, "n2"), (NODES, "n2")] {
@@ -113,7 +115,7 @@ fn an_expansion_keeps_its_size_until_that_is_infeasible() {
     assert_eq!(resize_state(&cluster), "2Gi 9Gi ControllerResizeInfeasible Resizing ControllerResizeError");
     let request =
         answer(&mut cluster, Ok(CsiAnswer::Expanded { capacity_bytes: 4 * GIB, needs_node: false }));
-    assert!(matches!(request, CsiRequest::Expand { required_bytes, .. } if required_bytes == 3 * GIB));
+    assert_matches!(request, CsiRequest::Expand { required_bytes, .. } if required_bytes == 3 * GIB);
     assert_eq!((resize_state(&cluster).as_str(), next_task(&mut cluster)), ("4Gi 3Gi", None));
 }
 
