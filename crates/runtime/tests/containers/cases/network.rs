@@ -90,7 +90,7 @@ pub(super) async fn routes() {
             ),
             (
                 Err(
-                    "pod network: adding the route to 10.77.2.0/24 (Via(192.0.2.1)): Received a netlink error message Network is unreachable (os error 101)",
+                    "pod network: adding the route to 10.77.2.0/24 (Via(192.0.2.1)): Received a netlink error message Network is unreachable (os error 101): Nexthop has invalid gateway",
                 ),
                 "unreachable 10.77.1.0/24\n10.77.2.0/24 via 10.88.1.4 dev up0\n10.77.4.0/24 via 10.88.1.4 dev up0\n",
             ),
