@@ -35,6 +35,8 @@ add_program() {
     local library
     install -D "$2" "$1$3"
     ldd "$2" | grep -o '/[^ ]*' | while read -r library; do install -D "$library" "$1$library"; done
+    # Without its cache, the loader misses libraries outside its standard folders, such as those of a newer GCC.
+    install -D -m 644 /etc/ld.so.cache "$1/etc/ld.so.cache"
 }
 
 redis_root() {

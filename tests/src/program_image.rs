@@ -16,8 +16,9 @@ use crate::programs;
 pub fn import(name: &str, program: &Path, data_dir: &Path) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let root = dir.path().join("root");
-    let busybox = [PathBuf::from("/bin/busybox")];
-    for file in libraries(program)?.iter().chain(&busybox).map(PathBuf::as_path).chain([program]) {
+    // Without its cache, the loader misses libraries outside its standard folders.
+    let others = ["/bin/busybox", "/etc/ld.so.cache"].map(PathBuf::from);
+    for file in libraries(program)?.iter().chain(&others).map(PathBuf::as_path).chain([program]) {
         let inside = root.join(file.strip_prefix("/").context("the path is not absolute")?);
         fs::create_dir_all(inside.parent().context("the path has no parent")?)?;
         fs::copy(file, &inside).with_context(|| file.display().to_string())?;
