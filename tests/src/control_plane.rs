@@ -102,11 +102,12 @@ fn spawn(command: &mut Command, log: &Path) -> KillOnDrop {
 fn write_credentials(dir: &Path, address: &str) -> anyhow::Result<()> {
     let mut authority = CertificateParams::default();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+    let authority =
+        CertifiedIssuer::self_signed(authority, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?;
     let mut subject = CertificateParams::new([address.to_owned()])?;
     subject.distinguished_name.push(DnType::CommonName, "admin");
     subject.distinguished_name.push(DnType::OrganizationName, "system:masters");
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     fs::write(dir.join("ca.crt"), authority.pem())?;
     fs::write(dir.join("apiserver.crt"), subject.signed_by(&key, &authority)?.pem())?;
     fs::write(dir.join("apiserver.key"), key.serialize_pem())?;

@@ -69,10 +69,11 @@ impl IngressCluster {
 impl Certificate {
     fn generate() -> Result<Self> {
         let dir = TempDir::with_prefix("xebec-bench-certificate-")?;
-        let generated = rcgen::generate_simple_self_signed(vec![HOST.to_owned()])
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let signed = rcgen::CertificateParams::new([HOST.to_owned()])?
+            .self_signed(&key)
             .context("cannot generate a certificate")?;
-        let certificate =
-            Self { certificate: generated.cert.pem(), key: generated.signing_key.serialize_pem(), dir };
+        let certificate = Self { certificate: signed.pem(), key: key.serialize_pem(), dir };
         fs::write(certificate.path("crt"), &certificate.certificate)?;
         fs::write(certificate.path("key"), &certificate.key)?;
         fs::write(certificate.path("pem"), certificate.certificate.clone() + &certificate.key)?;

@@ -30,7 +30,7 @@ pub(crate) fn certificate_for_hello(
     let challenge = challenges.iter().find(|it| it.is_tls && hello.server_name() == Some(&it.host))?;
     hello.alpn()?.find(|protocol| *protocol == ACME_PROTOCOL)?;
     let mut params = CertificateParams::new([challenge.host.clone()]).ok()?;
-    let key = KeyPair::generate().ok()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).ok()?;
     params.custom_extensions.push(CustomExtension::new_acme_identifier(
         digest(&SHA256, challenge.key_authorization.as_bytes()).as_ref(),
     ));

@@ -47,9 +47,10 @@ pub(crate) struct CertificateCache(HashMap<NamespacedName, (String, Option<Arc<C
 impl Certificates {
     /// Generates a default certificate for this process.
     pub(crate) fn new() -> Result<Self, CertificateError> {
-        let generated = rcgen::generate_simple_self_signed(vec![DEFAULT_HOST.to_owned()])?;
-        let key = PrivateKeyDer::Pkcs8(generated.signing_key.serialize_der().into());
-        let default = Arc::new(key_pair(vec![generated.cert.der().clone()], key)?);
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let certificate = rcgen::CertificateParams::new([DEFAULT_HOST.to_owned()])?.self_signed(&key)?;
+        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        let default = Arc::new(key_pair(vec![certificate.into()], key)?);
         Ok(Self { by_host: ArcSwap::default(), by_secret: ArcSwap::default(), default })
     }
 

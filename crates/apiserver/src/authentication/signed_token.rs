@@ -135,16 +135,16 @@ mod tests {
 
     use super::*;
 
-    fn new_key(algorithm: &'static rcgen::SignatureAlgorithm) -> Vec<u8> {
-        rcgen::KeyPair::generate_for(algorithm).expect("a key").serialize_der()
+    /// The DER that a command of OpenSSL prints.
+    fn new_key(command: &str) -> Vec<u8> {
+        let command = format!("openssl {command} -outform DER");
+        let output = std::process::Command::new("sh").args(["-c", &command]).output().expect("runs");
+        assert!(output.status.success(), "{output:?}");
+        output.stdout
     }
 
-    /// ring generates no RSA keys.
-    fn new_rsa_key() -> EncodingKey {
-        let generate = "openssl genrsa 2048 | openssl rsa -traditional -outform DER";
-        let output = std::process::Command::new("sh").args(["-c", generate]).output().expect("runs");
-        assert!(output.status.success(), "{output:?}");
-        EncodingKey::from_rsa_der(&output.stdout)
+    fn new_ec_key(curve: &'static rcgen::SignatureAlgorithm) -> EncodingKey {
+        EncodingKey::from_ec_der(&rcgen::KeyPair::generate_for(curve).expect("a key").serialize_der())
     }
 
     fn public_key(key: &EncodingKey, algorithm: Algorithm) -> PublicKey {
@@ -156,11 +156,14 @@ mod tests {
     fn tokens_of_another_library_verify_only_unchanged_and_with_their_key() {
         use Algorithm::{ES256, ES384, EdDSA, PS256, PS384, PS512, RS256, RS384, RS512};
         let signers = [
-            (new_rsa_key(), &[RS256, RS384, RS512, PS256, PS384, PS512][..]),
-            (EncodingKey::from_ec_der(&new_key(&rcgen::PKCS_ECDSA_P256_SHA256)), &[ES256]),
-            (EncodingKey::from_ec_der(&new_key(&rcgen::PKCS_ECDSA_P256_SHA256)), &[ES256]),
-            (EncodingKey::from_ec_der(&new_key(&rcgen::PKCS_ECDSA_P384_SHA384)), &[ES384]),
-            (EncodingKey::from_ed_der(&new_key(&rcgen::PKCS_ED25519)), &[EdDSA]),
+            (
+                EncodingKey::from_rsa_der(&new_key("genrsa 2048 | openssl rsa -traditional")),
+                &[RS256, RS384, RS512, PS256, PS384, PS512][..],
+            ),
+            (new_ec_key(&rcgen::PKCS_ECDSA_P256_SHA256), &[ES256]),
+            (new_ec_key(&rcgen::PKCS_ECDSA_P256_SHA256), &[ES256]),
+            (new_ec_key(&rcgen::PKCS_ECDSA_P384_SHA384), &[ES384]),
+            (EncodingKey::from_ed_der(&new_key("genpkey -algorithm ed25519")), &[EdDSA]),
         ];
         let public_keys = signers.each_ref().map(|(key, algorithms)| public_key(key, algorithms[0]));
         let verifying_keys = |text: &str| -> Vec<usize> {

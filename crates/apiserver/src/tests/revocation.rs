@@ -155,7 +155,7 @@ async fn stream_refusal(api: &TestServer, sender: &RequestContext, event: impl A
 #[tokio::test(start_paused = true)]
 async fn streams_end_with_the_last_step_of_a_rotation() {
     let (fixture, api, _) = with_pod_token().await;
-    let [old, new] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
+    let [old, new] = [(); 2].map(|()| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key"));
     let signing = |key: &KeyPair| TokenKeys::from_pkcs8(&key.serialize_der()).expect("a key");
     let keep_old_key_for = |validity| {
         let keys = signing(&new).with_public_key(old.public_key_pem().as_bytes(), validity);
@@ -203,7 +203,9 @@ async fn certificate_expires_on_an_open_connection() {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::OrganizationName, "system:masters");
     params.not_after = rcgen::date_time_ymd(2026, 11, 25);
-    let signed = params.self_signed(&KeyPair::generate().expect("a key")).expect("signed");
+    let signed = params
+        .self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key"))
+        .expect("signed");
     let connection = CertificateUser::default();
     let credentials = Credentials {
         certificate: Some(signed.der()),

@@ -180,8 +180,8 @@ async fn nodes_get_tokens_only_for_their_pods() {
 
 #[tokio::test]
 async fn keys_can_be_pem() {
-    let pair = KeyPair::generate().expect("a key");
-    let other = KeyPair::generate().expect("a key");
+    let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
+    let other = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let private = pair.serialize_pem();
     let public = pair.public_key_pem();
     assert!(TokenKeys::from_pem(private.as_bytes(), public.as_bytes()).is_ok());
@@ -199,7 +199,7 @@ async fn a_certificate_names_its_user() {
         for (kind, value) in parts {
             params.distinguished_name.push(kind.clone(), *value);
         }
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         params.self_signed(&key).expect("a certificate").der().to_vec()
     };
     let authenticate = |der: &[u8]| {

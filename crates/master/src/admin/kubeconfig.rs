@@ -142,12 +142,13 @@ mod tests {
 
     #[test]
     fn the_key_is_labeled_with_its_type_and_fits_its_certificate() {
-        let pair = rcgen::generate_simple_self_signed([]).expect("a certificate");
-        let config = AdminKubeconfig::new(&[], "", &pair.cert.pem(), &pair.signing_key.serialize_pem());
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
+        let certificate = rcgen::CertificateParams::default().self_signed(&key).expect("a certificate");
+        let config = AdminKubeconfig::new(&[], "", &certificate.pem(), &key.serialize_pem());
         let key = decode(&config.content["users"][0]["user"][KEY]).expect("a key");
         assert!(key.starts_with("-----BEGIN EC PRIVATE KEY-----\n"), "{key}");
         let key = xebec_files::pem::key(key.as_bytes()).expect("PEM");
         let provider = xebec_rpc::tls::provider();
-        rustls::sign::CertifiedKey::from_der(vec![pair.cert.der().clone()], key, &provider).expect("a pair");
+        rustls::sign::CertifiedKey::from_der(vec![certificate.into()], key, &provider).expect("a pair");
     }
 }

@@ -231,7 +231,7 @@ impl OrderRun<'_> {
         certificate: &WantedCertificate,
     ) -> Result<(Order, String), OrderError> {
         let hosts = Vec::from_iter(certificate.hosts.iter().cloned().map(Identifier::Dns));
-        let key_pem = KeyPair::generate()?.serialize_pem();
+        let key_pem = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_pem();
         let stored = self.storage.secret_of(certificate);
         // A CA may exempt an order from its rate limits if it names the certificate that it replaces.
         if let Some(old) = stored.and_then(|it| IssuedCertificate::read(&it, &self.settings.directory)) {
