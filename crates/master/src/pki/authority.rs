@@ -12,7 +12,7 @@ use rcgen::{
 };
 use rustls::pki_types::UnixTime;
 use rustls::server::WebPkiClientVerifier;
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use x509_parser::prelude::{FromDer as _, ParsedExtension, X509Certificate};
 use xebec_apiserver::User;
 use xebec_apiserver::authentication::certificate_revocation::serial_number;
 
@@ -170,6 +170,27 @@ impl CertificateAuthority {
         Ok(certificate.subject().as_raw().to_vec())
     }
 
+    /// The CA's subject key identifier, which the certificates that it issues repeat.
+    pub(super) fn key_identifier(&self) -> Option<&[u8]> {
+        let (_, certificate) = X509Certificate::from_der(&self.certificate_der).ok()?;
+        certificate.iter_extensions().find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::SubjectKeyIdentifier(identifier) => Some(identifier.0),
+            _ => None,
+        })
+    }
+
+    /// Panics unless OpenSSL accepts a certificate of this CA by the rules of RFC 5280.
+    #[cfg(test)]
+    pub(crate) fn assert_passes_strict_check(&self, certificate_pem: &str) {
+        let dir = tempfile::tempdir().expect("a folder");
+        std::fs::write(dir.path().join("ca"), &self.certificate_pem).expect("written");
+        std::fs::write(dir.path().join("leaf"), certificate_pem).expect("written");
+        let mut openssl = std::process::Command::new("openssl");
+        openssl.current_dir(&dir).args("verify -x509_strict -no_check_time -CAfile ca leaf".split(' '));
+        let output = openssl.output().expect("openssl runs");
+        assert!(output.status.success(), "{output:?}");
+    }
+
     fn issuer(&self) -> Result<Issuer<'static, KeyPair>, MasterError> {
         let key = KeyPair::from_pem(&self.key_pem)?;
         Ok(Issuer::from_ca_cert_pem(&self.certificate_pem, key)?)
@@ -220,6 +241,8 @@ fn params(purpose: &CertificatePurpose, now: Timestamp) -> Result<CertificatePar
             Err(_) => SanType::DnsName(name.as_str().try_into()?),
         });
     }
+    // Strict verifiers demand it, such as that of Python 3.13 and later.
+    params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     if client {
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);
@@ -316,6 +339,7 @@ mod tests {
         let mut output = String::new();
         for purpose in purposes {
             let (_, pem) = ca.issue(&purpose, now()).expect("issued");
+            ca.assert_passes_strict_check(&pem);
             let der = certificate_der(&pem).expect("a certificate");
             let (_, certificate) = X509Certificate::from_der(&der).expect("parses");
             let usage = certificate.extended_key_usage().expect("well formed").expect("exists").value;

@@ -25,6 +25,7 @@ const ED25519_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70
 pub(crate) fn issue_front_proxy(keys: &ClusterKeys) -> Result<FrontProxy, MasterError> {
     let mut client = named(FrontProxy::COMMON_NAME, KeyUsagePurpose::DigitalSignature);
     client.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    client.use_authority_key_identifier_extension = true;
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let (ca, ca_key) = derive_ca(keys.authority())?;
     let proxy_ca = |authority| derive_ca(authority).and_then(|(ca, key)| Ok(ca.self_signed(&key)?.pem()));
@@ -62,6 +63,7 @@ mod tests {
         let [first, second, foreign] = [&own, &own, &other].map(|ca| issue_front_proxy(ca).expect("issued"));
         assert_eq!(first.proxy_ca, second.proxy_ca);
         let proxy_ca = CertificateAuthority::load(&first.proxy_ca, "").expect("a certificate");
+        proxy_ca.assert_passes_strict_check(&second.certificate);
         let user = proxy_ca.user_ignoring_expiry(&second.certificate).expect("trusted");
         assert_eq!(user.name, FrontProxy::COMMON_NAME);
         assert_eq!(proxy_ca.user_ignoring_expiry(&foreign.certificate), None);

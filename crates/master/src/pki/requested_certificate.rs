@@ -28,6 +28,7 @@ const COMMON_NAME: &[u64] = &[2, 5, 4, 3];
 const ORGANIZATION: &[u64] = &[2, 5, 4, 10];
 const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
 const ALTERNATIVE_NAME: &[u64] = &[2, 5, 29, 17];
+const AUTHORITY_KEY_IDENTIFIER: &[u64] = &[2, 5, 29, 35];
 const SERVER_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 1];
 const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
 
@@ -46,11 +47,12 @@ impl CertificateAuthority {
             CertificateRequest::from_object(object).map_err(|why| format!("spec.request: {why}"))?;
         let is_server = spec::SIGNER_NAME.get(object) == NODE_SERVING_SIGNER;
         check(object, &request, if is_server { "server auth" } else { "client auth" })?;
-        let extensions = if is_server {
+        let mut extensions = if is_server {
             server_extensions(server_address(&request, reserved)?)
         } else {
-            sequence(&[extension(EXTENDED_KEY_USAGE, oid(CLIENT_AUTH))])
+            vec![extension(EXTENDED_KEY_USAGE, oid(CLIENT_AUTH))]
         };
+        extensions.extend(self.key_identifier().map(authority_key_extension));
         let seconds = spec::EXPIRATION_SECONDS
             .find(object)
             .unwrap_or(MAX_LIFETIME_SECONDS)
@@ -58,7 +60,7 @@ impl CertificateAuthority {
         let validity = [-SKEW_SECONDS, seconds].map(|offset| now + SignedDuration::from_secs(offset));
         let issuer = self.subject().map_err(|error| error.to_string())?;
         let serial = serial_number(now, rand::random());
-        let content = signed_content(&request, &issuer, &serial, validity, &extensions);
+        let content = signed_content(&request, &issuer, &serial, validity, &sequence(&extensions));
         let signature = KeyPair::from_pem(self.key()).and_then(|key| key.sign(&content));
         let signature = signature.map_err(|error| error.to_string())?;
         let signature = construct_der(|der| der.write_bitvec_bytes(&signature, signature.len() * 8));
@@ -98,14 +100,20 @@ fn server_address(request: &CertificateRequest, reserved: &ReservedAddresses) ->
     }
 }
 
-fn server_extensions(address: IpAddr) -> Vec<u8> {
+fn server_extensions(address: IpAddr) -> Vec<Vec<u8>> {
     let octets = match address {
         IpAddr::V4(address) => address.octets().to_vec(),
         IpAddr::V6(address) => address.octets().to_vec(),
     };
     let name =
         construct_der(|der| der.write_tagged_implicit(Tag::context(7), |der| der.write_bytes(&octets)));
-    sequence(&[extension(EXTENDED_KEY_USAGE, oid(SERVER_AUTH)), extension(ALTERNATIVE_NAME, name)])
+    vec![extension(EXTENDED_KEY_USAGE, oid(SERVER_AUTH)), extension(ALTERNATIVE_NAME, name)]
+}
+
+fn authority_key_extension(identifier: &[u8]) -> Vec<u8> {
+    let identifier =
+        construct_der(|der| der.write_tagged_implicit(Tag::context(0), |der| der.write_bytes(identifier)));
+    extension(AUTHORITY_KEY_IDENTIFIER, identifier)
 }
 
 /// An extension whose value is a list of one item.

@@ -91,6 +91,7 @@ async fn signed_certificate_is_a_client_and_never_a_master() {
     assert_eq!(pending.text(&["status", "certificate"]), "", "nobody has approved it");
     let pem = STANDARD.decode(approve(api, &wanted).await.text(&["status", "certificate"])).expect("base64");
     let pem = String::from_utf8(pem).expect("PEM");
+    ca.assert_passes_strict_check(&pem);
     assert_eq!(user(&pem).groups, ["dev", "ops", "system:authenticated"]);
     let der = certificate_der(&pem).expect("a certificate");
     let validity = X509Certificate::from_der(&der).expect("parses").1.validity().clone();
@@ -138,6 +139,7 @@ fn serving_certificate_is_valid_for_one_address_that_is_not_reserved() {
         ca.sign_requested(&Object::from_typed(&json!({"spec": spec})), &reserved, now)
     };
     let pem = sign("system:node:n1", "192.0.2.2 kubernetes").expect("signed");
+    ca.assert_passes_strict_check(&pem);
     let [root, leaf] = [ca.certificate(), &pem].map(|pem| certificate_der(pem).expect("PEM").into());
     let verifier = BundleVerifier::new(vec![root], Vec::new());
     let passes = ["192.0.2.2", "192.0.2.1", "kubernetes"].map(|name| {
