@@ -48,7 +48,7 @@ pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY};
 pub use problem::{IngressProblem, ProblemReason};
 pub use route_policy::{
     BODY_TOO_LARGE, EndpointProtocol, EndpointTimeouts, EndpointVerification, ErrorReason, ForwardingPlan,
-    RequestMirror, RetryPolicy, RouteDecision, RoutePolicy, RoutedRequest,
+    RequestMirror, RetryPolicy, RouteDecision, RoutePolicy, RoutedRequest, field_value,
 };
 pub use table_builder::{HOST_OWNERS, HostOwners, IngressSources, build_ingress_table, read_host_owners};
 pub use trimming::trim_ingress;

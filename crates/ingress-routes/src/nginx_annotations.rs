@@ -17,7 +17,7 @@ pub(crate) use self::reader::parse_bool;
 use crate::pattern::BoundedRegex;
 use crate::route_policy::{
     CanaryRule, CorsDialect, CorsPolicy, EndpointProtocol, EndpointTimeouts, ErrorReason, HeaderCondition,
-    HttpsRedirect, RoutePolicy, SecureAttribute, SessionCookie, UrlTemplate,
+    HttpsRedirect, RoutePolicy, SecureAttribute, SessionCookie, UrlTemplate, field_value,
 };
 
 /// What the keys of these annotations start with.
@@ -214,7 +214,7 @@ fn read_cors(reader: &mut AnnotationReader<'_>) -> Option<CorsPolicy> {
         ("cors-expose-headers", header::ACCESS_CONTROL_EXPOSE_HEADERS, ""),
     ] {
         let value = reader.read(name, "a list of names", |text| {
-            split_list(text).collect::<Vec<_>>().join(", ").parse().ok()
+            field_value(&split_list(text).collect::<Vec<_>>().join(", "))
         });
         fields.extend(
             Some((field, value.unwrap_or(HeaderValue::from_static(default))))
@@ -269,7 +269,7 @@ fn read_session_cookie(reader: &mut AnnotationReader<'_>) -> Option<SessionCooki
 }
 
 fn read_canary(reader: &mut AnnotationReader<'_>) -> CanaryRule {
-    let value = reader.read("canary-by-header-value", "a header's value", |text| text.parse().ok());
+    let value = reader.read("canary-by-header-value", "a header's value", field_value);
     let pattern = reader.read("canary-by-header-pattern", "a small pattern in the syntax of RE2", |text| {
         BoundedRegex::new(text).ok()
     });

@@ -22,6 +22,7 @@ pub(crate) use self::decision::{to_location, to_target};
 pub use self::delivery::{
     EndpointProtocol, EndpointTimeouts, EndpointVerification, RequestMirror, RetryPolicy,
 };
+pub use self::header_edits::field_value;
 pub(crate) use self::header_edits::{HeaderEdits, editable_field};
 pub(crate) use self::session_cookie::{SecureAttribute, SessionCookie};
 pub(crate) use self::url_change::{PathChange, UrlRedirect};

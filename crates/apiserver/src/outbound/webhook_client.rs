@@ -163,7 +163,7 @@ impl WebhookEndpoint {
             .header(ACCEPT, "application/json, */*")
             .header(USER_AGENT, "xebec");
         if !self.token.is_empty() {
-            request = request.header(AUTHORIZATION, format!("Bearer {}", self.token));
+            request = request.header(AUTHORIZATION, format!("Bearer {}", self.token).into_bytes());
         }
         let exchange = async move {
             let request = request.body(body).map_err(OutboundError::from_cause)?;

@@ -119,7 +119,9 @@ fn redirect_to_root(path: &ProxyPath, request: &Request) -> Option<Response> {
         matches!(*request.method(), Method::GET | Method::HEAD) && !request.headers().contains_key("upgrade");
     (is_page && path.rest.is_empty()).then(|| {
         let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
-        (StatusCode::MOVED_PERMANENTLY, [(LOCATION, format!("{}/{query}", path.prefix))]).into_response()
+        // As bytes, because a query may have text beyond ASCII.
+        let location = format!("{}/{query}", path.prefix).into_bytes();
+        (StatusCode::MOVED_PERMANENTLY, [(LOCATION, location)]).into_response()
     })
 }
 

@@ -73,7 +73,10 @@ impl TestResponse {
     }
 
     fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map(|value| value.to_str().expect("ASCII")).unwrap_or_default()
+        self.headers
+            .get(name)
+            .map(|value| str::from_utf8(value.as_bytes()).expect("text"))
+            .unwrap_or_default()
     }
 
     /// The status code and message of an error.
@@ -110,7 +113,7 @@ impl TestRequest {
     }
 
     fn header(mut self, name: &'static str, value: &str) -> Self {
-        self.request.headers_mut().insert(name, value.parse().expect("a header"));
+        self.request.headers_mut().insert(name, value.as_bytes().try_into().expect("a header"));
         self
     }
 

@@ -51,8 +51,8 @@ impl BearerInterceptor {
 
 fn header(token: &str) -> Result<Header, Status> {
     let text = format!("Bearer {}", token.trim());
-    let mut header: Header =
-        text.parse().map_err(|_| Status::unauthenticated("the bearer token contains control characters"))?;
+    let mut header = Header::try_from(text.into_bytes())
+        .map_err(|_| Status::unauthenticated("the bearer token contains control characters"))?;
     header.set_sensitive(true);
     Ok(header)
 }

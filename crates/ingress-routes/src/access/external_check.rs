@@ -7,7 +7,7 @@ use http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, UPGRADE};
 use http::{HeaderName, HeaderValue, Method, request};
 
 use crate::ingress_table::normalize_host;
-use crate::route_policy::{UrlTemplate, to_location, to_target};
+use crate::route_policy::{UrlTemplate, field_value, to_location, to_target};
 use crate::{ErrorReason, RoutedRequest};
 
 /// Who is asked, and what becomes of the answer.
@@ -81,7 +81,7 @@ impl ExternalCheck {
             ("x-auth-request-redirect", target),
             ("x-sent-from", "nginx-ingress-controller"),
         ] {
-            head.headers.insert(name, value.parse().unwrap_or(HeaderValue::from_static("")));
+            head.headers.insert(name, field_value(value).unwrap_or(HeaderValue::from_static("")));
         }
         for (name, part) in &self.added_fields {
             let value = match part {
@@ -91,7 +91,7 @@ impl ExternalCheck {
                 RequestPart::HostWithPort => request.host(),
                 RequestPart::Target => target,
             };
-            head.headers.insert(name, value.parse().unwrap_or(HeaderValue::from_static("")));
+            head.headers.insert(name, field_value(value).unwrap_or(HeaderValue::from_static("")));
         }
         Ok(head)
     }

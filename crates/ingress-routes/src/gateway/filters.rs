@@ -14,7 +14,7 @@ use crate::path_normalization::normalize_path;
 use crate::problem::quoted_part;
 use crate::route_policy::{
     CorsDialect, CorsPolicy, EndpointTimeouts, HeaderEdits, PathChange, RetryPolicy, RoutePolicy,
-    UrlRedirect, editable_field,
+    UrlRedirect, editable_field, field_value,
 };
 
 const MAX_RETRIES: u8 = 10;
@@ -128,7 +128,7 @@ fn read_name(text: &str) -> Result<HeaderName, GatewayProblem> {
 
 /// Parses the value of a header. It is trimmed, because a block of YAML ends in a line break.
 fn read_value(text: &str) -> Result<HeaderValue, GatewayProblem> {
-    text.trim().parse().map_err(|_| {
+    field_value(text.trim()).ok_or_else(|| {
         GatewayProblem::unsupported("a header's value has a control character: write it on one line")
     })
 }

@@ -16,7 +16,7 @@ use crate::access::{
     CredentialKind, CredentialSource, ExternalCheck, RequestPart, RequestRate,
 };
 use crate::pattern::BoundedRegex;
-use crate::route_policy::{UrlTemplate, editable_field};
+use crate::route_policy::{UrlTemplate, editable_field, field_value};
 
 const RANGES: &str = "a list of addresses and networks";
 const OWN_SECRET: &str = "a Secret of this namespace";
@@ -82,7 +82,7 @@ fn read_passwords(
     let users = reader
         .read_restriction("auth-secret", OWN_SECRET, |name| CredentialSource::new(namespace, name, kind))?;
     let challenge = reader.read("auth-realm", "one line", |realm| {
-        format!("Basic realm=\"{}\"", realm.replace(['"', '\\'], "")).parse().ok()
+        field_value(&format!("Basic realm=\"{}\"", realm.replace(['"', '\\'], "")))
     });
     Some((users, challenge.unwrap_or(HeaderValue::from_static("Basic realm=\"\""))))
 }
@@ -208,7 +208,7 @@ fn read_certificate_check(reader: &mut AnnotationReader<'_>, namespace: &str) ->
             .unwrap_or(1),
         is_passed_on: reader.is_on("auth-tls-pass-certificate-to-upstream"),
         error_page: reader.read("auth-tls-error-page", "a URL", |url| {
-            if url.starts_with("http") { url.parse().ok() } else { None }
+            if url.starts_with("http") { field_value(url) } else { None }
         }),
         subject: reader.read_restriction(
             "auth-tls-match-cn",

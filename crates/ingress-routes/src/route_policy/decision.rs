@@ -6,7 +6,7 @@ use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request};
 use xebec_traffic::IngressFault;
 
-use super::{EndpointProtocol, HttpsRedirect, SessionCookie, UrlTemplate};
+use super::{EndpointProtocol, HttpsRedirect, SessionCookie, UrlTemplate, field_value};
 use crate::acme::CHALLENGE_PATH;
 use crate::ingress_table::normalize_host;
 use crate::path_normalization::normalize_path;
@@ -245,7 +245,7 @@ impl IngressBackend {
 /// A browser reads a path that starts with two slashes as another host.
 pub(crate) fn to_location(url: String) -> Result<HeaderValue, ErrorReason> {
     let url = if url.starts_with('/') { format!("/{}", url.trim_start_matches(['/', '\\'])) } else { url };
-    url.try_into().map_err(|_| INVALID_TARGET)
+    field_value(&url).ok_or(INVALID_TARGET)
 }
 
 /// `/files(.*)` to `/public/$1` must not turn `/files../secret` into a way out of `/public`.

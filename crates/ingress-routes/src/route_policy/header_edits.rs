@@ -13,6 +13,13 @@ pub(crate) fn editable_field(text: &str) -> Option<HeaderName> {
     text.parse().ok().filter(|name| !FRAMING_FIELDS.contains(name))
 }
 
+/// The value of a field, unless `text` has a control character. Unlike `parse`, it accepts text beyond ASCII, as
+/// nginx does.
+#[must_use]
+pub fn field_value(text: &str) -> Option<HeaderValue> {
+    HeaderValue::from_bytes(text.as_bytes()).ok()
+}
+
 #[derive(Debug)]
 pub(crate) struct HeaderEdits {
     pub(crate) remove: Vec<HeaderName>,

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use http::{HeaderMap, HeaderValue};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::cookies;
+use super::{cookies, field_value};
 
 /// How many cookies of the same name are tried.
 const MAX_COOKIES: usize = 4;
@@ -56,7 +56,7 @@ impl SessionCookie {
         };
         let secure = if is_secure { "; Secure" } else { "" };
         let http_only = if self.is_http_only { "; HttpOnly" } else { "" };
-        format!("{name}={:016x}; Path={path}{attributes}{secure}{http_only}", hash(endpoint)).try_into().ok()
+        field_value(&format!("{name}={:016x}; Path={path}{attributes}{secure}{http_only}", hash(endpoint)))
     }
 }
 

@@ -44,13 +44,13 @@ fn outcome(table: &IngressTable, request: request::Builder, random: u32) -> Stri
         Err(error) => error.status.as_str().to_owned(),
         Ok(RouteDecision::Preflight(_)) => "204".to_owned(),
         Ok(RouteDecision::Redirect(status, url)) => {
-            format!("{} {}", status.as_str(), url.to_str().expect("text"))
+            format!("{} {}", status.as_str(), String::from_utf8_lossy(url.as_bytes()))
         }
         Ok(RouteDecision::Forward(to)) => {
             let target = to.target.as_ref().or(head.uri.path_and_query()).expect("a target");
             let cookie = to
                 .new_session_cookie(to.backend.endpoints[0])
-                .map(|it| format!(" {}", it.to_str().expect("text")));
+                .map(|it| format!(" {}", String::from_utf8_lossy(it.as_bytes())));
             format!("{} {target}{}", to.backend.service, cookie.unwrap_or_default())
         }
     }
@@ -116,6 +116,7 @@ fn redirects() {
     let challenge = "/.well-known/acme-challenge/t";
     for (annotations, request, expected) in [
         ("force-ssl-redirect=true", "/a/?b", "308 https://x.com/a/?b"),
+        ("force-ssl-redirect=true", "/ä?ü", "308 https://x.com/ä?ü"),
         ("force-ssl-redirect=true", "https://x.com/a", "a /a"),
         ("force-ssl-redirect=true", challenge, &format!("a {challenge}")),
         ("ssl-redirect=true", "/a", "a /a"),
@@ -134,6 +135,21 @@ fn redirects() {
         ingress.set(&["spec", "tls"], json!([{"secretName": "site"}]));
         assert_eq!(get(&[ingress], "/"), expected);
     }
+}
+
+#[test]
+fn an_external_check_learns_a_target_beyond_ascii() {
+    let table = table(&[annotated("/", "auth-url=http://b.default.svc/")]);
+    let access = table.backends[0].policy.access.as_ref().expect("an access rule");
+    let check = access.external.as_ref().expect("an external check");
+    let (head, ()) =
+        Request::get("/admin/ä").header("host", "x.com").body(()).expect("a request").into_parts();
+    let request = RoutedRequest { head: &head, is_https: false, body_bytes: 0, random: 0 };
+
+    let question = check.question(&request).expect("a question");
+
+    assert_eq!(question.headers["x-original-uri"], "/admin/ä");
+    assert_eq!(question.headers["x-original-url"], "http://x.com/admin/ä");
 }
 
 #[test]
@@ -158,11 +174,12 @@ fn a_header_selects_a_canary_before_a_cookie_and_the_weight() {
         ("", "other", "a=1; c=always", "b /"),
         ("canary-weight=100", "other", "c=never", "a /"),
         ("canary-by-header-value=v2", "v2", "", "b /"),
+        ("canary-by-header-value=köln", "köln", "", "b /"),
         ("canary-by-header-value=v2", "always", "cc=always", "a /"),
         ("canary-by-header-pattern=^v[23]", "v3.1", "", "b /"),
     ] {
         let canary = canary("/", &format!("canary-by-header=X-Try canary-by-cookie=c {annotations}"));
-        let request = Request::get("/").header("x-try", header).header("cookie", cookie);
+        let request = Request::get("/").header("x-try", header.as_bytes()).header("cookie", cookie);
         assert_eq!(outcome(&table(&[annotated("/", ""), canary]), request, 0), expected, "{header} {cookie}");
     }
 }

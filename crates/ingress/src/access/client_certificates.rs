@@ -2,11 +2,11 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use http::{HeaderName, HeaderValue, StatusCode};
+use http::{HeaderName, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::pki_types::{CertificateDer, UnixTime};
-use xebec_ingress_routes::ErrorReason;
 use xebec_ingress_routes::access::{CertificateCheck, CertificateDemand};
+use xebec_ingress_routes::{ErrorReason, field_value};
 use xebec_tls::distinguished_names;
 
 use super::{AccessCheck, UNUSABLE_SECRET, remove_fields};
@@ -94,10 +94,7 @@ impl AccessCheck<'_> {
         let pem = if check.is_passed_on { chain.map(PresentedChain::to_escaped_pem) } else { None };
         let values = [Some(verdict.to_owned()), subject, issuer, pem];
         self.head.headers.extend(
-            names
-                .into_iter()
-                .zip(values)
-                .filter_map(|(name, value)| Some((name, HeaderValue::try_from(value?).ok()?))),
+            names.into_iter().zip(values).filter_map(|(name, value)| Some((name, field_value(&value?)?))),
         );
         Ok(())
     }

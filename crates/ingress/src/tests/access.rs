@@ -15,7 +15,7 @@ use super::test_ingress::{RawResponse, TestIngress, annotated_table, nginx_annot
 /// `jane` with the password `secret`, as an editor on Windows saves it.
 const USERS: &str = "\u{feff}# staff\r\njane:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=:a comment\r\n";
 const JANE: &str = "Authorization: Basic amFuZTpzZWNyZXQ=\r\n";
-const BASIC: &str = "auth-type=basic auth-secret=users auth-realm=Staff";
+const BASIC: &str = "auth-type=basic auth-secret=users auth-realm=Büro";
 
 /// The first endpoint serves `a.com`, and the others are the Service `s1`. Every Secret has `secret` in each key.
 fn table(endpoints: &[SocketAddr], annotations: &str, secret: &str) -> IngressTable {
@@ -75,7 +75,7 @@ async fn a_remembered_password_ends_with_its_hash() {
     assert!(page.starts_with("app") && !page.contains("authorization"), "{page}");
     assert_eq!(
         get(&ingress, "Authorization: Basic amFuZTo=\r\n").await.field("www-authenticate"),
-        Some("basic realm=\"staff\"")
+        Some("basic realm=\"büro\"")
     );
     for (users, expected) in [("jane:{SHA}other", 401), ("jane:secret", 503), ("", 503)] {
         ingress.server.set_table(table(&[app.address], BASIC, users), |_| None);

@@ -119,7 +119,9 @@ fn build_request(
         let value = http_header::VALUE.get(header);
         let invalid_header = |cause: String| format!("httpHeaders {name:?}: {cause}");
         let name: HeaderName = name.parse().map_err(|error| invalid_header(format!("{error}")))?;
-        let value = HeaderValue::from_str(value).map_err(|error| invalid_header(error.to_string()))?;
+        // `from_str` would refuse text beyond ASCII, which the kubelet sends.
+        let value =
+            HeaderValue::from_bytes(value.as_bytes()).map_err(|error| invalid_header(error.to_string()))?;
         custom.append(name, value);
     }
     headers.extend(custom);
@@ -192,13 +194,13 @@ mod tests {
     #[test]
     fn headers_may_repeat_and_replace_the_defaults() {
         let header = |name: &str, value: &str| json!({"name": name, "value": value});
-        let headers = [header("X-Shop", "a"), header("Accept", "text/plain"), header("x-shop", "b")];
+        let headers = [header("X-Shop", "a"), header("Accept", "text/plain"), header("x-shop", "bücher")];
         let action = json!({"port": 80, "httpHeaders": headers}).into();
         let request = build_request(&action, "192.0.2.1", 80).expect("a request");
         let mut output: Vec<String> = request
             .headers()
             .iter()
-            .map(|(name, value)| format!("{name}: {}", value.to_str().expect("text")))
+            .map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value.as_bytes())))
             .collect();
         // Names come in any order, the values of one name in theirs.
         output.sort_by_key(|line| line.starts_with("x-shop"));
@@ -208,7 +210,7 @@ mod tests {
             "host: 192.0.2.1:80",
             "user-agent: kube-probe/1.37",
             "x-shop: a",
-            "x-shop: b",
+            "x-shop: bücher",
         ];
         assert_eq!(output, expected);
     }

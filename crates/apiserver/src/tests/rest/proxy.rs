@@ -74,8 +74,8 @@ async fn every_method_reaches_pods_services_and_nodes() {
 async fn redirects_links_and_upgrades_lead_through_the_proxy() {
     let (rest, _) = web_cluster().await;
     let proxy = format!("{NAMESPACE}/services/web:main/proxy");
-    let root = rest.get(&format!("{proxy}?a=b")).await;
-    assert_eq!((root.code, root.header("location")), (301, &*format!("{proxy}/?a=b")));
+    let root = rest.get(&format!("{proxy}?a=ä")).await;
+    assert_eq!((root.code, root.header("location")), (301, &*format!("{proxy}/?a=ä")));
     assert_eq!(rest.get(&format!("{proxy}/moved")).await.header("location"), format!("{proxy}/page"));
     assert_eq!(rest.get(&format!("{proxy}/page")).await.text(), format!("<a href=\"{proxy}/next\">test</a>"));
     let mut socket = open(&rest, &format!("{proxy}/socket"), "chat").await;

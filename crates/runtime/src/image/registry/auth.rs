@@ -101,7 +101,7 @@ fn basic_header(username: &str, password: &str) -> Result<HeaderValue, RequestFa
 }
 
 fn secret_header(scheme: &str, secret: &str) -> Result<HeaderValue, RequestFailure> {
-    let header = HeaderValue::try_from(format!("{scheme} {secret}"));
+    let header = HeaderValue::try_from(format!("{scheme} {secret}").into_bytes());
     let mut header = header.map_err(|_| denied("the token contains control characters"))?;
     header.set_sensitive(true);
     Ok(header)
