@@ -324,3 +324,29 @@ fn ignore_errno(outcome: Result<(), rtnetlink::Error>, errno: i32) -> Result<(),
         other => other,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    /// Dumps a table that changes during the first `changes` attempts. Its one row is the number of the attempt.
+    async fn dump_changing_table(changes: usize) -> Result<Vec<usize>, RuntimeError> {
+        let attempts = Cell::new(0);
+        let request = |_: &rtnetlink::Handle| {
+            attempts.update(|count| count + 1);
+            let interruption = (attempts.get() <= changes).then_some(Err(rtnetlink::Error::IncompleteDump));
+            futures::stream::iter([Ok(attempts.get())].into_iter().chain(interruption))
+        };
+        dump("listing rows", request).await
+    }
+
+    #[tokio::test]
+    async fn an_interrupted_dump_begins_again_but_not_forever() {
+        assert_eq!(dump_changing_table(2).await.expect("a whole table"), [3]);
+
+        let error = dump_changing_table(usize::MAX).await.expect_err("no attempt is whole");
+        assert!(error.to_string().contains("listing rows"), "{error}");
+    }
+}
