@@ -1,5 +1,4 @@
-//! What libcontainer leaves out of a container's cgroup: the memory policy, and cgroups that the
-//! container creates itself.
+//! What libcontainer leaves out of a container's cgroup.
 
 use std::fs;
 
@@ -35,17 +34,5 @@ impl CgroupHierarchies {
             fs::create_dir_all(&folder)?;
             fs::write(folder.join("cgroup.procs"), pid.to_string())
         })
-    }
-
-    /// The cgroup into which a container has moved its main process, relative to the container's own.
-    /// systemd and Docker do this to enable controllers. After that, v2 lets no process join the
-    /// container's own cgroup.
-    pub(crate) fn nested_cgroup(&self, path: &str, main_pid: u32) -> Option<String> {
-        if !self.unified() {
-            return None;
-        }
-        let memberships = fs::read_to_string(format!("/proc/{main_pid}/cgroup")).ok()?;
-        let current = memberships.lines().find_map(|line| line.strip_prefix("0::"))?;
-        Some(current.strip_prefix(path)?.strip_prefix('/')?.to_owned())
     }
 }

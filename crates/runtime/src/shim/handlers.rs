@@ -174,16 +174,15 @@ impl ShimServer {
         if self.connections.get(&connection).is_none_or(|it| it.exec.is_some() || it.attached.is_some()) {
             return Err(ShimFailure::Invalid("the connection already carries a stream".into()));
         }
-        let runs = |it: &&ShimContainer| it.state.id == job.container && it.is_running();
-        let main_pid = self.containers.iter().find(runs).ok_or(ShimFailure::NoContainer)?.state.pid;
-        let nested_cgroup =
-            self.hierarchies.nested_cgroup(&self.config.container_cgroup(&job.container), main_pid);
+        if !self.containers.iter().any(|it| it.state.id == job.container && it.is_running()) {
+            return Err(ShimFailure::NoContainer);
+        }
         let serial = job.serial;
         let (streams, stdio) =
             ProcessStreams::create(stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
         let config = &self.config;
         let user_namespace = self.namespaces.user.as_ref();
-        let helper = helper::spawn(|| helper::exec(config, user_namespace, &job, nested_cgroup, stdio))
+        let helper = helper::spawn(|| helper::exec(config, user_namespace, &job, stdio))
             .map_err(helper::io_failure("creating a helper"))?;
         self.helpers.insert(serial, PendingHelper { helper, work: HelperWork::Exec { command: serial } });
         self.commands.insert(serial, ExecCommand { connection, pid: 0, streams, abandoned: false });

@@ -33,13 +33,11 @@ pub(in crate::shim) struct ExecJob {
     pub(in crate::shim) size: Option<TerminalSize>,
 }
 
-/// Starts the command, in `nested_cgroup` below the container's cgroup if that is set. Returns once its
-/// program runs.
+/// Starts the command in the cgroup of the container's main process. Returns once its program runs.
 pub(in crate::shim) fn exec(
     config: &ShimConfig,
     user_namespace: Option<&UserNamespace>,
     job: &ExecJob,
-    nested_cgroup: Option<String>,
     stdio: ContainerStdio,
 ) -> Result<StartedProcess, ShimFailure> {
     if job.command.is_empty() {
@@ -53,7 +51,7 @@ pub(in crate::shim) fn exec(
     let process = paths.bundle.join(format!("exec-{}.json", job.serial));
     let sockets = TenantSockets::share(paths.libcontainer.join(&job.container))
         .map_err(io_failure("locking the folder of the container's sockets"))?;
-    let ran = start_process(job, identity, &paths, &process, nested_cgroup, stdio);
+    let ran = start_process(job, identity, &paths, &process, stdio);
     // Leftover files are removed with the container.
     let _ = fs::remove_file(&process);
     sockets.clear_if_unused();
@@ -77,7 +75,6 @@ fn start_process(
     identity: PreparedIdentity,
     paths: &ContainerPaths,
     process: &std::path::Path,
-    nested_cgroup: Option<String>,
     stdio: ContainerStdio,
 ) -> Result<StartedProcess, ShimFailure> {
     let text = fs::read(paths.bundle.join("config.json")).map_err(io_failure("reading the configuration"))?;
@@ -94,7 +91,6 @@ fn start_process(
     let (pid, _foreground_terminal) =
         container_builder(&job.container, paths, program, console.as_ref(), stdio)?
             .as_tenant()
-            .with_sub_cgroup(nested_cgroup)
             .with_process(Some(process))
             .with_detach(true)
             .as_sibling(true)
