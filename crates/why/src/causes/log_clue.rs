@@ -119,7 +119,8 @@ pub(crate) fn find_in_start_error(
     container: &Container,
     text: &str,
 ) -> Option<LogClue> {
-    files::find(&LogLine { facts, pod, container, text, lower_case: text.to_lowercase() })
+    let line = LogLine { facts, pod, container, text, lower_case: text.to_lowercase() };
+    files::find(&line).or_else(|| files::find_hidden_programs(&line))
 }
 
 fn known_error(line: &LogLine<'_>) -> Option<LogClue> {

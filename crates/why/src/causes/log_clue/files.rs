@@ -12,6 +12,8 @@ use crate::wording::list;
 
 const MISSING: &[&str] = &["no such file", "not found", "cannot find", "does not exist", "enoent"];
 const DENIED: &[&str] = &["permission denied", "operation not permitted", "eacces"];
+const PROGRAM_FOLDERS: [&str; 6] =
+    ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 const DEFAULT_MODE: i64 = 0o644;
 const ANY_EXECUTE: i64 = 0o111;
 const OTHERS_READ: i64 = 0o004;
@@ -51,6 +53,23 @@ pub(super) fn find(line: &LogLine<'_>) -> Option<LogClue> {
             None if line.has_any(DENIED) => explain_other_user(line, path),
             None => None,
         }
+    })
+}
+
+/// A command without a path is searched in the usual folders, and a volume may cover one of them.
+pub(super) fn find_hidden_programs(line: &LogLine<'_>) -> Option<LogClue> {
+    if !line.has_any(MISSING) || line.text.contains('/') {
+        return None;
+    }
+    let mut mounts =
+        container::VOLUME_MOUNTS.get(line.container).filter_map(|mount| MountedVolume::new(line, mount));
+    let MountedVolume { name, at, .. } =
+        mounts.find(|mount| PROGRAM_FOLDERS.iter().any(|folder| Path::new(folder).starts_with(mount.at)))?;
+    Some(LogClue {
+        cause: format!(
+            "cannot find its command, and its volume {name} hides the programs that the image has in {at}"
+        ),
+        fix: "Mount single files with subPath, or mount the volume at another path.".to_owned(),
     })
 }
 

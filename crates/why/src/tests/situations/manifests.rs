@@ -34,6 +34,27 @@ fn with_settings(pod: Value) -> Situation {
 }
 
 #[test]
+fn a_volume_covers_a_folder_of_programs() {
+    for (command, mount_path, is_blamed) in [
+        ("python", "/usr/local/bin/", true),
+        ("python", "/usr", true),
+        ("python", "/usr/local/bin/run.sh", false),
+        ("python", "/app", false),
+        ("/web", "/usr/local/bin", false),
+    ] {
+        let mut last = ended_run(127, "StartError", 0);
+        last["terminated"]["message"] = format!("cannot start {command:?}: no such file or directory").into();
+        let pod = mounting(crashing(&last), "emptyDir", json!({}));
+        let pod = with_field(pod, "volumeMounts", json!([{"name": "files", "mountPath": mount_path}]));
+
+        let explanation = deployed(pod).explain("Pod", "web-a");
+
+        let blame = format!("its volume files hides the programs that the image has in {mount_path}");
+        assert_eq!(explanation.reasons[0].contains(&blame), is_blamed, "{}", explanation.reasons[0]);
+    }
+}
+
+#[test]
 fn a_config_map_is_mounted_where_the_file_is() {
     let lines = [
         "sh: /app/run.sh: Permission denied",
