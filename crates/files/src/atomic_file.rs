@@ -5,6 +5,7 @@ use std::io::{self, Write};
 #[cfg(unix)]
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::folder::{parent_folder, sync_folder};
 
@@ -22,7 +23,7 @@ pub fn write_durably(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Like [`write_durably`], for a file that the user manages, such as a kubeconfig. A symbolic link stays one,
-/// and several processes may write at once.
+/// and several processes or threads may write at once.
 ///
 /// # Errors
 /// If the folder is missing or cannot be written.
@@ -61,12 +62,14 @@ impl AtomicFile {
         Self::create_at(path, path.with_added_extension("part"), PRIVATE_MODE)
     }
 
-    /// Begins a file in a folder of the user's, under a hidden name that no other process uses.
+    /// Begins a file in a folder of the user's, under a hidden name that no other writer uses.
     ///
     /// # Errors
     /// If the folder is missing or cannot be written.
     pub fn create_hidden(path: &Path, mode: u32) -> io::Result<Self> {
-        let mut name = std::ffi::OsString::from(format!(".xebec-{}-", std::process::id()));
+        static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
+        let serial = NEXT_SERIAL.fetch_add(1, Ordering::Relaxed);
+        let mut name = std::ffi::OsString::from(format!(".xebec-{}-{serial}-", std::process::id()));
         name.extend(path.file_name());
         Self::create_at(path, parent_folder(path).join(name).with_added_extension("part"), mode)
     }
@@ -155,6 +158,20 @@ mod tests {
         assert_eq!(fs::metadata(&key).expect("exists").permissions().mode() & 0o777, PRIVATE_MODE);
         assert_eq!(fs::read_to_string(&public).expect("reads"), "a longer text");
         assert_eq!(file_names(dir.path()), ["node.key", "public"]);
+    }
+
+    #[test]
+    fn two_writers_of_one_process_do_not_share_a_hidden_file() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = dir.path().join("file");
+        let mut slow = AtomicFile::create_hidden(&path, PRIVATE_MODE).expect("created");
+        slow.write_all(b"slow").expect("written");
+
+        write_user_file(&path, b"fast").expect("written");
+        slow.commit().expect("its temporary file is still there");
+
+        assert_eq!(fs::read_to_string(&path).expect("reads"), "slow");
+        assert_eq!(file_names(dir.path()), ["file"]);
     }
 
     #[test]

@@ -53,8 +53,9 @@ impl KnownEpoch {
             }
             tracing::debug!(epoch, "following a restored cluster");
             *newest = epoch;
+            // `xebec join` may write the file at the same time as the node's agent.
             if let Some(path) = self.file.get()
-                && let Err(error) = xebec_files::write_durably(path, epoch.to_string().as_bytes())
+                && let Err(error) = xebec_files::write_user_file(path, epoch.to_string().as_bytes())
             {
                 tracing::warn!(path = %path.display(), %error, "cannot save the cluster's epoch: keep replaced masters off");
             }
@@ -109,6 +110,20 @@ mod tests {
             at_start
         });
         assert_eq!(at_starts, [0, 7, 7, 7, 9]);
+    }
+
+    #[test]
+    fn saving_the_epoch_disturbs_no_other_writer() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("epoch");
+        let known = KnownEpoch::default();
+        known.keep_in(path.clone());
+        let other_writer = xebec_files::AtomicFile::create(&path).expect("a temporary file");
+
+        known.raise(7);
+
+        assert_eq!(std::fs::read_to_string(&path).expect("it is saved"), "7");
+        other_writer.commit().expect("its temporary file is still there");
     }
 
     #[tokio::test]
