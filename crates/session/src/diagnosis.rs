@@ -76,7 +76,8 @@ async fn request_status(channel: Channel) -> Result<ClusterStatusResponse, tonic
     Ok(ClusterClient::new(channel).status(ClusterStatusRequest {}).await?.into_inner())
 }
 
-fn is_from_sound_master(status: &ClusterStatusResponse) -> bool {
+/// Whether the master that has answered is well, and sees a leader and a majority.
+pub fn is_from_sound_master(status: &ClusterStatusResponse) -> bool {
     let answering = status.masters.iter().find(|master| master.name == status.answered_by);
     has_leader_and_majority(status) && answering.and_then(problem).is_none()
 }

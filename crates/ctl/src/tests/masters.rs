@@ -19,8 +19,8 @@ use super::run_xctl;
 #[derive(Clone, Default)]
 struct FakeMasters {
     removals: Arc<Mutex<Vec<String>>>,
-    /// The Raft ID of m3 in each status that it gives. `None` if m3 is no member.
-    ids_of_m3: Arc<Mutex<VecDeque<Option<u64>>>>,
+    /// The answers to the next requests for the status.
+    statuses: Arc<Mutex<VecDeque<v1::ClusterStatusResponse>>>,
 }
 
 #[tonic::async_trait]
@@ -37,10 +37,8 @@ impl Cluster for FakeMasters {
         &self,
         _: Request<v1::ClusterStatusRequest>,
     ) -> Result<Response<v1::ClusterStatusResponse>, Status> {
-        let next = self.ids_of_m3.lock().expect("lock is not poisoned").pop_front();
-        let id = next.ok_or_else(|| Status::unimplemented("no status is left"))?;
-        let m3 = id.map(|raft_id| v1::MasterStatus { name: "m3".to_owned(), raft_id, ..Default::default() });
-        Ok(Response::new(v1::ClusterStatusResponse { masters: Vec::from_iter(m3), ..Default::default() }))
+        let next = self.statuses.lock().expect("lock is not poisoned").pop_front();
+        next.map(Response::new).ok_or_else(|| Status::unimplemented("no status is left"))
     }
 
     async fn join_master(
@@ -228,19 +226,35 @@ async fn removes_a_master_once_and_explains_how_it_rejoins() {
 
 #[tokio::test]
 async fn a_removal_without_an_answer_is_repeated_only_for_the_same_master() {
-    for (id_afterwards, requests, outcome) in
-        [(None, 1, "m3 was removed"), (Some(8), 1, "m3 was removed"), (Some(7), 2, "error: ")]
-    {
-        let ids_of_m3 = Arc::new(Mutex::new([Some(7), id_afterwards].into()));
-        let masters = FakeMasters { ids_of_m3, ..FakeMasters::default() };
+    let status = |leader: &str, id_of_m3: Option<u64>| {
+        let members = [("m1", Some(1)), ("m3", id_of_m3)].into_iter().filter_map(|(name, raft_id)| {
+            let name = name.to_owned();
+            Some(v1::MasterStatus {
+                name,
+                raft_id: raft_id?,
+                voter: true,
+                reachable: true,
+                ..Default::default()
+            })
+        });
+        v1::ClusterStatusResponse {
+            leader: leader.to_owned(),
+            masters: members.collect(),
+            ..Default::default()
+        }
+    };
+    for (case, afterwards, requests, outcome) in [
+        ("gone", status("m1", None), 1, "m3 was removed"),
+        ("joined anew", status("m1", Some(8)), 1, "m3 was removed"),
+        ("still there", status("m1", Some(7)), 2, "error: "),
+        ("unknown to a master that is cut off", status("", None), 1, "error: "),
+    ] {
+        let statuses = Arc::new(Mutex::new([status("m1", Some(7)), afterwards].into()));
+        let masters = FakeMasters { statuses, ..FakeMasters::default() };
         let (client, _) = start_masters(masters.clone()).await;
         let output = run_xctl(client, "cluster remove-master m3").await;
-        assert!(output.starts_with(outcome), "{id_afterwards:?}: {output}");
-        assert_eq!(
-            masters.removals.lock().expect("lock is not poisoned").len(),
-            requests,
-            "{id_afterwards:?}"
-        );
+        assert!(output.starts_with(outcome), "{case}: {output}");
+        assert_eq!(masters.removals.lock().expect("lock is not poisoned").len(), requests, "{case}");
     }
 }
 

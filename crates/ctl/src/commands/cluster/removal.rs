@@ -3,11 +3,11 @@
 //! A removed master stops at once, and may take this command's connection with it. The request names the master only
 //! by its name, which a new master may have by then. So it is repeated only while the name has the same Raft ID.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use xebec_client::{ApiError, Reason};
 use xebec_rpc::v1::RemoveMasterRequest;
 use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_session::diagnosis::fetch_status;
+use xebec_session::diagnosis::{fetch_status, is_from_sound_master};
 
 use crate::output::Output;
 use crate::session::Session;
@@ -39,6 +39,7 @@ async fn remove(session: &Session, name: &str) -> Result<(), ApiError> {
 
 async fn find_raft_id(session: &Session, name: &str) -> Result<Option<u64>> {
     let status = fetch_status(session).await?;
+    ensure!(is_from_sound_master(&status), "master {} may have an outdated view", status.answered_by);
     Ok(status.masters.iter().find(|master| master.name == name).map(|master| master.raft_id))
 }
 
