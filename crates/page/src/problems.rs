@@ -197,6 +197,6 @@ impl WatchedObjects {
             suspect_change: None,
             found_at: Instant::now(),
         });
-        explained.filter(|problem| !problem.explanation.healthy).take(MAX_PROBLEMS).collect()
+        explained.filter(|problem| !problem.explanation.is_healthy()).take(MAX_PROBLEMS).collect()
     }
 }

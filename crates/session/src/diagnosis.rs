@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use xebec_client::{Channel, Client, Server};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, MasterStatus};
-use xebec_why::Explanation;
+use xebec_why::{Explanation, Health};
 
 use crate::Session;
 
@@ -142,7 +142,7 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
             Some(repair),
         )
     };
-    let healthy = condition == ClusterCondition::Healthy && status.backup_problems == 0;
+    let is_healthy = condition == ClusterCondition::Healthy && status.backup_problems == 0;
     let mut reasons = vec![reason];
     let mut fixes = Vec::from_iter(fix.map(str::to_owned));
     if status.backup_problems > 0 {
@@ -156,8 +156,7 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
         condition,
         explanation: Explanation {
             subject: "cluster".to_owned(),
-            healthy,
-            is_doubtful: false,
+            health: if is_healthy { Health::Healthy } else { Health::Unhealthy },
             reasons,
             fixes,
             missing_log: None,

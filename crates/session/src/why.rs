@@ -50,7 +50,7 @@ pub fn explain_with_logs<'a>(
 ) -> BoxFuture<'a, Explanation> {
     Box::pin(async move {
         let mut explanation = xebec_why::explain(&facts, object);
-        if !explanation.healthy && traffic_query::find_tls_ports(session, object, &mut facts).await {
+        if !explanation.is_healthy() && traffic_query::find_tls_ports(session, object, &mut facts).await {
             explanation = xebec_why::explain(&facts, object);
         }
         for _ in 0..MAX_LOGS {

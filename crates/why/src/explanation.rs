@@ -9,15 +9,24 @@ use xebec_json::{Value, json};
 use crate::evidence::cluster_facts::LogKey;
 use crate::wording::{kind_and_name, uncapitalized};
 
+/// Whether an object is in the desired state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// Nothing speaks against it.
+    Healthy,
+    /// Nothing proves a failure, but the first reason says why it may not work.
+    Doubtful,
+    /// The first reason says why it fails.
+    Unhealthy,
+}
+
 /// Explains the state of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
     /// `Pod/web`.
     pub subject: String,
     /// Whether the object is in the desired state.
-    pub healthy: bool,
-    /// Whether it is healthy, but the first reason says why it may not work.
-    pub is_doubtful: bool,
+    pub health: Health,
     /// Sentences: the cause, the evidence, and the effects.
     pub reasons: Vec<String>,
     /// Sentences that each describe a fix. The first one resolves the cause.
@@ -31,7 +40,7 @@ pub struct Explanation {
 impl Explanation {
     /// Creates an explanation of a healthy object. `summary` is as for [`Self::unhealthy`].
     pub(crate) fn healthy(subject: &Object, summary: impl Display) -> Self {
-        Self { healthy: true, ..Self::unhealthy(subject, summary) }
+        Self { health: Health::Healthy, ..Self::unhealthy(subject, summary) }
     }
 
     /// Creates an explanation of an object with a problem. Its first sentence starts with the kind and the
@@ -44,8 +53,7 @@ impl Explanation {
     pub(crate) fn from_sentence(subject: &Object, sentence: String) -> Self {
         Self {
             subject: format!("{}/{}", subject.kind(), subject.name()),
-            healthy: false,
-            is_doubtful: false,
+            health: Health::Unhealthy,
             reasons: vec![sentence],
             fixes: Vec::new(),
             missing_log: None,
@@ -88,9 +96,9 @@ impl Explanation {
 
     /// Adds a clause about something that may be wrong. It takes the place of a plain "is healthy".
     pub(crate) fn with_doubt(mut self, clause: &str, fix: impl Into<String>) -> Self {
-        if self.healthy && self.fixes.is_empty() {
+        if self.is_healthy() && self.fixes.is_empty() {
             self.reasons[0] = format!("{} is up, but {clause}.", self.subject.replacen('/', " ", 1));
-            self.is_doubtful = true;
+            self.health = Health::Doubtful;
         } else {
             self.reasons.push(format!("Also, {clause}."));
         }
@@ -116,11 +124,16 @@ impl Explanation {
         other.fixes.into_iter().fold(self, Self::fix)
     }
 
+    /// Whether nothing proves a failure. A doubt does not.
+    pub fn is_healthy(&self) -> bool {
+        self.health != Health::Unhealthy
+    }
+
     /// Formats the explanation as one paragraph, which starts with the cause and its fix.
     pub fn paragraph(&self) -> String {
         let mut sentences = self.reasons.clone();
         let mut fixes = self.fixes.iter();
-        if (!self.healthy || self.is_doubtful)
+        if self.health != Health::Healthy
             && let Some((cause, fix)) = sentences.first_mut().zip(self.fixes.first())
         {
             *cause = format!("{}; {}", cause.trim_end_matches('.'), uncapitalized(fix));
@@ -134,7 +147,7 @@ impl Explanation {
     pub fn to_json(&self) -> Value {
         // Unchecked keys: the output of `xctl why`.
         json!({
-            "subject": self.subject, "healthy": self.healthy, "reasons": self.reasons, "fixes": self.fixes,
+            "subject": self.subject, "healthy": self.is_healthy(), "reasons": self.reasons, "fixes": self.fixes,
         })
     }
 }

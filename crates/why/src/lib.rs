@@ -37,7 +37,7 @@ pub use evidence::cluster_facts::{ClusterFacts, LogKey, PodPort};
 pub use evidence::pod_references::{ObjectReference, spec_references};
 pub use evidence::secret_values::without_unread_values;
 pub use evidence::{condition_health, event_time};
-pub use explanation::Explanation;
+pub use explanation::{Explanation, Health};
 pub use kinds::gateway::counts_requests;
 use kinds::generic::built_in_kind;
 pub use kinds::ingress::backend_services;
@@ -75,7 +75,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     };
     debug_assert!(!explanation.reasons.is_empty(), "an explanation starts with its cause");
     // A workload that is scaled to 0 is healthy, but has a fix.
-    let is_fine = explanation.healthy && explanation.fixes.is_empty();
+    let is_fine = explanation.is_healthy() && explanation.fixes.is_empty();
     if is_fine { explanation } else { recent_change::add_last(facts, object, explanation) }
 }
 

@@ -121,13 +121,16 @@ impl Situation {
     fn check(&self, subject: &str, expected: &Expect) -> &Self {
         let (kind, name) = subject.split_once('/').expect("KIND/NAME");
         let explanation = self.explain(kind, name);
-        let mark = if explanation.healthy { "(healthy) " } else { "" };
+        let mark = if explanation.is_healthy() { "(healthy) " } else { "" };
         let lines: Vec<String> = explanation.reasons.iter().chain(&explanation.fixes).cloned().collect();
         assert!(
             lines.iter().all(|line| line.ends_with('.') || line.ends_with(':')),
             "incomplete sentence: {lines:#?}"
         );
-        assert!(explanation.healthy || !explanation.fixes.is_empty(), "a problem needs a fix: {lines:#?}");
+        assert!(
+            explanation.is_healthy() || !explanation.fixes.is_empty(),
+            "a problem needs a fix: {lines:#?}"
+        );
         let paragraph = explanation.paragraph();
         expected.assert_eq(&format!("{mark}{paragraph}"));
         self

@@ -86,7 +86,7 @@ async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Resul
         Some(StructuredFormat::Wide) | None => {
             print_status(&status, out)?;
             let ClusterDiagnosis { condition, explanation } = diagnosis::diagnose(&status);
-            if !explanation.healthy {
+            if !explanation.is_healthy() {
                 out.note(format!("\n{}", printable(&explanation.paragraph())))?;
             }
             return Ok(condition.exit_code().into());

@@ -34,7 +34,8 @@ impl HealthVerdict {
 pub(super) fn view(frame: &PageFrame<'_>) -> Loaded<Markup> {
     let namespace = frame.namespace()?;
     let masters = frame.poll("", LIVE, |session, _| async move { fetch_status(&session).await });
-    let trouble = masters.as_ref().ok().map(|status| diagnose(status).explanation).filter(|it| !it.healthy);
+    let trouble =
+        masters.as_ref().ok().map(|status| diagnose(status).explanation).filter(|it| !it.is_healthy());
     let problems = problems::find(frame, namespace);
     let groups = group_by_cause(problems.as_deref().map_or(&[], Vec::as_slice));
     let pods = frame.objects(built_in(pod::KIND), namespace).unwrap_or_default();

@@ -30,7 +30,7 @@ pub(super) fn view(frame: &PageFrame<'_>, kind: Kind, object: &Object) -> Markup
         frame.seconds(),
     ));
     html! {
-        (or_reason(why.map(|why| html! { p.banner.(if why.is_doubtful { Tone::Waiting } else { Tone::good_if(why.healthy) }) { (sentence(&why.paragraph())) } })))
+        (or_reason(why.map(|why| html! { p.banner.(Tone::of_health(why.health)) { (sentence(&why.paragraph())) } })))
         div.card.facts {
             dl { @for (header, cell) in columns.filter(|(header, cell)| *header != "NAME" && !["", "<none>"].contains(&cell.as_str())) {
                 div { dt { (header) } dd { (cell) } }

@@ -4,6 +4,7 @@ use maud::{Markup, Render, html};
 use xebec_api::object::Object;
 use xebec_history::answers::ObjectDiff;
 use xebec_model::{PodPhase, pod};
+use xebec_why::Health;
 
 use crate::cluster_data::{Loaded, Unavailable};
 use crate::frame::{Kind, PageFrame, built_in};
@@ -21,6 +22,14 @@ pub(super) enum Tone {
 impl Tone {
     pub(super) fn good_if(is_good: bool) -> Self {
         if is_good { Self::Good } else { Self::Bad }
+    }
+
+    pub(super) fn of_health(health: Health) -> Self {
+        match health {
+            Health::Healthy => Self::Good,
+            Health::Doubtful => Self::Waiting,
+            Health::Unhealthy => Self::Bad,
+        }
     }
 
     pub(super) fn of_pod(pod: &Object) -> Self {

@@ -127,21 +127,28 @@ pub(crate) fn find(
     container: &Container,
     lines: &[String],
 ) -> Option<LogClue> {
-    lines.iter().rev().find_map(|text| {
-        let line = LogLine::new(facts, pod, container, text);
-        permissions::find(&line)
-            .or_else(|| variables::find_unexpanded(&line))
-            .or_else(|| host_names::find(&line))
-            .or_else(|| service_variable(facts, pod, text))
-            .or_else(|| logins::find(&line))
-            .or_else(|| arguments::find(&line))
-            .or_else(|| locks::find(&line))
-            .or_else(|| privileges::find(&line))
-            .or_else(|| files::find(&line))
-            .or_else(|| addresses::find_localhost(&line))
-            .or_else(|| known_error(&line))
-            .or_else(|| addresses::find_proxied_service(&line))
-    })
+    lines.iter().rev().find_map(|text| find_in_line(facts, pod, container, text))
+}
+
+pub(crate) fn find_in_line(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &Container,
+    text: &str,
+) -> Option<LogClue> {
+    let line = LogLine::new(facts, pod, container, text);
+    permissions::find(&line)
+        .or_else(|| variables::find_unexpanded(&line))
+        .or_else(|| host_names::find(&line))
+        .or_else(|| service_variable(facts, pod, text))
+        .or_else(|| logins::find(&line))
+        .or_else(|| arguments::find(&line))
+        .or_else(|| locks::find(&line))
+        .or_else(|| privileges::find(&line))
+        .or_else(|| files::find(&line))
+        .or_else(|| addresses::find_localhost(&line))
+        .or_else(|| known_error(&line))
+        .or_else(|| addresses::find_proxied_service(&line))
 }
 
 /// Returns the clue in the error of a program that could not be started.

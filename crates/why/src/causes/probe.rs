@@ -71,11 +71,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
             };
             let summary = format!("is not ready: its {} {cause}.", container.description());
             let failure = Explanation::unhealthy(pod, summary).fix(fix);
-            if result == ProbeResult::Timeout {
-                traffic::add_throttling(facts, pod, failure)
-            } else {
-                failure
-            }
+            traffic::add_throttling(facts, pod, &result, failure)
         }
     };
     let subject = format!("Its {} probe ({})", kind.name(), describe_request(probe));

@@ -127,11 +127,7 @@ pub(crate) fn explain(
     };
     let summary = format!("{opening}: its {} {cause}.", container.description());
     let explanation = fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);
-    let explanation = if result == ProbeResult::Timeout {
-        traffic::add_throttling(facts, pod, explanation)
-    } else {
-        explanation
-    };
+    let explanation = traffic::add_throttling(facts, pod, &result, explanation);
     let explanation =
         explanation.reason_if_some(failure_event.map(|event| describe_failures(facts, "The probe", event)));
     Some(log.request_log(explanation))

@@ -16,7 +16,7 @@ pub(crate) fn check(facts: &ClusterFacts, pods: &[&Object], verdict: Explanation
     // Old settings come first, because they may be the cause of the errors.
     let verdict = old_settings::check(facts, pods, verdict);
     match pods.first() {
-        Some(pod) if verdict.healthy => logged_errors::check(facts, pod, verdict),
+        Some(pod) if verdict.is_healthy() => logged_errors::check(facts, pod, verdict),
         _ => verdict,
     }
 }

@@ -71,11 +71,12 @@ pub(crate) fn describe_deletion(facts: &ClusterFacts, kind: &str, name: &str) ->
 
 /// The keys of a ConfigMap or Secret that an update has added, removed or given another value.
 pub(super) fn changed_keys(change: &ObjectChange) -> impl Iterator<Item = &str> {
-    change
-        .diff
-        .fields
-        .iter()
-        .filter_map(|field| field.path.strip_prefix("data.").or(field.path.strip_prefix("binaryData.")))
+    change.diff.fields.iter().filter_map(data_key)
+}
+
+/// The key of a ConfigMap or Secret that this field is.
+pub(super) fn data_key(field: &FieldChange) -> Option<&str> {
+    field.path.strip_prefix("data.").or(field.path.strip_prefix("binaryData."))
 }
 
 /// Whether the failing pods are older than a change of their template. It may be the correction, which an undo would drop.

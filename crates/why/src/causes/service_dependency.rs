@@ -31,7 +31,7 @@ pub(crate) fn explain(
     });
     services.find_map(|dependency| {
         let root_cause = service::explain_endpoints(&visited_facts, dependency, None);
-        if root_cause.healthy {
+        if root_cause.is_healthy() {
             return None;
         }
         let state = if service::is_ready(&visited_facts, dependency) {

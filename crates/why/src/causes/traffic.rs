@@ -19,6 +19,7 @@ pub(crate) mod turned_away;
 
 use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_model::messages::probe::ProbeResult;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_traffic::{
     COLLECT_SECONDS, ContainerKey, FailureSpan, ResourceUsage, Series, TrafficReport, Workload,
@@ -67,11 +68,19 @@ pub(crate) fn explain_limits(facts: &ClusterFacts, pods: &[&Object]) -> Option<E
     memory_kills::explain(facts, pods).or_else(|| throttling::explain(facts, pods, throttling::HARMFUL_SHARE))
 }
 
-/// For a pod that is too slow for a probe: puts its CPU limit first, if it runs into that.
-pub(crate) fn add_throttling(facts: &ClusterFacts, pod: &Object, slowness: Explanation) -> Explanation {
+/// Puts a pod's CPU limit first, if it runs into that and is too slow for a probe.
+pub(crate) fn add_throttling(
+    facts: &ClusterFacts,
+    pod: &Object,
+    result: &ProbeResult,
+    failure: Explanation,
+) -> Explanation {
+    if *result != ProbeResult::Timeout {
+        return failure;
+    }
     match throttling::explain(facts, &[pod], throttling::DELAYING_SHARE) {
-        Some(cause) => slowness.caused_by(cause),
-        None => slowness,
+        Some(cause) => failure.caused_by(cause),
+        None => failure,
     }
 }
 

@@ -456,7 +456,7 @@ fn taint_causes(facts: &ClusterFacts, nodes: &[NodeCheck]) -> Vec<UnschedulableC
         if taint.starts_with("node.kubernetes.io/")
             && let Some(node) = facts.find("Node", "", names[0])
             && let root_cause = node::explain(facts, node)
-            && !root_cause.healthy
+            && !root_cause.is_healthy()
         {
             return UnschedulableCause {
                 summary: root_cause.reasons[0].clone(),

@@ -32,6 +32,11 @@ pub(crate) fn in_start_order(pod: &Object) -> Vec<ContainerInfo<'_>> {
     containers.collect()
 }
 
+/// The first container that is no init container.
+pub(crate) fn first_regular(pod: &Object) -> Option<ContainerInfo<'_>> {
+    in_start_order(pod).into_iter().find(|container| !container.init)
+}
+
 impl<'a> ContainerInfo<'a> {
     pub(crate) fn name(&self) -> &'a str {
         container::NAME.get(self.spec)

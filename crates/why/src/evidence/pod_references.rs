@@ -39,7 +39,7 @@ pub(crate) fn references(pod: &Object) -> Vec<ObjectReference<'_>> {
 pub fn spec_references(spec: &PodSpec) -> Vec<ObjectReference<'_>> {
     let mut references: Vec<ObjectReference<'_>> = Vec::new();
     for container in pod_spec::INIT_CONTAINERS.get(spec).chain(pod_spec::CONTAINERS.get(spec)) {
-        variable_references(container, &mut references);
+        references.extend(variable_references(container));
     }
     // The node fills the token volume without its ConfigMap.
     let is_token = |volume: &&Volume| volume::NAME.get(volume).starts_with(TOKEN_VOLUME_PREFIX);
@@ -62,7 +62,9 @@ pub fn spec_references(spec: &PodSpec) -> Vec<ObjectReference<'_>> {
     references
 }
 
-fn variable_references<'a>(container: &'a Container, references: &mut Vec<ObjectReference<'a>>) {
+/// The references of a container's `envFrom` and `env`.
+pub(crate) fn variable_references(container: &Container) -> Vec<ObjectReference<'_>> {
+    let mut references = Vec::new();
     let name = container::NAME.get(container);
     let sources = [
         ("ConfigMap", CONFIG_MAP_REF.untyped(), config_map_ref::NAME, config_map_ref::OPTIONAL),
@@ -99,6 +101,7 @@ fn variable_references<'a>(container: &'a Container, references: &mut Vec<Object
             });
         }
     }
+    references
 }
 
 fn volume_references<'a>(volume: &'a Volume, references: &mut Vec<ObjectReference<'a>>) {

@@ -42,7 +42,7 @@ fn add_cause(facts: &ClusterFacts, api: &Object, reason: &str, outage: Explanati
     if reason == "MissingEndpoints"
         && let Some(backend) = facts.find("Service", namespace, name)
         && let cause = service::explain_endpoints(facts, backend, None)
-        && !cause.healthy
+        && !cause.is_healthy()
     {
         return outage.caused_by(cause);
     }

@@ -41,7 +41,7 @@ pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
     let newest = jobs.iter().max_by_key(|job| object::metadata::CREATION_TIMESTAMP.text(job));
     match newest.map(|newest| job::explain(facts, newest)) {
         None => healthy,
-        Some(last) if last.healthy => healthy.merge(last),
+        Some(last) if last.is_healthy() => healthy.merge(last),
         Some(last) => {
             let summary = format!("has not completed its last run; the next is in {wait}.");
             Explanation::unhealthy(cron_job, summary).caused_by(last)
@@ -67,7 +67,7 @@ fn explain_obstacle(
             format!("waits for {}, because its concurrencyPolicy is Forbid.", kind_and_name(running));
         let waiting = Explanation::unhealthy(cron_job, summary);
         let awaited = job::explain(facts, running);
-        if awaited.healthy {
+        if awaited.is_healthy() {
             return Some(waiting.fix("Let that Job finish, or delete it."));
         }
         return Some(

@@ -370,7 +370,7 @@ impl<'a> RuleBackend<'a> {
         self.port_problem(ingress, service, &opening).or_else(|| {
             let root_cause = service::explain_endpoints(facts, service, self.find_port(service));
             let summary = format!("{opening} its Service is unavailable.");
-            (!root_cause.healthy).then(|| Explanation::unhealthy(ingress, summary).caused_by(root_cause))
+            (!root_cause.is_healthy()).then(|| Explanation::unhealthy(ingress, summary).caused_by(root_cause))
         })
     }
 

@@ -49,10 +49,9 @@ fn explain_running(facts: &ClusterFacts, job: &Object, pods: &[&Object]) -> Expl
         format!("has been running{since} with {}, and has not completed yet.", count(pods.len(), "pod"));
     let deadline = (!spec::ACTIVE_DEADLINE_SECONDS.is_set(job))
         .then(|| "If it hangs, nothing ends it, because it has no activeDeadlineSeconds.".to_owned());
-    let containers = container::in_start_order(pods[0]);
     let running = Explanation::healthy(job, summary);
-    let Some(container) = containers.iter().find(|it| !it.init) else { return running };
-    let log = log_tail::for_current_run(facts, pods[0], container);
+    let Some(container) = container::first_regular(pods[0]) else { return running };
+    let log = log_tail::for_current_run(facts, pods[0], &container);
     let last = log.last_line().map(|line| format!("The log of {} ends with: {line}.", pods[0].name()));
     log.request_log(running.reason_if_some(last).reason_if_some(deadline))
 }

@@ -15,7 +15,7 @@ use crate::wording::{inline_message, list};
 /// Explains the state of a Service of type LoadBalancer.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
     let backends = service::explain(facts, service);
-    match (port_problem(service).or_else(|| address_problem(facts, service)), backends.healthy) {
+    match (port_problem(service).or_else(|| address_problem(facts, service)), backends.is_healthy()) {
         (Some(problem), true) => problem,
         (Some(problem), false) => problem.merge(backends),
         // No node announces the address of a Service without ready pods, so this comes after those.

@@ -25,7 +25,7 @@ use crate::wording::{alternatives, count, label_pairs, list, singular_or_plural}
 /// Explains the state of a Service.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
     let endpoints = explain_endpoints(facts, service, None);
-    if !endpoints.healthy || spec::TYPE.is(service, ServiceType::ExternalName) {
+    if !endpoints.is_healthy() || spec::TYPE.is(service, ServiceType::ExternalName) {
         return endpoints;
     }
     let backend = ServiceBackend::new(facts, service);

@@ -33,7 +33,7 @@ pub(super) fn explain(facts: &ClusterFacts, set: &Object) -> Explanation {
     }
     let replicas = workload::explain_replicas(facts, set, set, ReplicaState::Available);
     match pods.iter().rfind(|pod| is_outdated(set, pod)) {
-        Some(outdated) if replicas.healthy => explain_update(facts, set, outdated, replicas),
+        Some(outdated) if replicas.is_healthy() => explain_update(facts, set, outdated, replicas),
         _ => replicas,
     }
 }

@@ -36,7 +36,7 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "StatefulSet" => stateful_set::explain(facts, object),
         _ => explain_replicas(facts, object, object, ReplicaState::Ready),
     };
-    if !explanation.healthy {
+    if !explanation.is_healthy() {
         return explanation;
     }
     let owners = facts.owned("ReplicaSet", object).into_iter().chain([object]);
@@ -44,7 +44,7 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     pods.retain(|pod| is_ready(pod) && is_active(pod));
     let healthy = explanation.reason_if_some(sleep::describe_obstacle(facts, object));
     let verdict = traffic::check_pods(facts, object, &pods, healthy);
-    if !verdict.healthy || pods.is_empty() {
+    if !verdict.is_healthy() || pods.is_empty() {
         return verdict;
     }
     evictions::check(facts, object, newest_replica_set(facts, object).unwrap_or(object), verdict)
@@ -77,11 +77,11 @@ fn explain_deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
             .fix(format!("Resume it with {}.", rollout_command(facts, object, "resume")));
     }
     let explanation = explain_replicas(facts, object, newest.unwrap_or(object), ReplicaState::Available);
-    if explanation.healthy && is_rollout_incomplete(object) {
+    if explanation.is_healthy() && is_rollout_incomplete(object) {
         return explain_rolling_out(facts, object);
     }
     let progressing = condition::get(object, "Progressing");
-    if explanation.healthy || condition::REASON.get(progressing) != "ProgressDeadlineExceeded" {
+    if explanation.is_healthy() || condition::REASON.get(progressing) != "ProgressDeadlineExceeded" {
         return explanation;
     }
     let deadline = deployment::spec::PROGRESS_DEADLINE_SECONDS.find(object).unwrap_or(600);

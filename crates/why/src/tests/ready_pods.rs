@@ -70,6 +70,23 @@ fn a_setting_has_changed_after_the_start() {
 }
 
 #[test]
+fn an_added_or_removed_key_has_no_old_value() {
+    let doubt = |before: Option<&str>, after: Option<&str>| {
+        let all_keys = json!([{"configMapRef": {"name": "settings"}}]);
+        let mut situation =
+            running(|spec| spec["containers"][0]["envFrom"] = all_keys).changed_setting("url", 40);
+        let field = &mut situation.changes[0].diff.fields[0];
+        field.before = before.map(str::to_owned);
+        field.after = after.map(str::to_owned);
+        situation.explain("StatefulSet", "web").reasons.remove(0)
+    };
+    expect!["StatefulSet web is up, but the key url of ConfigMap settings was added 40s ago, after the container web of pod web-0 started, and its envFrom does not have it yet."]
+        .assert_eq(&doubt(None, Some("new")));
+    expect!["StatefulSet web is up, but the key url of ConfigMap settings was removed 40s ago, after the container web of pod web-0 started, and its envFrom still has it."]
+        .assert_eq(&doubt(Some("old"), None));
+}
+
+#[test]
 fn a_change_that_is_earlier_unused_or_taken_back_is_no_doubt() {
     with_variable().changed_setting("url", 700).assert_plainly_healthy();
     with_variable().changed_setting("color", 40).assert_plainly_healthy();

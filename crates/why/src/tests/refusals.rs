@@ -47,6 +47,31 @@ fn a_binding_of_another_role_is_not_blamed() {
 }
 
 #[test]
+fn a_role_allows_only_some_names() {
+    let cause = |object: &str, verb: &str, home: &str| {
+        let line = format!(
+            r#"{object} is forbidden: User "system:serviceaccount:default:bot" cannot {verb} resource "pods" in API group """#
+        );
+        let role = json!({"kind": "ClusterRole", "metadata": {"name": "reader"},
+            "rules": [{"apiGroups": [""], "resources": ["pods"], "resourceNames": ["db"], "verbs": ["*"]}]});
+        let situation = crashing(&line, |spec| spec["serviceAccountName"] = "bot".into());
+        let mut explanation = situation.with(role).with(binding(None, "reader", home)).explain("Pod", "web");
+        explanation
+            .reasons
+            .remove(0)
+            .split_once("ServiceAccount bot")
+            .expect("the account is named")
+            .1
+            .to_owned()
+    };
+    let only_db = ", and its ClusterRoleBinding bot allows that only for the resourceNames db.";
+    assert_eq!(cause("pods", "list", "default"), only_db);
+    assert_eq!(cause(r#"pods "cache""#, "get", "default"), only_db);
+    assert_eq!(cause(r#"pods "cache""#, "get", "tools"), ".", "another subject alone would not help");
+    assert!(cause(r#"pods "db""#, "get", "tools").ends_with("the account of that name in namespace tools."));
+}
+
+#[test]
 fn a_database_keeps_its_first_password() {
     let installed = |secret_created_at: &str| {
         let mut database = ready("db");

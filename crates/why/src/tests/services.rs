@@ -72,7 +72,7 @@ fn only_xebec_itself_may_leave_a_port_undeclared() {
             object["metadata"]["namespace"] = "kube-system".into();
             situation = situation.with(object);
         }
-        assert_eq!(situation.explain("Service", "web").healthy, is_healthy, "{sidecar}");
+        assert_eq!(situation.explain("Service", "web").is_healthy(), is_healthy, "{sidecar}");
     }
 }
 

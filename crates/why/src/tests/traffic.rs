@@ -108,8 +108,10 @@ fn a_program_that_listens_elsewhere() {
 fn a_program_that_answers_with_errors() {
     let failing = || working().requests(200, None, 90, 60).requests(500, None, 12, 30);
     failing().log(&["cannot render the cart"]).check("Ingress/shop", &expect!["Pod web-1 answers requests of Ingress shop with status 500; look for the error with `xctl logs web-1`. The last 12 requests have failed, the latest at most 60s ago. The log of web-1 ends with: cannot render the cart."]);
-    assert!(!failing().explain("Service", "web").healthy && !failing().explain("Pod", "web-1").healthy);
-    assert!(failing().requests(204, None, 50, 5).explain("Ingress", "shop").healthy);
+    assert!(
+        !failing().explain("Service", "web").is_healthy() && !failing().explain("Pod", "web-1").is_healthy()
+    );
+    assert!(failing().requests(204, None, 50, 5).explain("Ingress", "shop").is_healthy());
 }
 
 #[test]
@@ -125,9 +127,12 @@ fn every_fault_of_the_ingress_has_a_cause_and_a_fix() {
 #[test]
 fn failures_whose_cause_is_gone_are_past() {
     for fault in [IngressFault::ConnectFailed, IngressFault::NoEndpoints] {
-        assert!(working().requests(502, Some(fault), 4, 5).explain("Ingress", "shop").healthy, "{fault:?}");
+        assert!(
+            working().requests(502, Some(fault), 4, 5).explain("Ingress", "shop").is_healthy(),
+            "{fault:?}"
+        );
     }
-    assert!(working().calls(80, ConnectionOutcome::Denied).explain("Pod", "client").healthy);
+    assert!(working().calls(80, ConnectionOutcome::Denied).explain("Pod", "client").is_healthy());
 }
 
 #[test]
@@ -159,7 +164,7 @@ fn an_address_that_nobody_announces() {
     slice.set(&["metadata", "labels", "kubernetes.io/service-name"], "edge");
     situation.check("Service/edge", &expect!["Service edge has the address 192.0.2.9, but no node announces it; give it a free address in the nodes' network, or have your router send this one to a node. A node announces only an address that is in one of its own networks, and that no other device has."]);
     situation.report().nodes[0].announced_addresses.push([192, 0, 2, 9].into());
-    assert!(situation.explain("Service", "edge").healthy);
+    assert!(situation.explain("Service", "edge").is_healthy());
 }
 
 #[test]
@@ -169,7 +174,7 @@ fn a_ready_pod_that_keeps_logging_errors() {
     logging("dial tcp 127.0.0.1:6379: connection refused").check("Pod/web-1", &expect!["Pod web-1 is ready, but its container web calls localhost, which is its own pod, and nothing listens there; give it the name of the server's Service instead. It keeps logging: dial tcp 127.0.0.1:6379: connection refused."]);
     logging("cannot parse the port tcp://10.43.0.7:80").check("Pod/web-1", &expect!["Pod web-1 is ready, but its container web cannot read the variable WEB_PORT, which it gets because a Service is named web; set enableServiceLinks: false in the pod's spec. It keeps logging: cannot parse the port tcp://10.43.0.7:80."]);
     let recovered = working().log(&["failed", "failed", "failed", "connected", "synced", "idle"]);
-    assert!(recovered.explain("Pod", "web-1").healthy);
+    assert!(recovered.explain("Pod", "web-1").is_healthy());
 }
 
 #[test]
@@ -194,7 +199,7 @@ fn a_headless_service_maps_no_port() {
         situation
     };
     calling("http://web:80/cart").check("Service/web", &expect!["Service web is headless, so it does not map its port 80 to 8080, and Pod client calls the first; call port 8080, or create the Service again with a ClusterIP."]);
-    assert!(calling("http://web:8080/cart").explain("Service", "web").healthy);
+    assert!(calling("http://web:8080/cart").explain("Service", "web").is_healthy());
 }
 
 #[test]
@@ -211,7 +216,7 @@ fn a_sleeping_workload_is_healthy_unless_a_policy_keeps_the_ingress_out() {
         .check("Deployment/site", &expect!["(healthy) Deployment site is asleep, which is no problem: nobody has connected to it for 15m, and the next connection starts its pods."])
         .check("Service/web", &expect!["(healthy) Service web has no endpoints while Deployment site is asleep, which is no problem: the next connection wakes it. It has seen no traffic in the last 10m, so nothing shows that it works."])
         .check("Ingress/shop", &expect!["(healthy) Ingress shop is healthy: its 1 rule routes to Service web, which has ready endpoints or can wake them: Deployment site is asleep. It has seen no traffic in the last 10m, so nothing shows that it works."]);
-    assert!(!sleeping().with(closed_policy()).explain("Ingress", "shop").healthy);
+    assert!(!sleeping().with(closed_policy()).explain("Ingress", "shop").is_healthy());
 }
 
 #[test]
@@ -249,14 +254,14 @@ fn the_ingress_turns_every_request_away() {
 fn a_redirect_to_the_same_url_is_a_failure() {
     let looping = || working().requests(301, Some(IngressFault::EndpointRedirectLoop), 20, 5);
     looping().check("Ingress/shop", &expect!["Pod web-1 redirects requests of Ingress shop in circles; if the program insists on HTTPS, make it trust X-Forwarded-Proto, or switch its redirect off. The last 20 requests have failed, the latest at most 35s ago. Otherwise check that it gets the host and the path of its configured URL, which a rewrite changes."]);
-    assert!(!looping().explain("Service", "web").healthy);
-    assert!(looping().requests(200, None, 1, 2).explain("Ingress", "shop").healthy);
+    assert!(!looping().explain("Service", "web").is_healthy());
+    assert!(looping().requests(200, None, 1, 2).explain("Ingress", "shop").is_healthy());
 
     // A rule that only redirects has no Service.
     let mut by_rule = working().requests(308, Some(IngressFault::RuleRedirectLoop), 20, 5);
     by_rule.report().requests[0].key.service.clear();
     by_rule.check("Ingress/shop", &expect!["Ingress shop redirects requests to their own URL, so browsers go in circles; let its annotation for redirects name another host or path. The last 20 requests have failed, the latest at most 35s ago."]);
-    assert!(by_rule.requests(200, None, 1, 2).explain("Ingress", "shop").healthy);
+    assert!(by_rule.requests(200, None, 1, 2).explain("Ingress", "shop").is_healthy());
 }
 
 #[test]

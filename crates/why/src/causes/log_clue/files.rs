@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use xebec_api::object::Object;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::storage::claim_name;
 use xebec_model::well_known::{DEFAULT_CONTAINER_PATH, TOKEN_MOUNT_PATH};
@@ -10,6 +11,7 @@ use xebec_traffic::Workload;
 
 use super::privileges::user_id;
 use super::{LogClue, LogLine};
+use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::pod_references::data_keys;
 use crate::wording::list;
 
@@ -73,7 +75,9 @@ pub(super) fn find_hidden_programs(line: &LogLine<'_>) -> Option<LogClue> {
 }
 
 fn mounted_volumes<'a>(line: &LogLine<'a>) -> impl Iterator<Item = MountedVolume<'a>> {
-    container::VOLUME_MOUNTS.get(line.container).filter_map(|mount| MountedVolume::new(line, mount))
+    container::VOLUME_MOUNTS
+        .get(line.container)
+        .filter_map(|mount| MountedVolume::new(line.facts, line.pod, mount))
 }
 
 fn explain_other_user(line: &LogLine<'_>, path: &str) -> Option<LogClue> {
@@ -106,13 +110,13 @@ fn explain_misplaced(mounts: &[MountedVolume<'_>], path: &str) -> Option<LogClue
 }
 
 impl<'a> MountedVolume<'a> {
-    fn new(line: &LogLine<'a>, mount: &'a VolumeMount) -> Option<Self> {
+    fn new(facts: &'a ClusterFacts, pod: &'a Object, mount: &'a VolumeMount) -> Option<Self> {
         let name = volume_mount::NAME.get(mount);
-        let volume = pod::spec::VOLUMES.get(line.pod).find(|volume| volume::NAME.get(volume) == name)?;
-        let claim = claim_name(line.pod, volume);
+        let volume = pod::spec::VOLUMES.get(pod).find(|volume| volume::NAME.get(volume) == name)?;
+        let claim = claim_name(pod, volume);
         let claimed_folder = || {
-            let claim = line.facts.find("PersistentVolumeClaim", line.pod.namespace(), claim.as_deref()?)?;
-            let volume = line.facts.find("PersistentVolume", "", VOLUME_NAME.get(claim))?;
+            let claim = facts.find("PersistentVolumeClaim", pod.namespace(), claim.as_deref()?)?;
+            let volume = facts.find("PersistentVolume", "", VOLUME_NAME.get(claim))?;
             persistent_volume::spec::host_path::PATH.non_empty(volume)
         };
         Some(Self {
@@ -122,7 +126,7 @@ impl<'a> MountedVolume<'a> {
             at: volume_mount::MOUNT_PATH.get(mount),
             sub_path: volume_mount::SUB_PATH.non_empty(mount),
             is_read_only: volume_mount::READ_ONLY.get(mount),
-            source: FileSource::new(line, volume),
+            source: FileSource::new(facts, pod, volume),
         })
     }
 
@@ -232,10 +236,9 @@ impl<'a> MountedVolume<'a> {
         let own = Workload::from_pod(line.pod);
         let mut others = line.facts.in_namespace("Pod", line.pod.namespace()).into_iter();
         let other_volume = others.find_map(|pod| {
-            let mut mounts = pod::regular_containers(pod).flat_map(|container| {
-                mounted_volumes(&LogLine::new(line.facts, pod, container, "")).collect::<Vec<_>>()
-            });
-            let claim = mounts.find(|mount| mount.at == *at)?.claim?;
+            let mut mounts = pod::regular_containers(pod).flat_map(|it| container::VOLUME_MOUNTS.get(it));
+            let mount = mounts.find(|mount| volume_mount::MOUNT_PATH.get(mount) == *at)?;
+            let claim = MountedVolume::new(line.facts, pod, mount)?.claim?;
             (Workload::from_pod(pod) != own && Some(&claim) != self.claim.as_ref())
                 .then_some((pod.name(), claim))
         });
@@ -269,7 +272,7 @@ impl<'a> MountedVolume<'a> {
 }
 
 impl<'a> FileSource<'a> {
-    fn new(line: &LogLine<'a>, volume: &'a Volume) -> Option<Self> {
+    fn new(facts: &'a ClusterFacts, pod: &Object, volume: &'a Volume) -> Option<Self> {
         let sources = [
             (
                 "ConfigMap",
@@ -281,8 +284,7 @@ impl<'a> FileSource<'a> {
         ];
         sources.into_iter().find_map(|(kind, name, items, mode)| {
             let name = name.non_empty(volume)?;
-            let object =
-                if items.is_set(volume) { None } else { line.facts.find(kind, line.pod.namespace(), name) };
+            let object = if items.is_set(volume) { None } else { facts.find(kind, pod.namespace(), name) };
             let keys = object.map(|object| data_keys(object).collect());
             Some(Self { kind, name, keys, mode: mode.find(volume).unwrap_or(DEFAULT_MODE) })
         })

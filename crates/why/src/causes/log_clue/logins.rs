@@ -1,15 +1,14 @@
 //! Explains a refused login by the Secret that has the password. No value is ever shown.
 
 use xebec_api::object::Object;
-use xebec_model::env_from_source::secret_ref;
-use xebec_model::env_var::value_from::secret_key_ref;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::storage::claim_names;
-use xebec_model::{Container, container, pod, secret};
+use xebec_model::{Container, pod, secret};
 use xebec_traffic::Workload;
 
 use super::{LogClue, LogLine};
 use crate::causes::recent_change::changed_keys;
+use crate::evidence::pod_references::variable_references;
 
 const DATABASE_REFUSALS: &[&str] = &["authentication failed", "access denied for user"];
 const OTHER_REFUSALS: &[&str] =
@@ -85,13 +84,10 @@ fn written_at(line: &LogLine<'_>, variable: &SecretVariable<'_>) -> Option<i64> 
 }
 
 fn secret_variables<'a>(line: &LogLine<'a>, container: &'a Container) -> Vec<SecretVariable<'a>> {
-    let single =
-        container::ENV.get(container).map(|it| (secret_key_ref::NAME.get(it), secret_key_ref::KEY.find(it)));
-    let whole = container::ENV_FROM.get(container).map(|it| (secret_ref::NAME.get(it), None));
     let mut variables = Vec::new();
-    for (name, used_key) in single.chain(whole) {
-        let Some(secret) = line.facts.find("Secret", line.pod.namespace(), name) else { continue };
-        let used = secret::DATA.get(secret).filter(|(key, _)| used_key.is_none_or(|used| used == *key));
+    for reference in variable_references(container).into_iter().filter(|it| it.kind == "Secret") {
+        let Some(secret) = line.facts.find("Secret", line.pod.namespace(), reference.name) else { continue };
+        let used = secret::DATA.get(secret).filter(|(key, _)| reference.key.is_none_or(|used| used == *key));
         variables.extend(used.map(|(key, value)| SecretVariable { secret, key, value }));
     }
     variables

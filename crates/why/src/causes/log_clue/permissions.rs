@@ -2,11 +2,11 @@
 
 use xebec_api::object::Object;
 use xebec_model::role_binding::{SUBJECTS, role_ref};
-use xebec_model::{pod, policy_rule, role, subject};
+use xebec_model::{PolicyRule, pod, policy_rule, role, subject};
 
 use super::{LogClue, LogLine, between};
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::wording::kind_and_name;
+use crate::wording::{kind_and_name, list};
 
 const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 const DEFAULT_ACCOUNT: &str = "default";
@@ -18,6 +18,8 @@ struct ForbiddenRequest<'a> {
     verb: &'a str,
     resource: &'a str,
     group: &'a str,
+    /// `None` for a list, a watch or a creation.
+    name: Option<&'a str>,
     /// `None` at the cluster scope.
     target_namespace: Option<&'a str>,
 }
@@ -44,15 +46,18 @@ pub(super) fn find(line: &LogLine<'_>) -> Option<LogClue> {
 }
 
 impl<'a> ForbiddenRequest<'a> {
-    /// `… User "system:serviceaccount:shop:web" cannot list resource "pods" in API group "" in the namespace "shop"`.
+    /// `pods "db" is forbidden: User "system:serviceaccount:shop:web" cannot get resource "pods" in API group "" in the
+    /// namespace "shop"`.
     fn parse(pod: &Object, text: &'a str) -> Option<Self> {
         let (namespace, account) = between(text, ACCOUNT_PREFIX, "\"")?.split_once(':')?;
+        let before_refusal = text.split_once("\" is forbidden").map(|(before, _)| before);
         let request = Self {
             namespace,
             account,
             verb: between(text, "cannot ", " resource ")?,
             resource: between(text, "resource \"", "\"")?,
             group: between(text, "API group \"", "\"").unwrap_or_default(),
+            name: before_refusal.and_then(|before| before.rsplit('"').next()),
             target_namespace: between(text, "in the namespace \"", "\""),
         };
         // A log can contain any text. So permissions are only suggested for the pod's own account, and only plain
@@ -95,8 +100,14 @@ impl<'a> ForbiddenRequest<'a> {
                 fix: format!("Create that {role_kind}, or create the binding again with another roleRef."),
             });
         }
-        if !self.is_allowed_by(facts.find(role_kind, role_namespace, role_name)?) {
-            return None;
+        let role = facts.find(role_kind, role_namespace, role_name)?;
+        let rules = Vec::from_iter(role::RULES.get(role).filter(|rule| self.has_kind_and_verb_of(rule)));
+        if !rules.iter().any(|rule| self.has_name_of(rule)) {
+            let names = Vec::from_iter(policy_rule::RESOURCE_NAMES.get(*rules.first()?));
+            return (is_bound && is_in_scope).then(|| LogClue {
+                cause: format!("its {name} allows that only for the resourceNames {}", list(&names)),
+                fix: self.suggest_grant(facts),
+            });
         }
         if !is_in_scope {
             return is_bound.then(|| LogClue {
@@ -121,17 +132,22 @@ impl<'a> ForbiddenRequest<'a> {
         })
     }
 
-    fn is_allowed_by(&self, role: &Object) -> bool {
-        role::RULES.get(role).any(|rule| {
-            let demands = [
-                (policy_rule::VERBS, self.verb),
-                (policy_rule::RESOURCES, self.resource),
-                (policy_rule::API_GROUPS, self.group),
-            ];
-            demands
-                .into_iter()
-                .all(|(field, demand)| field.get(rule).any(|word| word == demand || word == "*"))
-        })
+    fn has_kind_and_verb_of(&self, rule: &PolicyRule) -> bool {
+        let demands = [
+            (policy_rule::VERBS, self.verb),
+            (policy_rule::RESOURCES, self.resource),
+            (policy_rule::API_GROUPS, self.group),
+        ];
+        // `*` matches everything, and `*/scale` that subresource of everything.
+        let matches = |word: &str, demand: &str| {
+            word == demand || word == "*" || word.starts_with("*/") && demand.ends_with(&word[1..])
+        };
+        demands.into_iter().all(|(field, demand)| field.get(rule).any(|word| matches(word, demand)))
+    }
+
+    fn has_name_of(&self, rule: &PolicyRule) -> bool {
+        let names = Vec::from_iter(policy_rule::RESOURCE_NAMES.get(rule));
+        names.is_empty() || self.name.is_some_and(|name| names.contains(&name))
     }
 
     fn suggest_grant(&self, facts: &ClusterFacts) -> String {

@@ -6,13 +6,22 @@ use xebec_model::pod;
 
 use crate::causes::log_clue;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::{container, log_tail};
-use crate::explanation::Explanation;
+use crate::evidence::container::{self, ContainerInfo};
+use crate::evidence::log_tail;
+use crate::explanation::{Explanation, Health};
 use crate::wording::{capitalized, count, inline_message};
 
 const MIN_ERRORS: usize = 3;
 /// One of this many last lines must be an error, or the trouble has passed.
 const LAST_LINES: usize = 3;
+
+/// What a line shows of a failure, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Sign {
+    /// The line of an access log, which tells less than the error before it.
+    FailedRequest,
+    Error,
+}
 
 /// Reads the last minute's log of the pod's first container. It fails if at least half of the lines are errors. Fewer
 /// errors are a doubt, unless there were only one or two and the log has moved on.
@@ -21,20 +30,16 @@ pub(super) fn check(facts: &ClusterFacts, pod: &Object, healthy: Explanation) ->
     if pod::runs_only_system_image(pod) {
         return healthy;
     }
-    let Some(container) = container::in_start_order(pod).into_iter().find(|it| !it.init) else {
-        return healthy;
-    };
+    let Some(container) = container::first_regular(pod) else { return healthy };
     let log = log_tail::for_last_minute(facts, pod, &container);
-    let names_error = |line: &&String| {
-        log_tail::has_error_word(line)
-            || log_clue::find(facts, pod, container.spec, std::slice::from_ref(line)).is_some()
+    let signs = Vec::from_iter(log.lines.iter().map(|line| find_sign(facts, pod, &container, line)));
+    let errors = signs.iter().flatten().count();
+    // Of equal lines, this takes the last.
+    let Some((Some(_), line)) = signs.iter().zip(log.lines.iter()).max_by_key(|(sign, _)| **sign) else {
+        return log.request_log(healthy);
     };
-    let is_error = |line: &&String| names_error(line) || log_tail::is_failed_request(line);
-    let errors = log.lines.iter().filter(is_error).count();
-    // The line of an access log tells less than the error before it.
-    let last_error = log.lines.iter().rfind(names_error).or_else(|| log.lines.iter().rfind(is_error));
-    let Some(quoted) = last_error.map(|line| inline_message(line)) else { return log.request_log(healthy) };
-    let is_recent = log.lines.iter().rev().take(LAST_LINES).any(|line| is_error(&line));
+    let quoted = inline_message(line);
+    let is_recent = signs.iter().rev().take(LAST_LINES).any(Option::is_some);
     let keeps_failing = is_recent && errors >= MIN_ERRORS && 2 * errors >= log.lines.len();
     let logged = format!("has logged {} in the last minute, most recently: {quoted}", count(errors, "error"));
     let speaker = format!("the {} of pod {}", container.description(), pod.name());
@@ -60,5 +65,13 @@ pub(super) fn check(facts: &ClusterFacts, pod: &Object, healthy: Explanation) ->
         (None, false) => return healthy.with_doubt(&format!("{speaker} {logged}"), read_logs),
     };
     let failure = Explanation { subject: healthy.subject.clone(), ..failure };
-    if healthy.is_doubtful { failure.merge(healthy) } else { failure }
+    if healthy.health == Health::Doubtful { failure.merge(healthy) } else { failure }
+}
+
+fn find_sign(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>, line: &str) -> Option<Sign> {
+    if log_tail::has_error_word(line) || log_clue::find_in_line(facts, pod, container.spec, line).is_some() {
+        Some(Sign::Error)
+    } else {
+        log_tail::is_failed_request(line).then_some(Sign::FailedRequest)
+    }
 }

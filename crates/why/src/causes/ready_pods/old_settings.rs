@@ -5,16 +5,24 @@
 
 use xebec_api::object::Object;
 use xebec_api::time;
-use xebec_history::answers::ObjectChange;
+use xebec_history::answers::{FieldChange, ObjectChange};
 use xebec_model::container::VOLUME_MOUNTS;
 use xebec_model::volume_mount;
 use xebec_traffic::Workload;
 
-use crate::causes::recent_change::{changed_keys, is_undo};
+use crate::causes::recent_change::{data_key, is_undo};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
 use crate::evidence::pod_references::{ObjectReference, references};
 use crate::explanation::Explanation;
+
+/// What an update has done to one key.
+#[derive(Clone, Copy)]
+struct KeyChange<'a> {
+    update: &'a ObjectChange,
+    key: &'a str,
+    values: &'a FieldChange,
+}
 
 /// Adds the first container with old settings to the verdict.
 pub(super) fn check(facts: &ClusterFacts, pods: &[&Object], verdict: Explanation) -> Explanation {
@@ -40,15 +48,20 @@ fn describe(
 ) -> Option<String> {
     let ObjectReference { kind, name, field, .. } = reference;
     let started_at = time::parse(container.running_since())?.as_second();
-    let (change, key) = find_change(facts, pod.namespace(), reference, started_at)?;
+    let KeyChange { update, key, values } = find_change(facts, pod.namespace(), reference, started_at)?;
+    let (event, effect) = match (&values.before, &values.after) {
+        (None, _) => ("was added", "does not have it yet"),
+        (_, None) => ("was removed", "still has it"),
+        _ => ("has changed", "still has the old value"),
+    };
     let opening = format!(
-        "the key {key} of {kind} {name} has changed {} ago, after the {} of pod {} started",
-        time::human_duration(facts.now - change.time.as_second()),
+        "the key {key} of {kind} {name} {event} {} ago, after the {} of pod {} started",
+        time::human_duration(facts.now - update.time.as_second()),
         container.description(),
         pod.name()
     );
     if reference.container == Some(container.name()) {
-        return Some(format!("{opening}, and {field} still has the old value"));
+        return Some(format!("{opening}, and {field} {effect}"));
     }
     let volume = reference.volume?;
     let mount = VOLUME_MOUNTS.get(container.spec).find(|mount| volume_mount::NAME.get(mount) == volume)?;
@@ -65,13 +78,15 @@ fn find_change<'a>(
     namespace: &str,
     reference: &ObjectReference<'_>,
     since: i64,
-) -> Option<(&'a ObjectChange, &'a str)> {
+) -> Option<KeyChange<'a>> {
     let source = facts.find(reference.kind, namespace, reference.name)?;
     let updates = facts.changes_of(source).filter(|change| change.time.as_second() > since);
-    let is_used = |key: &&str| reference.key.is_none_or(|used| used == *key);
-    let changes =
-        Vec::from_iter(updates.filter_map(|change| Some((change, changed_keys(change).find(is_used)?))));
-    let is_taken_back = changes.chunks(2).all(|pair| pair.len() == 2 && is_undo(facts, pair[0].0));
+    let changes = Vec::from_iter(updates.filter_map(|update| {
+        let fields = update.diff.fields.iter();
+        let mut keys = fields.filter_map(|values| Some(KeyChange { update, key: data_key(values)?, values }));
+        keys.find(|change| reference.key.is_none_or(|used| used == change.key))
+    }));
+    let is_taken_back = changes.chunks(2).all(|pair| pair.len() == 2 && is_undo(facts, pair[0].update));
     if is_taken_back { None } else { changes.first().copied() }
 }
 

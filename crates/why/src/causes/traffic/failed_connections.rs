@@ -124,7 +124,7 @@ impl FailedCall<'_> {
             return Some(self.because("the Service has no endpoint for that port").fix(self.suggest_why()));
         };
         let cause = service::explain_endpoints(&self.facts.visit(self.subject)?, backend.service, None);
-        if !cause.healthy {
+        if !cause.is_healthy() {
             return Some(self.caused_by(cause));
         }
         spec::INTERNAL_TRAFFIC_POLICY.is(backend.service, TrafficPolicy::Local).then(|| {

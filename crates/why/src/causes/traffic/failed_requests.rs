@@ -110,7 +110,7 @@ impl<'a> FailedRoute<'a> {
         Some(match fault {
             IngressFault::NoEndpoints => {
                 let cause = service::explain_endpoints(self.facts, service, None);
-                return (!cause.healthy).then(|| self.caused_by(cause));
+                return (!cause.is_healthy()).then(|| self.caused_by(cause));
             }
             IngressFault::ConnectFailed if self.has_known_state() => return self.explain_unreachable(),
             IngressFault::ConnectFailed => self

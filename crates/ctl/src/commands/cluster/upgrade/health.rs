@@ -120,7 +120,7 @@ pub(super) async fn check_masters(session: &Session) -> Result<ClusterStatusResp
     let status = fetch_status(session).await?;
     let explanation = diagnose(&status).explanation;
     // The fixes are for a master that is lost for good.
-    ensure!(explanation.healthy, "{} See `xctl cluster status`", explanation.reasons.join(" "));
+    ensure!(explanation.is_healthy(), "{} See `xctl cluster status`", explanation.reasons.join(" "));
     if let Some(master) = status.masters.iter().find(|master| master.lag > MAX_LAG_ENTRIES) {
         bail!("master {} is {} entries behind: wait until it has caught up", master.name, master.lag);
     }
