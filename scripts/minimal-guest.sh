@@ -90,11 +90,15 @@ END
 }
 
 [ $# -le 1 ] || { usage && exit 2; }
+CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest
+mkdir -p "$CACHE"
+# Tests call this side by side, and apt fails while another one runs.
+exec 9>"$CACHE/minimal.lock"
+flock 9
 install_packages busybox-static:/bin/busybox wget:wget kmod:kmod e2fsprogs:mkfs.ext4 \
     qemu-system-x86:qemu-system-x86_64 >&2
-GUEST=${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest/minimal-${1:-default}-$(cksum <"$0" | cut -d' ' -f1)
+GUEST=$CACHE/minimal-${1:-default}-$(cksum <"$0" | cut -d' ' -f1)
 if [ ! -e "$GUEST" ]; then
-    mkdir -p "${GUEST%/*}"
     WORK=$(mktemp -d "$GUEST.XXXXXX")
     trap 'rm -rf "$WORK"' EXIT
     apt-get update -qq >&2
