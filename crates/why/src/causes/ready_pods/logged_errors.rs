@@ -17,7 +17,7 @@ const LAST_LINES: usize = 3;
 
 /// What a line shows of a failure, from least to most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Sign {
+enum FailureSign {
     /// The line of an access log, which tells less than the error before it.
     FailedRequest,
     Error,
@@ -68,10 +68,15 @@ pub(super) fn check(facts: &ClusterFacts, pod: &Object, healthy: Explanation) ->
     if healthy.health == Health::Doubtful { failure.merge(healthy) } else { failure }
 }
 
-fn find_sign(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>, line: &str) -> Option<Sign> {
+fn find_sign(
+    facts: &ClusterFacts,
+    pod: &Object,
+    container: &ContainerInfo<'_>,
+    line: &str,
+) -> Option<FailureSign> {
     if log_tail::has_error_word(line) || log_clue::find_in_line(facts, pod, container.spec, line).is_some() {
-        Some(Sign::Error)
+        Some(FailureSign::Error)
     } else {
-        log_tail::is_failed_request(line).then_some(Sign::FailedRequest)
+        log_tail::is_failed_request(line).then_some(FailureSign::FailedRequest)
     }
 }
