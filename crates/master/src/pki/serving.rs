@@ -30,9 +30,7 @@ impl ServingCertificate {
     pub(crate) fn foreign(key: &str, chain: &str) -> Result<Arc<Self>, MasterError> {
         let chain =
             CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>().map_err(pem_error)?;
-        let certified = with_key(chain, key)?;
-        certified.keys_match()?;
-        Ok(Arc::new(Self(std::sync::RwLock::new(Some(certified)))))
+        Ok(Arc::new(Self(std::sync::RwLock::new(Some(with_key(chain, key)?)))))
     }
 
     /// When the certificate expires, in seconds since 1970.
@@ -87,7 +85,9 @@ fn pem_error(error: impl std::fmt::Display) -> MasterError {
 fn with_key(chain: Vec<CertificateDer<'static>>, key: &str) -> Result<Arc<CertifiedKey>, MasterError> {
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(pem_error)?;
     let key = rustls::crypto::ring::sign::any_supported_type(&key)?;
-    Ok(Arc::new(CertifiedKey::new(chain, key)))
+    let certified = CertifiedKey::new(chain, key);
+    certified.keys_match()?;
+    Ok(Arc::new(certified))
 }
 
 #[cfg(test)]
