@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::watch;
@@ -29,6 +30,7 @@ struct MemoryStoreState {
     faults: VecDeque<ProposalFault>,
     delayed: Option<Transaction>,
     cut_off: bool,
+    latency: Option<Duration>,
     history: HistoryIndex<HistoryRecord>,
 }
 
@@ -56,6 +58,7 @@ impl Default for MemoryStore {
             faults: VecDeque::new(),
             delayed: None,
             cut_off: false,
+            latency: None,
             history: HistoryIndex::default(),
         };
         Self { inner: Mutex::new(inner), revisions: watch::Sender::new(0) }
@@ -83,6 +86,11 @@ impl MemoryStore {
     /// writes, and its barriers fail.
     pub fn cut_off(&self, is: bool) {
         self.lock().cut_off = is;
+    }
+
+    /// Makes each proposal take this long, as with a slow disk.
+    pub fn set_latency(&self, latency: Duration) {
+        self.lock().latency = Some(latency);
     }
 
     /// Adds a gap to the history.
@@ -125,8 +133,12 @@ impl MemoryStoreState {
 #[tonic::async_trait]
 impl Store for MemoryStore {
     async fn propose(&self, transaction: Transaction) -> Result<TransactionReply, StoreError> {
-        // A real quorum never responds immediately.
-        tokio::task::yield_now().await;
+        let latency = self.lock().latency;
+        match latency {
+            Some(latency) => tokio::time::sleep(latency).await,
+            // A real quorum never responds immediately.
+            None => tokio::task::yield_now().await,
+        }
         let inner = &mut *self.lock();
         if let Some(delayed) = inner.delayed.take() {
             inner.apply(&delayed);

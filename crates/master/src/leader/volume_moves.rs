@@ -114,25 +114,29 @@ impl VolumeMove {
                 MoveError::Interrupted(_) => delays.next(),
                 MoveError::Busy(_) => Some(BUSY_SECONDS),
             };
-            let phase = if delay.is_some() { MovePhase::Copying } else { MovePhase::Failed };
-            status = MoveStatus { phase, error: error.to_string(), ..MoveStatus::default() };
+            let Some(seconds) = delay else {
+                // Giving up ends the request, and with it this task.
+                let _ = tokio::spawn(Box::pin(self.give_up(error))).await;
+                return;
+            };
+            status =
+                MoveStatus { phase: MovePhase::Copying, error: error.to_string(), ..MoveStatus::default() };
             // This opens the volume to its pods again. If it fails, the next attempt writes it too.
-            let reported = self.write_status(&status).await;
-            match (delay, reported) {
-                (Some(seconds), _) => sleep(Duration::from_secs(seconds)).await,
-                (None, Ok(volume)) => {
-                    let message = match &self.request.class {
-                        Some(class) => format!("The volume does not get the class {class}: {error}"),
-                        None => format!("The volume does not move to node {}: {error}", self.request.target),
-                    };
-                    return self
-                        .writer
-                        .record(&volume, EventType::Warning, "VolumeMoveFailed", message)
-                        .await;
-                }
-                (None, Err(_)) => return,
-            }
+            let _ = self.write_status(&status).await;
+            sleep(Duration::from_secs(seconds)).await;
         }
+    }
+
+    /// Ends the request, and says why. If the write fails, the request stays, and the move begins anew.
+    async fn give_up(self, error: MoveError) {
+        let status =
+            MoveStatus { phase: MovePhase::Failed, error: error.to_string(), ..MoveStatus::default() };
+        let Ok(volume) = self.write_status(&status).await else { return };
+        let message = match &self.request.class {
+            Some(class) => format!("The volume does not get the class {class}: {error}"),
+            None => format!("The volume does not move to node {}: {error}", self.request.target),
+        };
+        self.writer.record(&volume, EventType::Warning, "VolumeMoveFailed", message).await;
     }
 
     /// The volume, if it still asks for this move.

@@ -28,7 +28,7 @@ const EVICTION_RETRY_DELAY: Duration = Duration::from_secs(2);
 const MAX_EDIT_ATTEMPTS: usize = 5;
 
 /// Keeps one task running for each request that `read` finds in a volume with this annotation. A task is dropped when
-/// its request is gone. Runs until the term ends.
+/// its request is gone, also if it has ended the request itself. Runs until the term ends.
 pub(super) async fn run_for_each<R: Ord + Clone, F: Future<Output = ()> + Send + 'static>(
     term: &LeaderTerm,
     annotation: &str,
