@@ -27,7 +27,7 @@ use xebec_state::State;
 pub use decoded_objects::{DecodedChange, DecodedObjects};
 use named_certificates::{NAMING_RESOURCES, NamedCertificates, SecretNames};
 pub(crate) use node::bound_volume;
-pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path, matches_resource};
+pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path};
 use rbac::{RESOURCES, SubjectGrants};
 
 use crate::compilation_cache::CompilationCache;

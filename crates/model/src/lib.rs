@@ -40,6 +40,7 @@ pub mod node_affinity;
 pub mod node_labels;
 pub mod ordinals;
 pub mod pod;
+pub mod policy_rule;
 pub mod proxy_pod;
 pub mod replicated;
 mod resource_name;

@@ -2,9 +2,10 @@
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use xebec_model::policy_rule::matches_resource;
 use xebec_schema::text_format::yaml;
 
-use crate::authorizer::{matches_path, matches_resource};
+use crate::authorizer::matches_path;
 use crate::{AccessRequest, User};
 
 const API_VERSION: &str = "audit.k8s.io/v1";

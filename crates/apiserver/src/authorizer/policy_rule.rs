@@ -126,11 +126,3 @@ pub(crate) fn contains_or_wildcard(list: &[String], value: &str) -> bool {
 pub(crate) fn matches_path(pattern: &str, path: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == path, |start| path.starts_with(start))
 }
-
-/// `*` matches everything; `*/scale` matches this subresource of everything.
-pub(crate) fn matches_resource(pattern: &str, resource: &str) -> bool {
-    match pattern.strip_prefix("*/") {
-        Some(wanted) => resource.split_once('/').is_some_and(|(_, subresource)| subresource == wanted),
-        None => pattern == "*" || pattern == resource,
-    }
-}

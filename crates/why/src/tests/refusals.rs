@@ -53,7 +53,9 @@ fn a_role_allows_only_some_names() {
             r#"{object} is forbidden: User "system:serviceaccount:default:bot" cannot {verb} resource "pods" in API group """#
         );
         let role = json!({"kind": "ClusterRole", "metadata": {"name": "reader"},
-            "rules": [{"apiGroups": [""], "resources": ["pods"], "resourceNames": ["db"], "verbs": ["*"]}]});
+            "rules": [
+                {"apiGroups": [""], "resources": ["pods"], "resourceNames": ["db"], "verbs": ["*"]},
+                {"apiGroups": ["*"], "resources": ["*"], "resourceNames": ["queue", "db"], "verbs": ["list"]}]});
         let situation = crashing(&line, |spec| spec["serviceAccountName"] = "bot".into());
         let mut explanation = situation.with(role).with(binding(None, "reader", home)).explain("Pod", "web");
         explanation
@@ -65,7 +67,7 @@ fn a_role_allows_only_some_names() {
             .to_owned()
     };
     let only_db = ", and its ClusterRoleBinding bot allows that only for the resourceNames db.";
-    assert_eq!(cause("pods", "list", "default"), only_db);
+    assert_eq!(cause("pods", "list", "default"), only_db.replace("db", "db and queue"));
     assert_eq!(cause(r#"pods "cache""#, "get", "default"), only_db);
     assert_eq!(cause(r#"pods "cache""#, "get", "tools"), ".", "another subject alone would not help");
     assert!(cause(r#"pods "db""#, "get", "tools").ends_with("the account of that name in namespace tools."));

@@ -1,5 +1,7 @@
 //! Explains a request that the API has forbidden a pod, by the binding that nearly allows it.
 
+use std::collections::BTreeSet;
+
 use xebec_api::object::Object;
 use xebec_model::role_binding::{SUBJECTS, role_ref};
 use xebec_model::{PolicyRule, pod, policy_rule, role, subject};
@@ -102,8 +104,12 @@ impl<'a> ForbiddenRequest<'a> {
         }
         let role = facts.find(role_kind, role_namespace, role_name)?;
         let rules = Vec::from_iter(role::RULES.get(role).filter(|rule| self.has_kind_and_verb_of(rule)));
+        if rules.is_empty() {
+            return None;
+        }
         if !rules.iter().any(|rule| self.has_name_of(rule)) {
-            let names = Vec::from_iter(policy_rule::RESOURCE_NAMES.get(*rules.first()?));
+            let names = rules.iter().flat_map(|rule| policy_rule::RESOURCE_NAMES.get(*rule));
+            let names = Vec::from_iter(BTreeSet::from_iter(names));
             return (is_bound && is_in_scope).then(|| LogClue {
                 cause: format!("its {name} allows that only for the resourceNames {}", list(&names)),
                 fix: self.suggest_grant(facts),
@@ -133,16 +139,9 @@ impl<'a> ForbiddenRequest<'a> {
     }
 
     fn has_kind_and_verb_of(&self, rule: &PolicyRule) -> bool {
-        let demands = [
-            (policy_rule::VERBS, self.verb),
-            (policy_rule::RESOURCES, self.resource),
-            (policy_rule::API_GROUPS, self.group),
-        ];
-        // `*` matches everything, and `*/scale` that subresource of everything.
-        let matches = |word: &str, demand: &str| {
-            word == demand || word == "*" || word.starts_with("*/") && demand.ends_with(&word[1..])
-        };
-        demands.into_iter().all(|(field, demand)| field.get(rule).any(|word| matches(word, demand)))
+        policy_rule::VERBS.get(rule).any(|verb| verb == "*" || verb == self.verb)
+            && policy_rule::API_GROUPS.get(rule).any(|group| group == "*" || group == self.group)
+            && policy_rule::RESOURCES.get(rule).any(|it| policy_rule::matches_resource(it, self.resource))
     }
 
     fn has_name_of(&self, rule: &PolicyRule) -> bool {
