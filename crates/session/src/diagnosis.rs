@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use xebec_client::{Channel, Client, Server};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, MasterStatus};
-use xebec_why::{Explanation, Health};
+use xebec_why::{Explanation, ObjectHealth};
 
 use crate::Session;
 
@@ -156,7 +156,7 @@ pub fn diagnose(status: &ClusterStatusResponse) -> ClusterDiagnosis {
         condition,
         explanation: Explanation {
             subject: "cluster".to_owned(),
-            health: if is_healthy { Health::Healthy } else { Health::Unhealthy },
+            health: if is_healthy { ObjectHealth::Healthy } else { ObjectHealth::Unhealthy },
             reasons,
             fixes,
             missing_log: None,

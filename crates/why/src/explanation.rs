@@ -11,7 +11,7 @@ use crate::wording::{kind_and_name, uncapitalized};
 
 /// Whether an object is in the desired state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Health {
+pub enum ObjectHealth {
     /// Nothing speaks against it.
     Healthy,
     /// Nothing proves a failure, but the first reason says why it may not work.
@@ -26,7 +26,7 @@ pub struct Explanation {
     /// `Pod/web`.
     pub subject: String,
     /// Whether the object is in the desired state.
-    pub health: Health,
+    pub health: ObjectHealth,
     /// Sentences: the cause, the evidence, and the effects.
     pub reasons: Vec<String>,
     /// Sentences that each describe a fix. The first one resolves the cause.
@@ -40,7 +40,7 @@ pub struct Explanation {
 impl Explanation {
     /// Creates an explanation of a healthy object. `summary` is as for [`Self::unhealthy`].
     pub(crate) fn healthy(subject: &Object, summary: impl Display) -> Self {
-        Self { health: Health::Healthy, ..Self::unhealthy(subject, summary) }
+        Self { health: ObjectHealth::Healthy, ..Self::unhealthy(subject, summary) }
     }
 
     /// Creates an explanation of an object with a problem. Its first sentence starts with the kind and the
@@ -53,7 +53,7 @@ impl Explanation {
     pub(crate) fn from_sentence(subject: &Object, sentence: String) -> Self {
         Self {
             subject: format!("{}/{}", subject.kind(), subject.name()),
-            health: Health::Unhealthy,
+            health: ObjectHealth::Unhealthy,
             reasons: vec![sentence],
             fixes: Vec::new(),
             missing_log: None,
@@ -98,7 +98,7 @@ impl Explanation {
     pub(crate) fn with_doubt(mut self, clause: &str, fix: impl Into<String>) -> Self {
         if self.is_healthy() && self.fixes.is_empty() {
             self.reasons[0] = format!("{} is up, but {clause}.", self.subject.replacen('/', " ", 1));
-            self.health = Health::Doubtful;
+            self.health = ObjectHealth::Doubtful;
         } else {
             self.reasons.push(format!("Also, {clause}."));
         }
@@ -126,14 +126,14 @@ impl Explanation {
 
     /// Whether nothing proves a failure. A doubt does not.
     pub fn is_healthy(&self) -> bool {
-        self.health != Health::Unhealthy
+        self.health != ObjectHealth::Unhealthy
     }
 
     /// Formats the explanation as one paragraph, which starts with the cause and its fix.
     pub fn paragraph(&self) -> String {
         let mut sentences = self.reasons.clone();
         let mut fixes = self.fixes.iter();
-        if self.health != Health::Healthy
+        if self.health != ObjectHealth::Healthy
             && let Some((cause, fix)) = sentences.first_mut().zip(self.fixes.first())
         {
             *cause = format!("{}; {}", cause.trim_end_matches('.'), uncapitalized(fix));

@@ -37,7 +37,7 @@ pub use evidence::cluster_facts::{ClusterFacts, LogKey, PodPort};
 pub use evidence::pod_references::{ObjectReference, spec_references};
 pub use evidence::secret_values::without_unread_values;
 pub use evidence::{condition_health, event_time};
-pub use explanation::{Explanation, Health};
+pub use explanation::{Explanation, ObjectHealth};
 pub use kinds::gateway::counts_requests;
 use kinds::generic::built_in_kind;
 pub use kinds::ingress::backend_services;

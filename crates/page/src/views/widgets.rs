@@ -4,7 +4,7 @@ use maud::{Markup, Render, html};
 use xebec_api::object::Object;
 use xebec_history::answers::ObjectDiff;
 use xebec_model::{PodPhase, pod};
-use xebec_why::Health;
+use xebec_why::ObjectHealth;
 
 use crate::cluster_data::{Loaded, Unavailable};
 use crate::frame::{Kind, PageFrame, built_in};
@@ -24,11 +24,11 @@ impl Tone {
         if is_good { Self::Good } else { Self::Bad }
     }
 
-    pub(super) fn of_health(health: Health) -> Self {
+    pub(super) fn of_health(health: ObjectHealth) -> Self {
         match health {
-            Health::Healthy => Self::Good,
-            Health::Doubtful => Self::Waiting,
-            Health::Unhealthy => Self::Bad,
+            ObjectHealth::Healthy => Self::Good,
+            ObjectHealth::Doubtful => Self::Waiting,
+            ObjectHealth::Unhealthy => Self::Bad,
         }
     }
 

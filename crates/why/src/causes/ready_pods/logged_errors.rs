@@ -8,7 +8,7 @@ use crate::causes::log_clue;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
 use crate::evidence::log_tail;
-use crate::explanation::{Explanation, Health};
+use crate::explanation::{Explanation, ObjectHealth};
 use crate::wording::{capitalized, count, inline_message};
 
 const MIN_ERRORS: usize = 3;
@@ -65,7 +65,7 @@ pub(super) fn check(facts: &ClusterFacts, pod: &Object, healthy: Explanation) ->
         (None, false) => return healthy.with_doubt(&format!("{speaker} {logged}"), read_logs),
     };
     let failure = Explanation { subject: healthy.subject.clone(), ..failure };
-    if healthy.health == Health::Doubtful { failure.merge(healthy) } else { failure }
+    if healthy.health == ObjectHealth::Doubtful { failure.merge(healthy) } else { failure }
 }
 
 fn find_sign(
