@@ -15,12 +15,15 @@ pub(crate) mod slow_disk;
 mod writes;
 mod wrong_data;
 
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::fd::AsFd as _;
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver as _;
 use tempfile::TempDir;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio_util::sync::CancellationToken;
 use xebec_state::{Key, Operation, Precondition, RefusalReason, Transaction, TransactionReply};
 
@@ -82,20 +85,19 @@ impl TestMember {
         // Open connections hold the services, which keep the log open.
         let _ = self.server.await;
         self.node.shutdown().await;
-        StoppedMember { id: self.id, address: self.member.peer_address }
+        StoppedMember { id: self.id, address: self.member.peer_address.parse().expect("an address") }
     }
 }
 
 struct StoppedMember {
     id: u64,
-    address: String,
+    address: SocketAddr,
 }
 
 impl StoppedMember {
     /// Starts the member again, at the address that its peers know.
     async fn restart(&self, dir: &TempDir) -> TestMember {
-        let listener = TcpListener::bind(&self.address).await.expect("previous port is free");
-        TestMember::start(dir.path(), self.id, listener, true).await.expect("starts again")
+        TestMember::start(dir.path(), self.id, listen(self.address), true).await.expect("starts again")
     }
 }
 
@@ -128,13 +130,38 @@ async fn despite_elections<T>(request: impl AsyncFn() -> Result<T, ProposeError>
     }
 }
 
-async fn bind() -> TcpListener {
-    TcpListener::bind("127.0.0.1:0").await.expect("a port")
+/// Each listener has a loopback address of its own, so that no other test takes the port of a stopped member.
+fn bind() -> TcpListener {
+    static NEXT_ADDRESS: AtomicU32 = AtomicU32::new(Ipv4Addr::new(127, 1, 0, 1).to_bits());
+    let address = Ipv4Addr::from_bits(NEXT_ADDRESS.fetch_add(1, Ordering::Relaxed));
+    listen((address, 0).into())
+}
+
+/// Shares the port, because a process that another test starts has a copy of each socket until its `exec`.
+fn listen(address: SocketAddr) -> TcpListener {
+    const BACKLOG: u32 = 128;
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).expect("closed connections do not count");
+    socket.set_reuseport(true).expect("it is shared");
+    socket.bind(address).expect("the port is free");
+    socket.listen(BACKLOG).expect("it listens")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_restarts_while_a_copy_of_its_listener_is_open() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let listener = bind();
+    let _copy = listener.as_fd().try_clone_to_owned().expect("a copy");
+    let member = TestMember::start(dir.path(), 1, listener, false).await.expect("starts");
+    member.node.bootstrap(member.member.clone()).await.expect("cluster is bootstrapped");
+    let restarted = member.stop().await.restart(&dir).await;
+    wait_for_leader(&[&restarted]).await;
+    restarted.stop().await;
 }
 
 /// Starts a cluster with one member, and waits until it leads.
 async fn start_single(dir: &Path, id: u64) -> TestMember {
-    let single = TestMember::start(dir, id, bind().await, false).await.expect("starts");
+    let single = TestMember::start(dir, id, bind(), false).await.expect("starts");
     single.node.bootstrap(single.member.clone()).await.expect("cluster is bootstrapped");
     wait_for_leader(std::slice::from_ref(&single)).await;
     single
@@ -144,7 +171,7 @@ async fn start_single(dir: &Path, id: u64) -> TestMember {
 async fn start_three(dir: &TempDir) -> Vec<TestMember> {
     let mut members = Vec::new();
     for id in 1..=3 {
-        let member = TestMember::start(dir.path(), id, bind().await, false).await.expect("starts");
+        let member = TestMember::start(dir.path(), id, bind(), false).await.expect("starts");
         member.node.handle.raft.runtime_config().elect(false);
         members.push(member);
     }

@@ -67,7 +67,7 @@ async fn interrupted_snapshot_resumes() {
     eventually("the log is purged", || leader.purged().is_some()).await;
     // Without resuming, no attempt would get beyond the fourth part.
     let interruptions = SnapshotInterruptions::new(cluster_id(dir.path()), 4);
-    let learner = TestMember::start(dir.path(), 2, bind().await, false).await.expect("starts");
+    let learner = TestMember::start(dir.path(), 2, bind(), false).await.expect("starts");
     leader.node.add_learner(learner.id, learner.member.clone()).await.expect("added");
     wait_until_equal(&learner, &leader).await;
     assert_eq!(interruptions.parts(), 30 + 1, "each part arrives once");

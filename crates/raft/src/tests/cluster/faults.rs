@@ -35,7 +35,7 @@ async fn leader_change_keeps_writes_and_invalidates_the_fence() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lost_or_damaged_log_error_says_how_to_rejoin() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let lost = TestMember::start(dir.path(), 1, bind().await, true).await.err().expect("refused").to_string();
+    let lost = TestMember::start(dir.path(), 1, bind(), true).await.err().expect("refused").to_string();
     assert!(lost.contains("has an identity but no log"), "{lost}");
     assert!(lost.contains("xctl token create --master"), "{lost}");
 
@@ -44,15 +44,14 @@ async fn lost_or_damaged_log_error_says_how_to_rejoin() {
     let log = dir.path().join("m2/log/0000000000000000.wal");
     let length = std::fs::metadata(&log).expect("exists").len();
     std::fs::write(&log, vec![0; length as usize]).expect("wiped");
-    let wiped =
-        TestMember::start(dir.path(), 2, bind().await, true).await.err().expect("refused").to_string();
+    let wiped = TestMember::start(dir.path(), 2, bind(), true).await.err().expect("refused").to_string();
     assert!(wiped.contains("to rejoin"), "{wiped}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn master_of_another_cluster_is_refused() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
+    let single = TestMember::start(dir.path(), 1, bind(), false).await.expect("starts");
     let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", single.member.peer_address));
     let channel = channel.expect("an address").connect().await.expect("connects");
     let mut client = xebec_rpc::raft::v1::raft_client::RaftClient::new(channel);

@@ -39,14 +39,14 @@ async fn silent_or_older_member_holds_the_level() {
         raised.expect_err("refused").to_string()
     };
     // Another master has taken the member's address, and must not answer for it.
-    let other = TestMember::start(dir.path(), 3, bind().await, false).await.expect("starts");
+    let other = TestMember::start(dir.path(), 3, bind(), false).await.expect("starts");
     assert_eq!(
         refusal(2, other.member.peer_address.clone(), Duration::ZERO).await,
         "master m2 must agree to a new feature level, but does not answer: start or remove it"
     );
 
     // Like release 0.1.0, this port serves Raft but no announcements.
-    let listener = bind().await;
+    let listener = bind();
     let address = listener.local_addr().expect("bound").to_string();
     let server = tonic::transport::Server::builder().add_service(raft_service(other.node.handle.clone()));
     let incoming = tonic::transport::server::TcpIncoming::from(listener);

@@ -22,7 +22,7 @@ async fn populate(dir: &Path) {
 }
 
 async fn start_error(dir: &Path) -> Option<String> {
-    match TestMember::start(dir, 1, bind().await, true).await {
+    match TestMember::start(dir, 1, bind(), true).await {
         Err(error) => Some(error.to_string().replace(&dir.display().to_string(), "DIR")),
         Ok(member) => {
             member.stop().await;
@@ -32,7 +32,7 @@ async fn start_error(dir: &Path) -> Option<String> {
 }
 
 async fn assert_intact(dir: &Path) {
-    let again = TestMember::start(dir, 1, bind().await, true).await.expect("nothing was lost");
+    let again = TestMember::start(dir, 1, bind(), true).await.expect("nothing was lost");
     wait_for_leader(std::slice::from_ref(&again)).await;
     assert!(NAMES.iter().all(|name| again.node.state().get(&key(name)).is_some()));
     again.stop().await;
@@ -40,7 +40,7 @@ async fn assert_intact(dir: &Path) {
 
 /// Restarts the master, and overwrites one object until sled has reused some of its segments.
 async fn run_again(dir: &Path, writes: usize) {
-    let member = TestMember::start(dir, 1, bind().await, true).await.expect("starts");
+    let member = TestMember::start(dir, 1, bind(), true).await.expect("starts");
     wait_for_leader(std::slice::from_ref(&member)).await;
     for _ in 0..writes {
         member.node.propose(&overwrite("busy", 100_000)).await.expect("accepted");
@@ -126,7 +126,7 @@ async fn exhausted_disk_delays_writes_until_there_is_room() {
     member.node.propose(&overwrite("0", 10)).await.expect("writes go on");
     eventually("the state is written again", || member.purged() > purged).await;
     member.stop().await;
-    let again = TestMember::start(disk.path(), 1, bind().await, true).await.expect("starts");
+    let again = TestMember::start(disk.path(), 1, bind(), true).await.expect("starts");
     again.node.barrier().await.expect("a leader");
     assert!((0..written).all(|number| again.node.state().get(&key(&number.to_string())).is_some()));
     again.stop().await;
@@ -188,7 +188,7 @@ async fn inaccessible_folder_is_not_reported_as_damaged() {
     std::os::unix::fs::symlink("/proc/self/mem", &log).expect("linked");
     let failing = start_error(dir).await.expect("refused");
     fs::rename(&aside, &log).expect("moved back");
-    let member = TestMember::start(dir, 1, bind().await, true).await.expect("starts");
+    let member = TestMember::start(dir, 1, bind(), true).await.expect("starts");
     let locked = start_error(dir).await.expect("refused");
     member.stop().await;
     expect_test::expect![[r#"

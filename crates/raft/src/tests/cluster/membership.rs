@@ -58,7 +58,7 @@ async fn removed_master_learns_of_its_removal_from_peers() {
         detected.expect("removal is detected");
         let id = removed.id;
         removed.stop().await;
-        removed = TestMember::start(dir.path(), id, bind().await, true).await.expect("starts");
+        removed = TestMember::start(dir.path(), id, bind(), true).await.expect("starts");
     }
     for member in &members {
         assert!(member.node.removed().now_or_never().is_none(), "{} is still a member", member.id);

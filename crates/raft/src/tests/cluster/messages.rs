@@ -22,7 +22,7 @@ fn envelope(to: &TestMember, dir: &TempDir) -> Option<v1::Envelope> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_with_missing_fields_are_refused() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
+    let single = TestMember::start(dir.path(), 1, bind(), false).await.expect("starts");
     let valid_envelope = envelope(&single, &dir);
     let mut raft = RaftClient::new(channel(&single).await);
     let mut peer = PeerClient::new(channel(&single).await);
@@ -59,7 +59,7 @@ async fn messages_with_missing_fields_are_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn append_stream_ends_with_the_reason() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
+    let single = TestMember::start(dir.path(), 1, bind(), false).await.expect("starts");
     let mut raft = RaftClient::new(channel(&single).await);
     let other =
         envelope(&single, &dir).map(|envelope| v1::Envelope { cluster_id: "other".into(), ..envelope });
@@ -88,7 +88,7 @@ async fn append_stream_ends_with_the_reason() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_snapshot_is_refused() {
     let dir = tempfile::tempdir().expect("temporary folder");
-    let single = TestMember::start(dir.path(), 1, bind().await, false).await.expect("starts");
+    let single = TestMember::start(dir.path(), 1, bind(), false).await.expect("starts");
     let header = |vote| v1::SnapshotHeader {
         envelope: envelope(&single, &dir),
         vote,

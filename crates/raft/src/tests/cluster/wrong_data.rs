@@ -172,8 +172,7 @@ async fn damaged_member_rebuilds_and_a_single_one_says_so() {
     single.stop().await;
     let folder = dir.path().join("m9");
     flip_bit(&folder);
-    let refusal =
-        TestMember::start(dir.path(), 9, bind().await, true).await.err().expect("refused").to_string();
+    let refusal = TestMember::start(dir.path(), 9, bind(), true).await.err().expect("refused").to_string();
     assert!(
         refusal.contains("the log has lost acknowledged writes at its start")
             && refusal.contains("xebec recover"),
