@@ -52,6 +52,10 @@ impl MoveError {
             _ => Self::Interrupted(format!("node {node}: {}", status.message())),
         }
     }
+
+    fn to_status(&self, phase: MovePhase) -> MoveStatus {
+        MoveStatus { phase, error: self.to_string(), ..MoveStatus::default() }
+    }
 }
 
 impl From<PlacementError> for MoveError {
@@ -119,8 +123,7 @@ impl VolumeMove {
                 let _ = tokio::spawn(Box::pin(self.give_up(error))).await;
                 return;
             };
-            status =
-                MoveStatus { phase: MovePhase::Copying, error: error.to_string(), ..MoveStatus::default() };
+            status = error.to_status(MovePhase::Copying);
             // This opens the volume to its pods again. If it fails, the next attempt writes it too.
             let _ = self.write_status(&status).await;
             sleep(Duration::from_secs(seconds)).await;
@@ -129,8 +132,7 @@ impl VolumeMove {
 
     /// Ends the request, and says why. If the write fails, the request stays, and the move begins anew.
     async fn give_up(self, error: MoveError) {
-        let status =
-            MoveStatus { phase: MovePhase::Failed, error: error.to_string(), ..MoveStatus::default() };
+        let status = error.to_status(MovePhase::Failed);
         let Ok(volume) = self.write_status(&status).await else { return };
         let message = match &self.request.class {
             Some(class) => format!("The volume does not get the class {class}: {error}"),
