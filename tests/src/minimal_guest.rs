@@ -130,9 +130,17 @@ impl MinimalGuest {
     /// # Errors
     /// If the guest does not answer, or the last command fails.
     pub fn run(&self, commands: &str) -> Result<String> {
+        self.run_with_timeout(TIMEOUT, commands)
+    }
+
+    /// As [`Self::run`], for commands that may print nothing for this long.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn run_with_timeout(&self, timeout: Duration, commands: &str) -> Result<String> {
         let address = SocketAddr::new(self.address().parse()?, SHELL_PORT);
         let mut shell = TcpStream::connect_timeout(&address, Duration::from_secs(1))?;
-        shell.set_read_timeout(Some(TIMEOUT))?;
+        shell.set_read_timeout(Some(timeout))?;
         writeln!(shell, "({commands}\n) </dev/null 2>&1; echo {STATUS_MARK}$?; exit")?;
         let mut output = String::new();
         shell.read_to_string(&mut output)?;

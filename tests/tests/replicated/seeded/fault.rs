@@ -1,5 +1,7 @@
 //! The faults of a seeded run. Each begins with two current copies of both volumes, and ends with all hosts up.
 
+use std::time::Duration;
+
 use anyhow::ensure;
 use rand::RngExt as _;
 use xebec_tests::guest_cluster::GUEST_TIMEOUT;
@@ -10,6 +12,9 @@ use super::FaultRun;
 
 /// What a host under pressure has left. Below 100 MiB, its agent would evict the pods.
 const SPARED_MEBIBYTES: u32 = 140;
+/// For one round of the load under pressure, in which a disk gets 40 MiB from each host. The guests' loop devices have no
+/// direct I/O, so Linux 6.1 syncs each page. They then write about half a MiB a second.
+const ROUND_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum VolumeFault {
@@ -163,7 +168,8 @@ impl FaultRun<'_> {
         let guests = self.cluster.guests();
         std::thread::scope(|scope| {
             for guest in guests {
-                scope.spawn(|| guest.run(&press).expect("the host does not hang"));
+                scope
+                    .spawn(|| guest.run_with_timeout(ROUND_TIMEOUT, &press).expect("the host does not hang"));
             }
         });
         self.wait_for_service();
