@@ -9,6 +9,7 @@ pub mod allocations;
 pub mod api_reader;
 pub mod browser;
 pub mod child_process;
+pub mod closed_port;
 pub mod control_plane;
 pub mod csi_driver;
 pub mod curl;

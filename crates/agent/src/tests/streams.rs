@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::transport::{Channel, Endpoint, Server};
@@ -14,6 +14,7 @@ use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::v1::exec_response::Message as Output;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request, port_forward_response};
 use xebec_runtime::fake::Behavior;
+use xebec_tests::closed_port::ClosedPort;
 
 use super::test_cluster::{TestCluster, single_container};
 
@@ -180,10 +181,8 @@ async fn forwarded_connection_closes_each_direction_separately() {
     pod.read_to_string(&mut received).await.expect("read");
     assert_eq!((received.as_str(), next().await), ("late", None));
 
-    // A socket that is bound but does not listen refuses connections.
-    let closed = TcpSocket::new_v4().expect("a socket");
-    closed.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
-    let port = u32::from(closed.local_addr().expect("bound").port());
+    let closed = ClosedPort::bind();
+    let port = u32::from(closed.address().port());
     let refused = v1::PortForwardRequest { message: Some(port_forward_request::Message::Start(start(port))) };
     let refused = node.port_forward(futures::stream::iter([refused])).await.expect_err("the port is closed");
     assert!(refused.message().contains("Connection refused"), "{refused}");

@@ -55,6 +55,8 @@ pub(crate) fn second_cluster_error(config: &MasterConfig, evidence: &str) -> Mas
 
 #[cfg(test)]
 mod tests {
+    use xebec_tests::closed_port::ClosedPort;
+
     use super::*;
     use crate::config::founder_config;
 
@@ -64,10 +66,8 @@ mod tests {
 
     #[tokio::test]
     async fn first_start_finds_no_existing_cluster() {
-        // A socket that is bound but does not listen refuses connections.
-        let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
-        closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
-        let address = closed.local_addr().expect("bound");
+        let closed = ClosedPort::bind();
+        let address = closed.address();
         let first =
             config(&format!("join = [\"127.0.0.1:1\", \"{address}\"]\nadmin_kubeconfig = \"/nowhere/k\""));
         assert_eq!(find_existing_cluster(&first, false).await, None);

@@ -390,6 +390,8 @@ fn is_connect_error(status: &Status) -> bool {
 mod tests {
     use std::assert_matches;
 
+    use xebec_tests::closed_port::ClosedPort;
+
     use super::*;
 
     #[test]
@@ -417,10 +419,8 @@ mod tests {
 
     #[tokio::test]
     async fn refused_connection_is_retryable() {
-        // A socket that is bound but does not listen refuses connections.
-        let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
-        closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
-        let address = closed.local_addr().expect("bound");
+        let closed = ClosedPort::bind();
+        let address = closed.address();
         let peers = PeerNetwork::new("test", 1, None, RaftSettings::SHIPPED);
         let member = Member { peer_address: address.to_string(), ..Member::default() };
         let mut client =

@@ -16,7 +16,6 @@ mod writes;
 mod wrong_data;
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -145,18 +144,6 @@ fn listen(address: SocketAddr) -> TcpListener {
     socket.set_reuseport(true).expect("it is shared");
     socket.bind(address).expect("the port is free");
     socket.listen(BACKLOG).expect("it listens")
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_restarts_while_a_copy_of_its_listener_is_open() {
-    let dir = tempfile::tempdir().expect("temporary folder");
-    let listener = bind();
-    let _copy = listener.as_fd().try_clone_to_owned().expect("a copy");
-    let member = TestMember::start(dir.path(), 1, listener, false).await.expect("starts");
-    member.node.bootstrap(member.member.clone()).await.expect("cluster is bootstrapped");
-    let restarted = member.stop().await.restart(&dir).await;
-    wait_for_leader(&[&restarted]).await;
-    restarted.stop().await;
 }
 
 /// Starts a cluster with one member, and waits until it leads.

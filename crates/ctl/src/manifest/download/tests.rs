@@ -7,9 +7,10 @@ use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::{RootCertStore, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
+use xebec_tests::closed_port::ClosedPort;
 use xebec_web_client::http::client_config;
 
 use super::*;
@@ -132,10 +133,8 @@ async fn retries_only_server_errors() {
     let server = WebServer::start(&[missing], None).await;
     let message = "the server returned 404 Not Found: check the URL";
     assert_eq!((fetch(&server.address("/")).await.as_str(), server.requests().len()), (message, 1));
-    // A socket that is bound but does not listen refuses connections.
-    let closed = TcpSocket::new_v4().expect("a socket");
-    closed.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
-    let closed_port = closed.local_addr().expect("it is bound");
+    let closed = ClosedPort::bind();
+    let closed_port = closed.address();
     let message = fetch(&format!("http://{closed_port}/")).await;
     assert!(
         message.starts_with(&format!("cannot connect to 127.0.0.1 port {}: ", closed_port.port())),

@@ -1,6 +1,7 @@
 //! Failed and isolated leaders, masters of other clusters, and damaged data folders.
 
 use std::assert_matches;
+use std::os::fd::AsFd as _;
 
 use super::partition::Isolation;
 use super::*;
@@ -214,4 +215,16 @@ async fn proposals_of_a_stopped_leader_have_an_unknown_outcome() {
     for member in members {
         member.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_restarts_while_a_copy_of_its_listener_is_open() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let listener = bind();
+    let _copy = listener.as_fd().try_clone_to_owned().expect("a copy");
+    let member = TestMember::start(dir.path(), 1, listener, false).await.expect("starts");
+    member.node.bootstrap(member.member.clone()).await.expect("cluster is bootstrapped");
+    let restarted = member.stop().await.restart(&dir).await;
+    wait_for_leader(&[&restarted]).await;
+    restarted.stop().await;
 }

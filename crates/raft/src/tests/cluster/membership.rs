@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::FutureExt as _;
 use openraft::EntryPayload;
 use openraft::async_runtime::WatchReceiver as _;
+use xebec_tests::closed_port::ClosedPort;
 
 use super::partition::Isolation;
 use super::*;
@@ -110,10 +111,8 @@ async fn second_bootstrap_and_removal_of_the_last_voter_are_refused() {
 async fn unreachable_learner_gets_no_vote() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let single = start_single(dir.path(), 1).await;
-    // A socket that is bound but does not listen refuses connections.
-    let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
-    closed.bind(([127, 0, 0, 1], 0).into()).expect("a port");
-    let address = closed.local_addr().expect("bound");
+    let closed = ClosedPort::bind();
+    let address = closed.address();
     let silent =
         Member { name: "m2".to_owned(), client_address: String::new(), peer_address: address.to_string() };
     single.node.add_learner(2, silent).await.expect("learner is added");
