@@ -7,7 +7,12 @@ use xebec_model::{Container, ResourceRequirements, container, pod, resource_requ
 use xebec_runtime::{HugePageLimit, Resources};
 
 use crate::node::huge_pages::page_size_bytes;
+use crate::pod::priority::is_critical;
 
+/// A critical pod has at least the CPU weight of this request. Other pods' calls wait for the proxy, DNS and the
+/// ingress, whose requests are small so that they leave room on a small node. With the weight of 10m, the proxy would
+/// get a hundredth of the time of a busy pod that requests one core.
+const MIN_CRITICAL_CPU_MILLIS: u64 = 1000;
 /// No process starts with less memory. The runtime detects limits that are only slightly too low.
 const MIN_MEMORY_BYTES: i128 = 64 << 10;
 /// Larger numbers were probably not meant as mebibytes.
@@ -47,8 +52,10 @@ fn convert(resources: &ResourceRequirements) -> Resources {
 pub(crate) fn pod_resources(object: &Object, pids_limit: Option<u64>) -> Resources {
     let requests = resources::requests(object);
     let limits = resources::limits(object);
+    let requested_millis = u64::try_from(requests.cpu_millis).unwrap_or_default();
+    let min_millis = if is_critical(object) { MIN_CRITICAL_CPU_MILLIS } else { 0 };
     Resources {
-        cpu_request_millis: Some(u64::try_from(requests.cpu_millis).unwrap_or_default()),
+        cpu_request_millis: Some(requested_millis.max(min_millis)),
         cpu_limit_millis: limit(limits.cpu_millis),
         memory_limit_bytes: limit(limits.memory_bytes),
         pids_limit,
@@ -126,6 +133,20 @@ mod tests {
         let mut pod = Object::default();
         pod.set(&["spec"], json!({"containers": [container(json!({}), json!({}))]}));
         assert_eq!(pod_resources(&pod, None).cpu_request_millis, Some(0));
+    }
+
+    #[test]
+    fn critical_pod_has_at_least_the_weight_of_one_core() {
+        let weight = |class: &str, cpu: &str| {
+            let containers = [container(json!({}), json!({"cpu": cpu}))];
+            let mut pod = Object::default();
+            pod.set(&["spec"], json!({"priorityClassName": class, "containers": containers}));
+            pod_resources(&pod, None).cpu_request_millis
+        };
+        assert_eq!(weight("system-node-critical", "10m"), Some(1000));
+        assert_eq!(weight("system-cluster-critical", "10m"), Some(1000));
+        assert_eq!(weight("system-cluster-critical", "2"), Some(2000));
+        assert_eq!(weight("", "10m"), Some(10));
     }
 
     #[test]
