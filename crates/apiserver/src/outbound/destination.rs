@@ -32,7 +32,7 @@ pub(crate) enum Destination {
     /// A host on the master's own network.
     Direct { host: String, port: u16 },
     /// A port of a pod or a node, which the node's agent connects to.
-    Tunneled { node: String, start: Start },
+    Tunneled { node: String, start: Start, is_host_network: bool },
 }
 
 impl Destination {
@@ -40,8 +40,10 @@ impl Destination {
     pub(crate) fn from_pod(pod: &Object, port: u16) -> Option<Self> {
         let ip = routable(pod::status::POD_IP.get(pod))?;
         let node = pod::node_name(pod)?.to_owned();
+        let is_host_network = pod::is_host_network(pod);
         let [namespace, pod, pod_uid] = [pod.namespace(), pod.name(), pod.uid()].map(str::to_owned);
-        Some(Self::Tunneled { node, start: Start { namespace, pod, pod_uid, ip, port: port.into() } })
+        let start = Start { namespace, pod, pod_uid, ip, port: port.into() };
+        Some(Self::Tunneled { node, start, is_host_network })
     }
 
     /// A port at the address of a node. `None` while the node has no usable address.
@@ -49,7 +51,7 @@ impl Destination {
         let mut addresses = node::status::ADDRESSES.get(node);
         let ip = addresses.find_map(|address| routable(node_address::ADDRESS.get(address)))?;
         let start = Start { ip, port: port.into(), ..Start::default() };
-        Some(Self::Tunneled { node: node.name().to_owned(), start })
+        Some(Self::Tunneled { node: node.name().to_owned(), start, is_host_network: true })
     }
 
     /// The `host:port` that the server knows itself by.
@@ -69,7 +71,7 @@ impl Destination {
             Self::Direct { host, port } => {
                 connect_directly(host, *port).await.map_err(OutboundError::from_cause)
             }
-            Self::Tunneled { node, start } => {
+            Self::Tunneled { node, start, .. } => {
                 connect_through(super::require_cluster(outbound)?, node, start.clone()).await
             }
         };

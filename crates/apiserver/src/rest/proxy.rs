@@ -12,8 +12,8 @@ use std::sync::LazyLock;
 
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use http::header::{ACCEPT_ENCODING, HOST, LOCATION};
-use http::{HeaderName, Method, StatusCode};
+use http::header::{ACCEPT_ENCODING, CONNECTION, HOST, LOCATION};
+use http::{HeaderName, HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
@@ -72,6 +72,11 @@ pub(super) async fn serve(
     let mut request = ForwardedRequest::new(request, &host, rest)?;
     // Links in a compressed page could not be rewritten.
     request.headers_mut().remove(ACCEPT_ENCODING);
+    // While no server listens on a node's port, the ingress or a load balancer may answer there. A kept connection
+    // would lead to them also after the server has started. An upgrade has its own header, and is never kept.
+    if matches!(destination, Destination::Tunneled { is_host_network: true, .. }) {
+        request.headers_mut().entry(CONNECTION).or_insert(HeaderValue::from_static("close"));
+    }
     let public_path = format!("{}{rest}", path.prefix);
     forward::replace(
         request.headers_mut(),

@@ -12,8 +12,9 @@ use super::streams::{open, rest};
 use super::*;
 use crate::tests::outbound::{echo, expose};
 use crate::tests::rbac::{binding, put};
+use crate::tests::streams::cluster;
 use crate::tests::tls_server::TlsServer;
-use crate::tests::{object, user};
+use crate::tests::{object, target, user};
 
 const NAMESPACE: &str = "/api/v1/namespaces/default";
 
@@ -27,6 +28,13 @@ async fn echo_socket(upgrade: WebSocketUpgrade) -> Response {
 
 /// A cluster whose pod and Service `web` lead to a web server, and that server's port.
 async fn web_cluster() -> (RestFixture, u16) {
+    let rest = rest().await;
+    let port = start_site(&rest).await;
+    (rest, port)
+}
+
+/// Returns the server's port.
+async fn start_site(rest: &RestFixture) -> u16 {
     let site = Router::new()
         .route("/page", any(async || Html("<a href=\"/next\">test</a>")))
         .route("/moved", any(async || Redirect::temporary("/page")))
@@ -37,7 +45,6 @@ async fn web_cluster() -> (RestFixture, u16) {
         .route("/socket", any(echo_socket))
         .fallback(echo);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let rest = rest().await;
     let port = listener.local_addr().expect("bound").port();
     tokio::spawn(async move { axum::serve(listener, site).await });
     expose(&rest.api, port).await;
@@ -46,7 +53,7 @@ async fn web_cluster() -> (RestFixture, u16) {
     let node = json!({"metadata": {"name": "n1"}, "status": {"addresses": addresses}});
     rest.api.create("nodes", object(node.clone())).await;
     rest.send("PUT", "/api/v1/nodes/n1/status", &node).await;
-    (rest, port)
+    port
 }
 
 #[tokio::test]
@@ -68,6 +75,33 @@ async fn every_method_reaches_pods_services_and_nodes() {
         assert_eq!(rest.get(&format!("{object}/proxy/a%2Fb//c/")).await.text(), "GET /a%2Fb//c/ []");
         assert_eq!(rest.call(TestRequest::new("HEAD", &format!("{object}/proxy/"))).await.code, 200);
     }
+}
+
+#[tokio::test]
+async fn only_connections_into_the_network_of_a_pod_are_kept() {
+    const CALLS: usize = 10;
+    let (api, agent) = cluster().await;
+    let rest = RestFixture { router: router(api.0.clone()), api };
+    let port = start_site(&rest).await;
+    let containers = json!([{"name": "a", "image": "b"}]);
+    let spec = json!({"nodeName": "n1", "hostNetwork": true, "containers": containers});
+    rest.api.create("pods", object(json!({"metadata": {"name": "host"}, "spec": spec}))).await;
+    let status = json!({"status": {"podIP": "192.0.2.1", "podIPs": [{"ip": "192.0.2.1"}]}});
+    rest.api.patch(&target("pods", "host").subresource("status"), status).await;
+    let count_connections = async |object: &str| {
+        for _ in 0..CALLS {
+            assert_eq!(rest.get(&format!("{object}:{port}/proxy/")).await.text(), "GET / []");
+        }
+        agent.take_requests().len()
+    };
+    assert_eq!(count_connections(&format!("{NAMESPACE}/pods/host")).await, CALLS);
+    assert_eq!(count_connections("/api/v1/nodes/n1").await, CALLS);
+    // A call may start before the connection of the last one is back in the pool.
+    assert!(count_connections(&format!("{NAMESPACE}/pods/web")).await < CALLS);
+
+    let mut socket = open(&rest, &format!("{NAMESPACE}/pods/host:{port}/proxy/socket"), "chat").await;
+    socket.send(Message::text("hello")).await.expect("sent");
+    assert_eq!(socket.next().await.expect("open").expect("a message"), Message::text("hello"));
 }
 
 #[tokio::test]
