@@ -27,6 +27,10 @@ const WAITING_TESTS: [&str; 5] = [
     "fail non-optional pod creation",
 ];
 
+/// Parts of the names of tests that run alone on their cluster. Kubernetes does not mark the last one, but its ten
+/// workers take all the CPU time of a small machine, and the pods of other tests request none.
+const SERIAL_TESTS: [&str; 3] = ["[Serial]", "[Disruptive]", "execute 1000 times in a container"];
+
 const REQUEST_FILE: &str = "request.json";
 const RESULTS_FILE: &str = "results.json";
 
@@ -75,7 +79,7 @@ impl TestRunner {
     fn for_test(name: &str) -> Self {
         if let Some(index) = API_SUITES.iter().position(|api| name.starts_with(api.prefix)) {
             Self::ApiSuite(index)
-        } else if name.contains("[Serial]") || name.contains("[Disruptive]") {
+        } else if SERIAL_TESTS.iter().any(|part| name.contains(part)) {
             Self::SerialGinkgo
         } else if WAITING_TESTS.iter().any(|part| name.contains(part)) {
             Self::WaitingGinkgo
