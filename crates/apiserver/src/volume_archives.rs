@@ -4,7 +4,7 @@
 
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
 use xebec_model::storage::folder_node;
 use xebec_model::{persistent_volume_claim, pod};
@@ -30,7 +30,7 @@ impl ApiServer {
     ) -> Result<Streaming<ArchivePart>, Status> {
         let found = self.find_claim_data(ctx, "get", &request.namespace, &request.claim).await;
         let ClaimData { volume, mut node } = found.map_err(|error| to_status(&error))?;
-        Ok(node.export(ExportFolderRequest { volume }).await.map_err(explain_old_agent)?.into_inner())
+        Ok(node.export(ExportFolderRequest { volume }).await?.into_inner())
     }
 
     pub(crate) async fn import_volume(
@@ -45,7 +45,7 @@ impl ApiServer {
         let more = parts
             .map_while(|part| Some(ImportFolderRequest { volume: String::new(), data: part.ok()?.data }));
         let parts = tokio_stream::once(ImportFolderRequest { volume, data: first.data }).chain(more);
-        node.import(parts).await.map(drop).map_err(explain_old_agent)
+        node.import(parts).await.map(drop)
     }
 
     async fn find_claim_data(
@@ -71,11 +71,4 @@ impl ApiServer {
         let channel = self.outbound().node_channel(node).await?;
         Ok(ClaimData { volume: volume.name().to_owned(), node: FoldersClient::new(channel) })
     }
-}
-
-fn explain_old_agent(status: Status) -> Status {
-    if status.code() == Code::Unimplemented {
-        return Status::failed_precondition("the claim's node is too old for this: upgrade it");
-    }
-    status
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use tokio::time::timeout;
-use tonic::Code;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
@@ -30,16 +29,8 @@ use crate::{AccessRequest, ApiServer, RequestContext, long_work};
 const NODE_TIMEOUT: Duration = Duration::from_secs(4);
 const PARALLEL_NODES: usize = 128;
 
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ListingError {
-    #[error("its agent is too old to list folders: upgrade it")]
-    OldAgent,
-    #[error("{0}")]
-    NoAnswer(String),
-}
-
-/// The answers of nodes, by their names.
-pub(crate) type FolderListings = BTreeMap<String, Result<Vec<VolumeFolder>, ListingError>>;
+/// The folders of each node, or why it has not listed them, by the node's name.
+pub(crate) type FolderListings = BTreeMap<String, Result<Vec<VolumeFolder>, String>>;
 
 /// The PersistentVolumes that are folders of a host.
 pub(crate) struct HostVolumes(Vec<HostVolume>);
@@ -228,7 +219,7 @@ impl ApiServer {
     ) -> FolderListings {
         let ask = |node: String| async move {
             let listing = timeout(NODE_TIMEOUT, self.ask_node_for_folders(&node, request.clone())).await;
-            let too_slow = |_| Err(ListingError::NoAnswer(format!("no answer within {NODE_TIMEOUT:?}")));
+            let too_slow = |_| Err(format!("no answer within {NODE_TIMEOUT:?}"));
             (node, listing.unwrap_or_else(too_slow))
         };
         stream::iter(nodes).map(ask).buffer_unordered(PARALLEL_NODES).collect().await
@@ -238,14 +229,10 @@ impl ApiServer {
         &self,
         node: &str,
         request: ListFoldersRequest,
-    ) -> Result<Vec<VolumeFolder>, ListingError> {
-        let channel =
-            self.outbound().node_channel(node).await.map_err(|it| ListingError::NoAnswer(it.message))?;
-        match FoldersClient::new(channel).list(request).await {
-            Ok(answer) => Ok(answer.into_inner().folders),
-            Err(status) if status.code() == Code::Unimplemented => Err(ListingError::OldAgent),
-            Err(status) => Err(ListingError::NoAnswer(status.message().to_owned())),
-        }
+    ) -> Result<Vec<VolumeFolder>, String> {
+        let channel = self.outbound().node_channel(node).await.map_err(|error| error.message)?;
+        let answer = FoldersClient::new(channel).list(request).await;
+        Ok(answer.map_err(|status| status.message().to_owned())?.into_inner().folders)
     }
 
     /// A node's own rights to its volumes do not count.
@@ -292,7 +279,7 @@ mod tests {
             ..VolumeFolder::default()
         });
         let listings =
-            [("n1".to_owned(), Ok(folders.to_vec())), ("n2".to_owned(), Err(ListingError::OldAgent))];
+            [("n1".to_owned(), Ok(folders.to_vec())), ("n2".to_owned(), Err("no answer".to_owned()))];
         let answer = HostVolumes::new(volumes.into_iter()).join(listings.into());
         let rows = answer.folders.iter().map(|it| format!("{} {} {:?}", it.volume, it.node, it.state()));
         assert_eq!(
@@ -306,9 +293,6 @@ mod tests {
                 "unused n1 Missing"
             ]
         );
-        assert_eq!(
-            answer.errors,
-            ["the folders of node n2 are unknown: its agent is too old to list folders: upgrade it"]
-        );
+        assert_eq!(answer.errors, ["the folders of node n2 are unknown: no answer"]);
     }
 }

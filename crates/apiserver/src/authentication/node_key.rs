@@ -3,9 +3,8 @@
 //! A Node is bound to the key that it is registered with. A certificate for the same name with
 //! another key is then refused, whoever issued it.
 //!
-//! The key's hash is an annotation of the Node, so it is deleted with the Node, and masters that do
-//! not know the annotation preserve it. Removing the annotation lets the next agent of that name
-//! register. Any other value locks the agent out.
+//! The key's hash is an annotation of the Node, so it is deleted with the Node. Removing the
+//! annotation lets the next agent of that name register. Any other value locks the agent out.
 
 use std::collections::BTreeMap;
 

@@ -3,8 +3,8 @@
 //! Certificates cannot be recalled, and a deleted Node no longer names its key. So a lock refuses every
 //! certificate for the name, except for the one key that has joined since with a newer token.
 //!
-//! It is a record of the state and no object of the API. It outlives the Node, no request of a node reaches
-//! it, and masters that do not know it replicate it unchanged.
+//! It is a record of the state and no object of the API. It outlives the Node, and no request of a node
+//! reaches it.
 
 use std::collections::BTreeSet;
 

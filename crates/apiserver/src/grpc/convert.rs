@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory. It is
-/// the most that `xctl` and the agents of any release accept.
+/// the most that `xctl` and the agents accept.
 const MAX_WHOLE_LIST_BYTES: usize = 64 << 20;
 
 /// The target that a request names.

@@ -14,7 +14,7 @@ use xebec_rpc::v1::volume_folder::State as FolderState;
 use xebec_state::{Key, State};
 
 use super::reader::{HistoryReader, RewoundObjects};
-use crate::volume_folders::{FolderListings, HostVolumes, ListingError, node_names};
+use crate::volume_folders::{FolderListings, HostVolumes, node_names};
 
 struct DeletedClaim {
     data_owner: String,
@@ -94,7 +94,7 @@ impl DeletedClaim {
                 Ok(folders) if folders.iter().any(is_own) => {
                     found.get_or_insert_with(|| ClaimFolder { node: node.clone(), is_confirmed: true });
                 }
-                Err(ListingError::NoAnswer(_)) if self.is_local => {
+                Err(_) if self.is_local => {
                     unconfirmed = Some(ClaimFolder { node: node.clone(), is_confirmed: false });
                 }
                 _ => {}

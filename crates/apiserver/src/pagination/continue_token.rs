@@ -13,7 +13,7 @@ use xebec_json::json;
 /// How long the tokens of a list are valid after its first page.
 pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(5);
 
-/// A position in a list. Masters of version 0.1.0 write only the revision, namespace and name.
+/// A position in a list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ContinueToken {
     /// `None` to continue at the current revision, after the original one expired.
@@ -22,7 +22,7 @@ pub(crate) struct ContinueToken {
     #[serde(rename = "ns")]
     pub(crate) namespace: String,
     pub(crate) name: String,
-    /// The time of the first page, in Unix seconds.
+    /// The time of the first page, in Unix seconds. It is set whenever `revision` is.
     #[serde(rename = "at")]
     pub(crate) started_at: Option<i64>,
     /// The number of objects after this position, so that only the first page counts them.
@@ -47,7 +47,7 @@ impl ContinueToken {
     }
 
     pub(crate) fn is_too_old(&self, now: Timestamp) -> bool {
-        self.started_at.is_some_and(|at| now.as_second().saturating_sub(at) >= LIFETIME.as_secs())
+        self.started_at.is_none_or(|at| now.as_second().saturating_sub(at) >= LIFETIME.as_secs())
     }
 
     /// The error 410, with a token that continues at the current revision.
@@ -67,11 +67,15 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
+    /// A list can go on at a master of another release.
     #[test]
-    fn tokens_of_released_masters_are_valid() {
-        let text = URL_SAFE_NO_PAD.encode(r#"{"name":"b","ns":"a","rv":7,"v":1}"#);
-        let token = ContinueToken::decode(&text).expect("a token");
-        assert_eq!((token.revision, token.is_too_old(Timestamp::MAX)), (Some(7), false));
+    fn tokens_of_the_previous_release_are_valid() {
+        let decode = |json: &str| ContinueToken::decode(&URL_SAFE_NO_PAD.encode(json)).expect("a token");
+        let token = decode(r#"{"at":0,"left":2,"name":"b","ns":"a","rv":7,"v":1}"#);
+        assert_eq!((token.revision, token.remaining), (Some(7), Some(2)));
+        assert!(!token.is_too_old(Timestamp::UNIX_EPOCH) && token.is_too_old(Timestamp::MAX));
+        let after_expiry = decode(r#"{"at":null,"left":null,"name":"b","ns":"a","rv":null,"v":1}"#);
+        assert_eq!((after_expiry.revision, after_expiry.name.as_str()), (None, "b"));
     }
 
     proptest! {

@@ -3,7 +3,7 @@
 //! The events of a proposal carry its id, so a write of another client is never mistaken for it,
 //! even if the bytes are equal.
 
-use xebec_state::{Event, EventKind, Operation, ProposalId, State, Transaction};
+use xebec_state::{Operation, ProposalId, State, Transaction};
 
 /// The outcome of a proposal, as far as a state shows it.
 #[derive(Debug, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub(super) enum ProposalOutcome {
     Applied(Vec<u64>),
     /// It is not applied in this state.
     NotApplied,
-    /// The events are no longer available, or come from a master that does not record proposal ids.
+    /// The events are no longer available.
     Unknown,
 }
 
@@ -26,12 +26,10 @@ pub(super) fn find_outcome(
     let mut revisions = Vec::new();
     let mut last = base;
     let mut applied = false;
-    let mut is_ambiguous = false;
     for operation in &transaction.operations {
         let (Operation::Put(key, _) | Operation::Delete(key)) = operation;
         let Ok(events) = state.events_after(&key.resource, base) else { return ProposalOutcome::Unknown };
         let own = events.iter().find(|event| event.key == *key && event.proposal == Some(id));
-        is_ambiguous |= events.iter().any(|event| event.proposal.is_none() && is_effect(operation, event));
         if let Some(event) = own {
             last = event.revision;
             applied = true;
@@ -39,21 +37,7 @@ pub(super) fn find_outcome(
         // A delete of a missing key has no event. It has the revision of the previous operation.
         revisions.push(last);
     }
-    match (applied, is_ambiguous) {
-        (true, _) => ProposalOutcome::Applied(revisions),
-        (false, true) => ProposalOutcome::Unknown,
-        (false, false) => ProposalOutcome::NotApplied,
-    }
-}
-
-/// Whether the operation would have caused this event.
-fn is_effect(operation: &Operation, event: &Event) -> bool {
-    match operation {
-        Operation::Put(key, value) => {
-            event.key == *key && event.kind != EventKind::Deleted && event.value == *value
-        }
-        Operation::Delete(key) => event.key == *key && event.kind == EventKind::Deleted,
-    }
+    if applied { ProposalOutcome::Applied(revisions) } else { ProposalOutcome::NotApplied }
 }
 
 #[cfg(test)]
@@ -91,16 +75,10 @@ mod tests {
         assert_eq!(outcome(operations(), &[]), ProposalOutcome::NotApplied);
         assert_eq!(outcome(operations(), &[by(Some(7))]), ProposalOutcome::Applied(vec![2, 2, 3]));
         assert_eq!(outcome(operations(), &[by(Some(8))]), ProposalOutcome::NotApplied);
+        assert_eq!(outcome(operations(), &[by(None)]), ProposalOutcome::NotApplied);
         assert_eq!(
             outcome(operations(), &[by(Some(8)), by(Some(7))]),
             ProposalOutcome::Applied(vec![4, 4, 4])
         );
-    }
-
-    #[test]
-    fn events_without_an_id_are_ambiguous_only_if_they_match() {
-        let without_id = |name: &str| transaction(vec![put(name)], None);
-        assert_eq!(outcome(vec![put("a")], &[without_id("b")]), ProposalOutcome::NotApplied);
-        assert_eq!(outcome(vec![put("a")], &[without_id("a")]), ProposalOutcome::Unknown);
     }
 }

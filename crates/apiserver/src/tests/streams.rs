@@ -126,7 +126,7 @@ impl Node for FakeAgent {
     }
 
     async fn probe(&self, _: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
-        Err(Status::unimplemented("an earlier release"))
+        Err(Status::unimplemented("no test probes a pod"))
     }
 
     async fn port_forward(

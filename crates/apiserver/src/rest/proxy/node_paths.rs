@@ -69,11 +69,8 @@ async fn scrape(outbound: &Outbound, node: &str, path: &str) -> Result<String, A
         StatsClient::new(outbound.node_channel(node).await?).max_decoding_message_size(MAX_PAGE_BYTES);
     let page = agent.scrape(ScrapeRequest { path: path.to_owned() }).await;
     page.map(|page| page.into_inner().text).map_err(|status| {
-        let (reason, cause) = match status.code() {
-            Code::Unimplemented => (Reason::NotFound, "its release has no metrics: upgrade it"),
-            Code::NotFound => (Reason::NotFound, status.message()),
-            _ => (Reason::ServiceUnavailable, status.message()),
-        };
-        ApiError::new(reason, format!("node {node:?}: {cause}"))
+        let reason =
+            if status.code() == Code::NotFound { Reason::NotFound } else { Reason::ServiceUnavailable };
+        ApiError::new(reason, format!("node {node:?}: {}", status.message()))
     })
 }

@@ -144,8 +144,6 @@ async fn the_master_answers_for_the_kubelet() {
     let pods = rest.get("/api/v1/nodes/n1:10250/proxy/pods").await.json();
     assert_eq!((&pods["items"][0]["metadata"]["name"], &pods["items"][1]), (&json!("web"), &Value::Null));
     assert_eq!(rest.get("/api/v1/nodes/n1/proxy/configz").await.code, 404);
-    let refusal = rest.get("/api/v1/nodes/n1/proxy/metrics").await.failure();
-    assert!(refusal.ends_with("its release has no metrics: upgrade it"), "{refusal}");
 }
 
 #[tokio::test]

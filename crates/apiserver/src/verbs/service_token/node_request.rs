@@ -83,7 +83,7 @@ fn names_audience(state: &State, pod: &Object, audiences: &[&str]) -> bool {
     })
 }
 
-/// Whether the agent mounts a token although no volume names it, as for the pods of masters of 0.1.0.
+/// Whether the agent mounts a token although no volume names it, as for the pods that release 0.1.0 stored.
 fn has_implied_token(pod: &Object, account: &Object) -> bool {
     token_volume::is_wanted(pod, Some(account))
         && !pod::regular_containers(pod).all(token_volume::has_token_mount)
