@@ -23,7 +23,7 @@ pub const REPLICATION_SUPPORT: &str = "xebec.io/replication-support";
 /// Whether a host can have copies of replicated volumes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReplicationSupport {
-    /// It lacks DRBD's programs. Such a Node has no annotation, like that of an earlier release.
+    /// It lacks DRBD's programs. Such a Node has no annotation.
     #[default]
     NoTools,
     /// Its kernel lacks DRBD.

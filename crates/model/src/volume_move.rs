@@ -89,7 +89,7 @@ pub fn count_moves(volume: &Object) -> u64 {
 /// Writes where a built-in volume is. `root` is the node's folder of such volumes.
 pub fn place_on_node(volume: &mut Object, node: &str, root: &str) {
     let folder = format!("{}/{}", root.trim_end_matches('/'), volume.name());
-    // An agent that knows no local disks must not give a pod the folder of one.
+    // A local disk names its image, so that nothing takes its folder for the pod's data.
     let path = if is_local_disk(volume) { format!("{folder}/{IMAGE_FILE}") } else { folder };
     let on_node = json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
     spec::local::PATH.set(volume, path);

@@ -67,8 +67,8 @@ pub const MAX_DEVICES_PER_CLAIM: usize = 32;
 
 /// What precedes the tag in the name of the system image.
 pub const SYSTEM_IMAGE_PREFIX: &str = "xebec.local/system:";
-/// The tag of the image that each node makes from its own binary. It stays that of the first release, so that
-/// nodes of every release have the image that the masters ask for.
+/// The tag of the image that each node makes from its own binary. It is the same in every release: stored pod
+/// templates name it, and a change would replace all system pods.
 pub const SYSTEM_IMAGE_TAG: &str = "0.1.0";
 
 /// The `PATH` of a container whose image and pod set none.

@@ -24,12 +24,11 @@ use xebec_service_routes::load_balancer::{
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::{EdgeNode, is_edge_change};
-use crate::network::system_components::can_proxies_announce;
 use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
 use crate::view::ClusterView;
-use pool_grants::{PoolGrants, PoolRefusal, describe_unmet_annotation, requested_address};
+use pool_grants::{PoolGrants, describe_unmet_annotation, requested_address};
 use port_grants::PortOwners;
 
 const COMPONENT: &str = "service-controller";
@@ -91,16 +90,6 @@ impl Controller for LoadBalancer {
                 // It answers at the nodes' addresses without a grant.
                 Ok(addresses) if addresses.is_empty() && is_ingress_service(service) => continue,
                 Ok(addresses) if addresses.is_empty() => {}
-                Ok(_) if !can_proxies_announce(view) => {
-                    plan.warn_once(
-                        view,
-                        COMPONENT,
-                        service,
-                        ADDRESS_UNAVAILABLE,
-                        PoolRefusal::OldProxies.to_string(),
-                    );
-                    continue;
-                }
                 Ok(addresses) => {
                     plan.update_status(
                         service,

@@ -20,7 +20,6 @@ use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
-use xebec_model::{container, daemon_set};
 
 use self::pod_templates::ensure_workload;
 use crate::api::garbage_collector::FOREGROUND;
@@ -124,14 +123,6 @@ fn ensure_kubernetes_service(view: &dyn ClusterView, masters: &[String], plan: &
     ensure_kubernetes_slices(view, masters, &unavailable, plan);
     ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(masters, &unavailable), plan);
     ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), plan);
-}
-
-/// Whether the proxies may announce addresses. The template of 0.2.0 does not let them, and stays until all nodes are upgraded.
-pub(crate) fn can_proxies_announce(view: &dyn ClusterView) -> bool {
-    view.get(DAEMON_SETS, manifests::KUBE_SYSTEM, manifests::PROXY).is_none_or(|proxies| {
-        let mut containers = daemon_set::spec::template::spec::CONTAINERS.get(&proxies);
-        containers.any(|it| container::security_context::capabilities::ADD.get(it).contains("NET_RAW"))
-    })
 }
 
 /// A delete in the foreground would never end: the set waits for its pods, and they wait for those of the next set.

@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_json::json;
 use xebec_kinds::local_path::find_unmet_demand;
-use xebec_model::abilities::{VOLUME_RESTORE, agent_lacks};
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::local_disk::{
     LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes, is_local_disk, makes_local_disks,
@@ -107,7 +106,7 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
     let Some(node) = choose_node(view, claim) else { return wait_for_consumer(view, claim, plan) };
     let stored = view.get(NODES, "", &node);
     let Some(root) = stored.as_ref().and_then(|node| node.annotation(LOCAL_PATH_ROOT)) else {
-        let message = format!("node {node:?} is gone, or its agent is too old for local-path volumes");
+        let message = format!("node {node:?} is gone, or has reported no folder for local-path volumes");
         return give_node_up(view, claim, message, plan);
     };
     let mut volume = new_volume(claim, class, &node, root);
@@ -117,10 +116,6 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
     }
     // An undone claim gets the data that it had last.
     if let (Some(backup), None) = (source_backup(claim), claim.annotation(EARLIER_CLAIM)) {
-        if stored.as_ref().is_some_and(|node| agent_lacks(node, VOLUME_RESTORE)) {
-            let message = format!("node {node:?} is too old to restore a backup: upgrade it");
-            return give_node_up(view, claim, message, plan);
-        }
         let order = RestoreOrder::new("0".to_owned(), BackupChoice::Named(backup.to_owned()));
         RestoreOrder { is_empty: true, ..order }.set(&mut volume);
     }

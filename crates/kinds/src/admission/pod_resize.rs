@@ -1,8 +1,7 @@
 //! What a write to `pods/resize` changes.
 //!
-//! A bound pod holds its old size until its node has resized it, which a node of an earlier version never
-//! does. `status.resources` keeps the largest size until the node reports the actual one, and quotas and the
-//! scheduler count at least that.
+//! A bound pod holds its old size until its node has resized it. `status.resources` keeps the largest size
+//! until the node reports the actual one, and quotas and the scheduler count at least that.
 
 use xebec_api::object::Object;
 use xebec_model::field::{Field, List};

@@ -42,7 +42,7 @@ impl StorageClassInfo {
     pub(super) fn provisions_on(&self, claim: &ClaimInfo, node: &NodeInfo) -> bool {
         let has_provisioner = match self.provisioner.as_str() {
             NO_PROVISIONER => false,
-            // Agents of earlier releases have no folder for volumes.
+            // The path of a volume starts with the folder that the node's agent has reported.
             LOCAL_PATH_PROVISIONER => {
                 node.has_local_path && claim.fits_on_one_node() && !claim.terms.is_block
             }

@@ -79,11 +79,11 @@ pub(crate) fn describe(conflict: &VolumeConflict, nodes: &str) -> (String, &'sta
         ),
         VolumeConflict::NoLocalDisks(claim) => (
             format!("Its claim {claim} needs a local disk, which cannot be made on {nodes}."),
-            "Install e2fsprogs and util-linux there, load the kernel's module loop, and upgrade an older agent.",
+            "Install e2fsprogs and util-linux there, and load the kernel's module loop.",
         ),
         VolumeConflict::NoReplication { claim, cure } => (
             format!("Its claim {claim} is replicated, which needs a change on {nodes}: {cure}."),
-            "Do that on two nodes, and upgrade an older agent.",
+            "Do that on two nodes.",
         ),
         VolumeConflict::NoCapacity(claim) => (
             format!("The storage of {nodes} has too little capacity left for its claim {claim}."),

@@ -31,8 +31,6 @@ pub(super) enum PoolRefusal {
     Exhausted,
     #[error("{0} cannot be shared with {1}: choose another spec.loadBalancerIP")]
     Taken(IpAddr, String),
-    #[error("the proxies cannot announce an address of the pool yet: upgrade all nodes")]
-    OldProxies,
 }
 
 pub(super) struct PoolGrants<'a> {

@@ -9,7 +9,7 @@ use xebec_service_routes::load_balancer::LINK_NETWORKS;
 use super::*;
 use crate::network::ingress::Ingress;
 use crate::network::system_components::SystemComponents;
-use crate::resources::{DAEMON_SETS, INGRESSES};
+use crate::resources::INGRESSES;
 use crate::tests::TestCluster;
 
 const ENTRIES: &[&str] = &["status", "loadBalancer", "ingress"];
@@ -209,22 +209,6 @@ fn a_service_that_cannot_get_an_address_does_not_reserve_it() {
         put_service(&mut cluster, "web", &[80]);
         assert_eq!(summary(&cluster, SERVICES, "web"), "10.0.0.3[]", "{spec}");
     }
-}
-
-#[test]
-fn the_pool_waits_for_proxies_that_can_announce() {
-    let mut cluster = cluster();
-    cluster.settings.load_balancer_pool =
-        crate::AddressPool::parse(&["10.0.0.3-10.0.0.4".to_owned()]).expect("a pool");
-    cluster.edit_unchecked(DAEMON_SETS, "kube-system", "kube-proxy", |proxies| {
-        proxies.set(&["spec", "template", "spec", "containers"], json!([{"name": "proxy"}]))
-    });
-    put_service(&mut cluster, "a", &[80]);
-    assert!(settle(&mut cluster).contains(ADDRESS_UNAVAILABLE));
-    assert_eq!(summary(&cluster, SERVICES, "a"), "");
-    cluster.run_controllers(&[&SystemComponents]);
-    assert_eq!(settle(&mut cluster), "");
-    assert!(summary(&cluster, SERVICES, "a").starts_with("10.0.0.3"));
 }
 
 #[test]

@@ -24,7 +24,8 @@ pub(super) fn ensure_workload(view: &dyn ClusterView, resource: &str, mut desire
     ensure(view, resource, desired, plan);
 }
 
-/// Releases up to 0.3.0 probe every second. The longer period saves too little to end the connections of running pods.
+/// Keeps a period of one second, which releases up to 0.3.0 stored and later ones have kept. The longer period saves
+/// too little to end the connections of running pods.
 fn keep_readiness_period(stored: &Object, desired: &mut Object) {
     let containers = workload::spec::template::spec::CONTAINERS;
     for (stored, desired) in containers.get(stored).zip(containers.items_mut(desired)) {
@@ -40,8 +41,6 @@ fn has_other_release(view: &dyn ClusterView) -> bool {
     let own = xebec_api::release::version();
     view.scan(NODES, None).filter(node_health::is_ready).any(|node| {
         let version = node::status::node_info::KUBELET_VERSION.get(&node);
-        // Release 0.1.0 names itself only as the runtime.
-        let runtime = node::status::node_info::CONTAINER_RUNTIME_VERSION.get(&node);
-        (version.contains("xebec") || runtime.starts_with("xebec://")) && version != own
+        version.contains("xebec") && version != own
     })
 }

@@ -127,6 +127,24 @@ fn the_probes_of_an_earlier_release_are_kept() {
 }
 
 #[test]
+fn a_template_changes_only_while_all_nodes_run_the_leaders_release() {
+    let mut cluster = TestCluster::new();
+    cluster.put_node("n1");
+    cluster.run_controllers(&[&SystemComponents]);
+    cluster.edit(DAEMON_SETS, "kube-system", "kube-proxy", |set| {
+        set.set(&["spec", "template", "spec", "terminationGracePeriodSeconds"], 10);
+    });
+    let own = xebec_api::release::version();
+    for (version, expected) in [("v1.37.0+xebec.other", ""), (own.as_str(), "update DaemonSet kube-proxy\n")]
+    {
+        cluster.edit_unchecked(NODES, "", "n1", |node| {
+            node.set(&["status", "nodeInfo"], json!({"kubeletVersion": version}));
+        });
+        assert_eq!(cluster.run_controllers(&[&SystemComponents]), expected, "{version}");
+    }
+}
+
+#[test]
 fn colocated_pods_are_separated_when_another_node_joins() {
     let mut cluster = TestCluster::new();
     cluster.put_node("n1");

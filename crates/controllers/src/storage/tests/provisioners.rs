@@ -157,7 +157,7 @@ fn a_volume_that_is_given_to_a_new_claim_is_no_longer_to_be_deleted() {
     assert_eq!(phase(&cluster, volume.name()), "Available", "it is too small to be bound");
 }
 
-/// Release 0.1.0 bound pods without regard to their claims, and masters are upgraded before nodes.
+/// Release 0.1.0 bound pods without regard to their claims. The Node names its folder only once its new agent has started.
 #[test]
 fn a_claim_from_before_the_upgrade_gets_a_volume_on_the_node_of_its_pod() {
     let mut cluster = cluster();
