@@ -171,7 +171,7 @@ fn empty_binary_and_oversized_manifests_are_rejected() {
         error: configmap/deep: ConfigMap "deep" is invalid: data[a]: invalid type: map, expected a string
         error: configmap/deep: the object is nested more than 100 levels deep
         error: DIR/deeper.yaml: document 1 (line 4): more than 128 levels of nested lists and maps
-        error: DIR/noise.yaml: line 2 is not UTF-8 (byte 0x80): save the file as UTF-8, or convert it, as in `iconv -f WINDOWS-1252 -t UTF-8 FILE`
+        error: DIR/noise.yaml: line 1 has a zero byte, as in UTF-32 or in UTF-16 without a byte-order mark: save the file as UTF-8
         error: configmap/large: the object has 3000104 bytes; the limit is 1572864
         error: cannot read DIR/nowhere.yaml: No such file or directory (os error 2)
         error: unknown kind "podz" (did you mean "pods"?): `xctl api-resources` lists all kinds

@@ -1,13 +1,15 @@
-//! Decodes text files as editors save them: with a byte-order mark, in UTF-16 (PowerShell), and
+//! Decodes text files as editors save them: in UTF-8, or in UTF-16 with a byte-order mark (PowerShell), and
 //! with any line ending.
 //!
-//! All code that reads a user's file uses [`decode`]. Code pages such as Windows-1252 cannot be
-//! detected reliably, so such files are refused.
+//! All code that reads a user's file uses [`decode`]. Only a byte-order mark selects another encoding than UTF-8.
+//! Invalid bytes are refused, since a guess or a replacement would change the user's data unnoticed.
 
 use std::borrow::Cow;
 use std::io;
 
-/// Why a file is not a text file.
+use encoding_rs::{DecoderResult, UTF_8};
+
+/// Why a file is not a text file. Lines start at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TextFileError {
     /// The file has another encoding, or is not a text file.
@@ -16,68 +18,78 @@ pub enum TextFileError {
          `iconv -f WINDOWS-1252 -t UTF-8 FILE`"
     )]
     NotUtf8 {
-        /// The line number, starting at 1.
+        /// The line of the byte.
         line: usize,
         /// The first invalid byte.
         byte: u8,
     },
-    /// The UTF-16 is truncated or damaged.
-    #[error("the file is damaged UTF-16: save it as UTF-8")]
-    DamagedUtf16,
-    /// UTF-32, which hardly any program supports.
-    #[error("the file is UTF-32: save it as UTF-8")]
-    Utf32,
+    /// The file has the byte-order mark of UTF-16, but is truncated or damaged.
+    #[error("line {line} is damaged UTF-16: save the file as UTF-8")]
+    DamagedUtf16 {
+        /// The line of the damage.
+        line: usize,
+    },
+    /// The text has the character U+0000.
+    #[error(
+        "line {line} has a zero byte, as in UTF-32 or in UTF-16 without a byte-order mark: save the file as UTF-8"
+    )]
+    ZeroByte {
+        /// The line of the first one.
+        line: usize,
+    },
 }
+
+/// A file for a certificate or a key is not a text file. Most such files are in DER.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "expected PEM, but {0}; to convert a DER file, run `openssl x509 -inform der -in FILE -out FILE.pem`, with \
+     `pkey` instead of `x509` for a key"
+)]
+pub struct PemFileError(TextFileError);
 
 /// The end-of-file mark of DOS editors.
 const END_OF_FILE: char = '\u{1a}';
 
-/// Decodes a UTF-8 or UTF-16 file. Removes the byte-order mark and end-of-file marks, and ends every line
-/// with a line feed.
+/// Decodes a text file. Removes the byte-order mark and end-of-file marks, and ends every line with a line feed.
 ///
 /// # Errors
 /// [`TextFileError`] as an `InvalidData` error, so that it combines with read errors.
 pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    let bytes = to_utf8(bytes).map_err(invalid)?;
-    let mut text = String::from_utf8(bytes).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let line = error.as_bytes()[..valid].iter().filter(|&&byte| byte == b'\n').count() + 1;
-        invalid(TextFileError::NotUtf8 { line, byte: error.as_bytes()[valid] })
-    })?;
+    let mut text =
+        decode_characters(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
     text.truncate(text.trim_end_matches(END_OF_FILE).len());
     Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text })
 }
 
-/// Removes the byte-order mark and converts UTF-16 to UTF-8, without other changes. Used for
-/// certificates and keys.
+/// Converts a file with certificates or keys to UTF-8 without a byte-order mark, and keeps its line endings.
 ///
 /// # Errors
-/// Damaged UTF-16, and UTF-32.
-pub fn to_utf8(mut bytes: Vec<u8>) -> Result<Vec<u8>, TextFileError> {
-    let (skipped, unit): (usize, fn([u8; 2]) -> u16) = match bytes.as_slice() {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => return Err(TextFileError::Utf32),
-        [0xff, 0xfe, ..] => (2, u16::from_le_bytes),
-        [0xfe, 0xff, ..] => (2, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, ..] => {
-            bytes.drain(..3);
-            return Ok(bytes);
-        }
-        // UTF-8 text contains no zero bytes. In UTF-16 without a mark, every second byte of ASCII
-        // text is zero.
-        [1..=255, 0, 1..=255, 0, ..] | [1..=255, 0] => (0, u16::from_le_bytes),
-        [0, 1..=255, 0, 1..=255, ..] | [0, 1..=255] => (0, u16::from_be_bytes),
-        _ => return Ok(bytes),
-    };
-    let (units, rest) = bytes[skipped..].as_chunks::<2>();
-    if !rest.is_empty() {
-        return Err(TextFileError::DamagedUtf16);
-    }
-    let text = char::decode_utf16(units.iter().map(|&bytes| unit(bytes))).collect::<Result<String, _>>();
-    text.map(String::into_bytes).map_err(|_| TextFileError::DamagedUtf16)
+/// It is not a text file.
+pub fn to_utf8(bytes: Vec<u8>) -> Result<Vec<u8>, PemFileError> {
+    decode_characters(&bytes).map(String::into_bytes).map_err(PemFileError)
 }
 
-fn invalid(error: TextFileError) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, error)
+fn decode_characters(bytes: &[u8]) -> Result<String, TextFileError> {
+    // This decoder removes a byte-order mark, and switches to its encoding.
+    let mut decoder = UTF_8.new_decoder();
+    let capacity = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+    let mut text =
+        String::with_capacity(capacity.expect("a file in memory is far smaller than the address space"));
+    let (result, read) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
+    let line_at = |offset: usize| text[..offset].matches('\n').count() + 1;
+    // ASCII in UTF-16 without a mark is valid UTF-8, with a zero beside each letter that no editor shows.
+    if let Some(offset) = text.find('\0') {
+        return Err(TextFileError::ZeroByte { line: line_at(offset) });
+    }
+    match result {
+        DecoderResult::InputEmpty => Ok(text),
+        DecoderResult::Malformed(length, read_beyond) if decoder.encoding() == UTF_8 => {
+            let byte = bytes[read - usize::from(length + read_beyond)];
+            Err(TextFileError::NotUtf8 { line: line_at(text.len()), byte })
+        }
+        DecoderResult::Malformed(..) => Err(TextFileError::DamagedUtf16 { line: line_at(text.len()) }),
+        DecoderResult::OutputFull => unreachable!("the text has the capacity for the worst case"),
+    }
 }
 
 /// Describes a typographic character in a line that cannot be parsed, and names the character to use
@@ -142,8 +154,6 @@ mod tests {
             ("a byte-order mark", marked.as_bytes().to_vec()),
             ("UTF-16LE", utf16(&marked, u16::to_le_bytes)),
             ("UTF-16BE", utf16(&marked, u16::to_be_bytes)),
-            ("UTF-16LE without a mark", utf16(TEXT, u16::to_le_bytes)),
-            ("UTF-16BE without a mark", utf16(TEXT, u16::to_be_bytes)),
             ("CRLF", TEXT.replace('\n', "\r\n").into_bytes()),
             ("CR", TEXT.replace('\n', "\r").into_bytes()),
             ("end-of-file marks", format!("{TEXT}\u{1a}\u{1a}").into_bytes()),
@@ -160,9 +170,30 @@ mod tests {
         let error = |bytes: &[u8]| decode(bytes.to_vec()).expect_err("an invalid encoding").to_string();
         let convert = "save the file as UTF-8, or convert it, as in `iconv -f WINDOWS-1252 -t UTF-8 FILE`";
         assert_eq!(error(b"a: 1\nb: W\xfcrz\n"), format!("line 2 is not UTF-8 (byte 0xfc): {convert}"));
-        assert_eq!(error(b"\xff\xfea\0b"), "the file is damaged UTF-16: save it as UTF-8");
-        assert_eq!(error(b"\xff\xfe\x00\xd8a\0"), "the file is damaged UTF-16: save it as UTF-8");
-        assert_eq!(error(b"\xff\xfe\0\0a\0\0\0"), "the file is UTF-32: save it as UTF-8");
+        for bytes in
+            [b"\xef".as_slice(), b"\xef\xbb", b"\xef\xbba", b"\xef\xbb\xbf\xefa", b"\xef\xbf\xbd\xef"]
+        {
+            assert_eq!(error(bytes), format!("line 1 is not UTF-8 (byte 0xef): {convert}"), "{bytes:x?}");
+        }
+        assert_eq!(error(b"\xff\xfea\0\n\0b"), "line 2 is damaged UTF-16: save the file as UTF-8");
+        assert_eq!(error(b"\xff\xfe\x00\xd8a\0"), "line 1 is damaged UTF-16: save the file as UTF-8");
+    }
+
+    #[test]
+    fn utf16_without_a_mark_and_utf32_are_refused() {
+        for bytes in [
+            utf16("a: 1\n", u16::to_le_bytes),
+            utf16("a: 1\n", u16::to_be_bytes),
+            utf16(TEXT, u16::to_le_bytes),
+            utf16(TEXT, u16::to_be_bytes),
+            b"\xff\xfe\0\0a\0\0\0".to_vec(),
+            b"\0\0\xfe\xff\0\0\0a".to_vec(),
+        ] {
+            assert_eq!(
+                decode(bytes).expect_err("an unsupported encoding").to_string(),
+                "line 1 has a zero byte, as in UTF-32 or in UTF-16 without a byte-order mark: save the file as UTF-8"
+            );
+        }
     }
 
     #[test]
@@ -172,7 +203,11 @@ mod tests {
         assert_eq!(to_utf8([b"\xef\xbb\xbf", pem.as_slice()].concat()), Ok(pem.to_vec()));
         let text = std::str::from_utf8(pem).expect("ASCII");
         assert_eq!(to_utf8(utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)), Ok(pem.to_vec()));
-        assert_eq!(to_utf8(b"\x30\x82\x01\x0a\x02".to_vec()), Ok(b"\x30\x82\x01\x0a\x02".to_vec()), "DER");
+        let error = to_utf8(b"\x30\x82\x01\x0a\x02".to_vec()).expect_err("DER").to_string();
+        assert!(
+            error.contains("line 1 is not UTF-8") && error.contains("openssl x509 -inform der"),
+            "{error}"
+        );
     }
 
     #[test]
