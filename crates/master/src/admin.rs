@@ -23,8 +23,8 @@ use self::local_master::{LocalMaster, call_error};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
-    CA_FILE, CertificateAuthority, CertificatePurpose, ClusterKeys, MasterPort, PkiFiles, certificate_der,
-    expires_at, generate_key_and_csr, pem_certificates, write_private,
+    CertificateAuthority, CertificatePurpose, ClusterKeys, MasterPort, certificate_der, expires_at,
+    generate_key_and_csr, pem_certificates, write_private,
 };
 
 const ADMIN_NAME: &str = "xebec-admin";
@@ -127,13 +127,9 @@ pub fn request_admin_credentials(
         let (key, csr) = generate_key_and_csr()?;
         let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
         let response = response.map_err(|status| call_error(config, &status))?.into_inner();
-        let ca = match response.ca_certificate {
-            none if none.is_empty() => PkiFiles::open(&config.data_dir)?.read_text(CA_FILE)?,
-            bundle => bundle,
-        };
         Ok(AdminCredentials {
             servers: response.client_addresses,
-            ca,
+            ca: response.ca_certificate,
             certificate: response.certificate,
             key,
         })

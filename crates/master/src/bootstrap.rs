@@ -204,8 +204,7 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
     FirstStart::Joining.begin(&config.data_dir)?;
     files.write("sealing.key", &response.sealing_key)?;
     files.write(CA_FILE, &response.ca_certificate)?;
-    let peer_ca = Some(&response.peer_ca_certificate).filter(|bundle| !bundle.is_empty());
-    files.write(PEER_CA_FILE, peer_ca.unwrap_or(&response.ca_certificate))?;
+    files.write(PEER_CA_FILE, &response.peer_ca_certificate)?;
     MasterPort::Client.save_certificate(&files, serving_key, response.serving_certificate)?;
     MasterPort::Peer.save_certificate(&files, peer_key, response.peer_certificate)?;
     let identity = Identity::new(raft_id, &response.cluster_id);

@@ -89,10 +89,9 @@ fn has_leader_and_majority(status: &ClusterStatusResponse) -> bool {
     !status.leader.is_empty() && reachable > voters.count() / 2
 }
 
-/// What is wrong with a master. A master of an earlier release says only whether it is reachable.
+/// What is wrong with a master.
 pub fn problem(master: &MasterStatus) -> Option<&str> {
-    let unreachable = (!master.reachable).then_some("does not answer");
-    Some(master.problem.as_str()).filter(|problem| !problem.is_empty()).or(unreachable)
+    Some(master.problem.as_str()).filter(|problem| !problem.is_empty())
 }
 
 /// Judges the masters by their status.
@@ -195,6 +194,7 @@ mod tests {
                 name: format!("m{number}"),
                 voter: true,
                 reachable: number + silent <= masters,
+                problem: if number + silent <= masters { "" } else { "does not answer" }.to_owned(),
                 ..MasterStatus::default()
             };
             let masters = (1..=masters).map(master).collect();

@@ -5,7 +5,7 @@ use futures::future::BoxFuture;
 use jiff::{Timestamp, ZonedDateTime};
 use serde::de::DeserializeOwned;
 use tonic::{Response, Status};
-use xebec_client::{Channel, ClientSettings, Reason};
+use xebec_client::{Channel, ClientSettings};
 use xebec_history::answers::{ChangeList, PastObjects, UndoPlan};
 use xebec_kinds::resource::Resource;
 use xebec_rpc::v1::history_client::HistoryClient;
@@ -86,12 +86,7 @@ impl Session {
             .clone()
             .with_settings(ClientSettings { attempt_timeout: settings.deadline, ..settings.clone() });
         let send = |channel| call(HistoryClient::new(channel).max_decoding_message_size(MAX_ANSWER_BYTES));
-        let response = match client.call_service(true, send).await {
-            Err(error) if error.reason == Reason::NotImplemented => {
-                bail!("this master keeps no history: upgrade the masters")
-            }
-            response => response?.into_inner(),
-        };
+        let response = client.call_service(true, send).await?.into_inner();
         let Some(Body::Json(json)) = response.object.and_then(|object| object.body) else {
             bail!("the master sent no answer")
         };

@@ -1,8 +1,8 @@
 //! The call for the nodes' counts of traffic.
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use futures::future::BoxFuture;
-use xebec_client::{ClientSettings, Reason};
+use xebec_client::ClientSettings;
 use xebec_rpc::v1::TrafficRequest;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_traffic::TrafficReport;
@@ -26,12 +26,7 @@ impl Session {
                     .traffic(request.clone())
                     .await
             };
-            let response = match client.call_service(true, send).await {
-                Err(error) if error.reason == Reason::NotImplemented => {
-                    bail!("this master is of a release that counts no traffic")
-                }
-                response => response?.into_inner(),
-            };
+            let response = client.call_service(true, send).await?.into_inner();
             serde_json::from_str(&response.json).context("cannot read the master's answer: upgrade xctl")
         })
     }

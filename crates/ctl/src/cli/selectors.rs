@@ -1,5 +1,5 @@
 //! Checks the selectors of commands that change objects, so that empty shell variables do not select everything.
-//! The masters' check is not enough: they take a blank selector, and those of earlier releases a stray comma.
+//! The masters' check is not enough: they take a blank selector.
 
 use anyhow::{Result, ensure};
 use xebec_api::selector::LabelSelector;

@@ -17,7 +17,6 @@ use xebec_rpc::v1::{
 };
 
 use super::cluster::passphrase::PassphraseArgs;
-use super::cluster::skip_outdated_master;
 use super::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
 use crate::session::Session;
@@ -79,11 +78,9 @@ pub(super) async fn call<T>(
     send: impl AsyncFn(BackupsClient<Channel>) -> Result<tonic::Response<T>, Status>,
 ) -> Result<T> {
     let send = &send;
-    let answer = session.client.call_service(is_repeatable, |channel| async move {
-        send(BackupsClient::new(channel))
-            .await
-            .map_err(|it| skip_outdated_master(it, "has no scheduled backups"))
-    });
+    let answer = session
+        .client
+        .call_service(is_repeatable, |channel| async move { send(BackupsClient::new(channel)).await });
     Ok(Box::pin(answer).await?.into_inner())
 }
 
@@ -94,7 +91,7 @@ pub(super) async fn call_patiently<T>(
 ) -> Result<T> {
     let backups = BackupsClient::new(session.client.patient(None).channel().await?);
     let answer = Box::pin(send(backups.max_decoding_message_size(usize::MAX))).await;
-    Ok(answer.map_err(|it| call_error(&skip_outdated_master(it, "has no scheduled backups")))?.into_inner())
+    Ok(answer.map_err(|it| call_error(&it))?.into_inner())
 }
 
 async fn describe(session: &Session) -> Result<BackupOverview> {

@@ -5,13 +5,12 @@ mod push_records;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Subcommand;
 use futures::{StreamExt as _, stream};
 use tempfile::NamedTempFile;
 use tokio::fs::File;
 use tokio::io::AsyncRead;
-use tonic::Code;
 use xebec_client::{ListParams, call_error};
 use xebec_model::image_push::ImagePush;
 use xebec_model::node;
@@ -126,9 +125,6 @@ async fn push(
     let parts = parts.map(move |part| PushImageRequest { keep_as: id.take(), ..part });
     match ClusterClient::new(session.client.patient(None).channel().await?).push_image(parts).await {
         Ok(answer) => Ok(answer.into_inner().images),
-        Err(status) if status.code() == Code::Unimplemented => {
-            Err(anyhow!("the masters are too old for this: upgrade them"))
-        }
         Err(status) => Err(call_error(&status).into()),
     }
 }

@@ -64,7 +64,7 @@ impl Pods for FakeAgent {
     }
 
     async fn probe(&self, _: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
-        Err(Status::unimplemented("an earlier release"))
+        Err(Status::unimplemented("not used by these tests"))
     }
 
     async fn port_forward(

@@ -67,9 +67,6 @@ async fn load_peer_tls(files: &PkiFiles) -> Result<PortTls, MasterError> {
 pub(super) fn call_error(config: &MasterConfig, status: &Status) -> MasterError {
     match status.code() {
         Code::Aborted | Code::InvalidArgument => MasterError::Refused(status.message().to_owned()),
-        Code::Unimplemented => {
-            MasterError::Refused("the running master is of an earlier release: restart it".into())
-        }
         _ => silence_error(config, status.message()),
     }
 }

@@ -7,8 +7,8 @@ use futures::StreamExt;
 use hyper_util::rt::TokioIo;
 use tokio::io::DuplexStream;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Response;
 use tonic::transport::{Channel, Endpoint, Uri};
-use tonic::{Code, Response};
 use xebec_apiserver::NodeDialer;
 use xebec_apiserver::resource_usage::NodeUsage;
 use xebec_apiserver::traffic::NodeTraffic;
@@ -62,9 +62,6 @@ impl NodeTraffic for TunnelDialer {
             StatsClient::new(self.dial(node).await?).max_decoding_message_size(MAX_TRAFFIC_BYTES);
         match client.traffic(request).await {
             Ok(response) => Ok(response.into_inner().json),
-            Err(status) if status.code() == Code::Unimplemented => {
-                Err(format!("node {node} runs a release that counts no traffic"))
-            }
             Err(status) => Err(format!("node {node}: {}", status.message())),
         }
     }

@@ -16,10 +16,10 @@ pub(crate) struct HeartbeatPace {
 }
 
 impl HeartbeatPace {
-    /// That of a small cluster, and of earlier releases.
+    /// That of a small cluster.
     pub(crate) const FASTEST: Self = Self { seconds: 1 };
 
-    /// The pace that this master asks for. A leader of another release might not allow for a slower one.
+    /// The pace that this master asks for. Beside another release, a leader of release 0.4.0 allows only for the fastest.
     pub(crate) fn current(raft: &RaftNode) -> Self {
         if raft.has_mixed_releases() { Self::FASTEST } else { Self::for_nodes(raft.state().count("nodes")) }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, anyhow};
 use futures::{StreamExt as _, TryStreamExt as _};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status};
+use tonic::Status;
 use xebec_backup::BackupLocation;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::node::v1::worker_job::Task;
@@ -75,10 +75,7 @@ impl BackupTarget {
 }
 
 pub(crate) fn node_error(node: &str, status: &Status) -> anyhow::Error {
-    match status.code() {
-        Code::Unimplemented => anyhow!("node {node} is too old for backups: upgrade it"),
-        _ => anyhow!("node {node}: {}", status.message()),
-    }
+    anyhow!("node {node}: {}", status.message())
 }
 
 /// Lets a worker change the repository for as long as a majority confirms this master's term.

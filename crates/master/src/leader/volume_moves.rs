@@ -46,7 +46,6 @@ enum MoveError {
 impl MoveError {
     fn on_node(node: &str, status: &Status) -> Self {
         match status.code() {
-            Code::Unimplemented => Self::Refused(format!("node {node} is too old for moves: upgrade it")),
             Code::FailedPrecondition => Self::Refused(format!("node {node}: {}", status.message())),
             Code::Aborted => Self::Busy(format!("node {node}: {}", status.message())),
             _ => Self::Interrupted(format!("node {node}: {}", status.message())),

@@ -25,7 +25,7 @@ impl PortTls {
 
     /// The peer port as it was last saved.
     pub(crate) fn load_peer(files: &PkiFiles) -> Result<Self, MasterError> {
-        // Earlier releases have one CA for everything.
+        // The folder of an earlier release has one CA for everything.
         let bundle = files.read_text(PEER_CA_FILE).or_else(|_| files.read_text(CA_FILE))?;
         let certificate =
             ServingCertificate::new(&files.read_text("peer.key")?, &files.read_text("peer.crt")?, &bundle)?;

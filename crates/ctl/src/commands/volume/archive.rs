@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use indicatif::HumanBytes;
 use tokio::fs::File;
@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status};
+use tonic::Status;
 use xebec_client::{ListParams, Patch, call_error};
 use xebec_files::AtomicFile;
 use xebec_json::json;
@@ -184,8 +184,5 @@ pub(super) async fn find_only_node(session: &Session) -> Result<String> {
 }
 
 fn explain(status: Status) -> anyhow::Error {
-    if status.code() == Code::Unimplemented {
-        return anyhow!("the masters are too old for this: upgrade them");
-    }
     call_error(&status).into()
 }

@@ -90,12 +90,11 @@ impl DriverConnection {
         let request =
             RelayRequest { driver: self.driver.clone(), method: format!("/csi.v1.{method}"), message };
         let answer = relay.relay(request).await.map_err(|status| {
-            CallFailure::uncertain(match status.code() {
-                Code::Unimplemented => {
-                    format!("the agent of node {node} is too old for CSI controller calls: upgrade it")
-                }
-                _ => format!("{} had no answer on node {node}: {}", name(method), status.message()),
-            })
+            CallFailure::uncertain(format!(
+                "{} had no answer on node {node}: {}",
+                name(method),
+                status.message()
+            ))
         })?;
         let answer = answer.into_inner();
         match Code::from_i32(answer.code) {

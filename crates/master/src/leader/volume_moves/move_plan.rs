@@ -50,7 +50,7 @@ impl MovePlan {
         let node = node.ok_or_else(|| refused(format!("node {target:?} does not exist")))?;
         let root = node.annotation(LOCAL_PATH_ROOT);
         let root =
-            root.ok_or_else(|| refused(format!("node {target} is too old for volumes: upgrade it")))?;
+            root.ok_or_else(|| refused(format!("node {target} has no folder for volumes: start its agent")))?;
         let room_bytes = room_bytes(&node).unwrap_or(0);
         let plan = Self { source: source.to_owned(), root: root.to_owned(), room_bytes };
         plan.check_room(state, volume, target)?;

@@ -7,7 +7,6 @@ use sha2::{Digest as _, Sha256};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
-use xebec_model::abilities::{VOLUME_RESTORE, agent_lacks};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::{claim_ref, local};
 use xebec_model::storage::folder_node;
@@ -49,7 +48,7 @@ pub(super) fn find_new_place(
         None => choose_node(state, volume, current)?,
     };
     let root = node.annotation(LOCAL_PATH_ROOT).filter(|root| !root.is_empty());
-    let Some(root) = root else { bail!("node {} is too old for backups: upgrade it", node.name()) };
+    let Some(root) = root else { bail!("node {} has no folder for volumes: start its agent", node.name()) };
     let is_there = node.name() == current
         && Path::new(local::PATH.get(volume)).starts_with(Path::new(root).join(volume.name()))
         && ReplicatedVolume::from_volume(volume).is_none_or(|stored| stored.is_alone_on(current));
@@ -68,8 +67,7 @@ fn choose_node(state: &State, volume: &Object, lost: &str) -> Result<Object> {
     let group = group.unwrap_or_else(|| VolumeGroup { volumes: vec![volume], pods: Vec::new() });
     let mut nodes = list(node::KIND.plural, None);
     nodes.sort_by_cached_key(|node| Sha256::digest(format!("{lost}/{}", node.name())));
-    let suits =
-        |node: &Object| !agent_lacks(node, VOLUME_RESTORE) && group.find_obstacle(node, &volumes).is_none();
+    let suits = |node: &Object| group.find_obstacle(node, &volumes).is_none();
     let none_suits = || {
         let message = format!(
             "node {lost} is gone, and no other one is ready, suits its pods and has room: add a node"

@@ -1,7 +1,7 @@
 //! Passes an image archive on to a node, as it arrives. The master stores none of it.
 
 use tokio_stream::StreamExt as _;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 use xebec_apiserver::Outbound;
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::images_client::ImagesClient;
@@ -16,10 +16,5 @@ pub(super) async fn relay(
     let channel = outbound.node_channel(&first.node).await.map_err(|error| to_status(&error))?;
     // The node knows the size, and refuses an archive that ends early.
     let parts = tokio_stream::once(first).chain(parts.map_while(Result::ok));
-    match ImagesClient::new(channel).import(parts).await {
-        Err(status) if status.code() == Code::Unimplemented => {
-            Err(Status::failed_precondition("its release takes no pushed images: upgrade it"))
-        }
-        answer => Ok(answer?.into_inner()),
-    }
+    Ok(ImagesClient::new(channel).import(parts).await?.into_inner())
 }

@@ -4,8 +4,8 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
-use tonic::{Code, Status};
+use anyhow::{Context as _, Result};
+use tonic::Status;
 use xebec_client::{Channel, call_error};
 use xebec_rpc::upload;
 use xebec_rpc::v1::cluster_client::ClusterClient;
@@ -61,10 +61,5 @@ impl fmt::Display for ClusterMember {
 }
 
 fn explain(status: Status) -> anyhow::Error {
-    match status.code() {
-        Code::Unimplemented => {
-            anyhow!("release 0.2.0 and earlier take no packages: install this one by hand")
-        }
-        _ => call_error(&status).into(),
-    }
+    call_error(&status).into()
 }

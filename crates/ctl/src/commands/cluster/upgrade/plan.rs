@@ -83,7 +83,7 @@ fn choose_package<'a>(host: &DescribeHostResponse, packages: &'a [PackageFile]) 
     let to = &package.contents.version;
     ensure!(
         from.cmp_precedence(to).is_le(),
-        "it runs {from}, which is newer than {to}: see `xebec downgrade`"
+        "it runs {from}, which is newer than {to}: to go back, install that package on the host itself"
     );
     let is_adjacent = if from.major == to.major {
         to.minor - from.minor <= 1
@@ -176,7 +176,7 @@ mod tests {
             node pi: 0.4.0/arm64, done: false, checked: true
             node pi: it needs the .deb for arm64: name that too
             0.4.0/amd64 and 0.4.1/arm64 are different releases: name the packages of one
-            master m1: it runs 0.4.0, which is newer than 0.4.0-rc.1: see `xebec downgrade`
+            master m1: it runs 0.4.0, which is newer than 0.4.0-rc.1: to go back, install that package on the host itself
             node pi: it runs 0.3.0, and 0.5.0 skips a release: install each in turn
         "]]
         .assert_eq(&cases.map(plan).concat());
