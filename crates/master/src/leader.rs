@@ -28,6 +28,7 @@ mod running_plans;
 mod scheduler_metrics;
 mod scheduling;
 mod state_changes;
+pub(crate) mod upgrade_end;
 mod view;
 mod volume_backups;
 mod volume_moves;
@@ -106,7 +107,7 @@ pub(crate) struct LeaderContext {
     pub(crate) duties: LeaderDuties,
     /// The API server, for all reads and writes.
     pub(crate) api: Arc<ApiServer>,
-    /// For the backups, which have records and keys that are no objects.
+    /// For the backups and the end of an upgrade, which have records that are no objects.
     pub(crate) master: Weak<MasterContext>,
     /// Notified when the loops should look at the state again, see [`wakeups`].
     pub(crate) revisions: watch::Receiver<u64>,
@@ -330,6 +331,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
         loops.spawn(until_stopped(stop, volume_moves::run(term.clone())));
         loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
         if let Some(master) = term.context.master.upgrade() {
+            loops.spawn(until_stopped(stop, upgrade_end::run(master.clone(), term.number)));
             loops.spawn(until_stopped(stop, volume_backups::run(term.clone(), master.clone())));
             loops.spawn(until_stopped(stop, volume_restores::run(term.clone(), master)));
         }

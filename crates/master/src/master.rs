@@ -57,6 +57,7 @@ use crate::own_threads::OwnThreads;
 use crate::pki::{ClusterKeys, MasterPort, PkiFiles, PortTls, issue_front_proxy};
 use crate::ports::listen;
 use crate::ports::serve;
+use crate::services::upgrade;
 
 /// How long a leadership transfer may take during shutdown.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -198,32 +199,23 @@ async fn start(
     let encryption =
         EncryptionPlan::new(&config.data_dir, config.encryption_provider_config.as_deref()).await?;
     let membership = bootstrap::prepare_membership(&config, &encryption, now).await?;
-    let membership =
-        encryption_setup::prepare_folder(&config, membership, &encryption, &peers, &stop).await?;
+    let membership = encryption_setup::prepare_folder(&config, membership, &encryption).await?;
     let mut tasks = JoinSet::new();
     let RunningReplica { node, keys, sealing_key, peer_port, is_saved, gate } =
         start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks, raft_threads)
             .await?;
-    if encryption.is_encrypted() {
-        // A new folder is encrypted from its first byte. It gets no vote and no clients without the level.
-        encryption_setup::require_feature_level(&node).await?;
-    }
     let own_id = membership.identity.raft_id;
     let settings = complete_membership(&config, &membership, &node).await?;
     successor::check_members(&config, &node, &keys).await?;
     FeatureLevel::from_state(&node.state()).admit(&config.name, FeatureLevel::SUPPORTED)?;
-    if settings.has_ipv6() {
-        // Masters of release 0.2.0 could not start with these settings.
-        node.raise_feature_level(FeatureLevel::KEY_ROTATION, JOIN_TIMEOUT)
-            .await
-            .map_err(|error| MasterError::Refused(format!("cluster.pod_cidr has IPv6: {error}")))?;
-    }
     let configured = std::mem::replace(&mut config.cluster, settings);
     node.set_quota(parse_setting(config.cluster.store_quota())?);
     node.set_history_limits(parse_setting(config.cluster.history_limits())?).await;
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
     api.aggregator().set_front_proxy(issue_front_proxy(&keys)?);
     let (address_changes, addresses) = watch::channel(FurtherAddresses::find(&config));
+    // The renewal below replaces what tells this.
+    let is_new_release = !membership.files.was_last_used_by_this_release();
     let client_port = PortTls::new(MasterPort::Client);
     let renewed =
         unless_disk_is_full(client_port.renew(&config, &keys, &membership.files, SystemClock.now()))?;
@@ -258,6 +250,9 @@ async fn start(
         bootstrap::store_identity(&shared.config, &membership.identity)?;
     } else {
         tasks.spawn(until_stopped(&stop, access_setup::reconcile_defaults(shared.api.clone())));
+    }
+    if is_new_release {
+        tasks.spawn(until_stopped(&stop, upgrade::cancel_countdown(shared.clone())));
     }
     write_missing_kubeconfig(&shared);
     tasks.spawn(until_stopped(&stop, further_addresses::follow_host(shared.config.clone(), address_changes)));

@@ -11,6 +11,7 @@ mod nodes;
 mod revocations;
 mod sessions;
 mod sleep;
+pub(crate) mod upgrade;
 
 pub(crate) use backups::BackupsService;
 pub(crate) use cluster::ClusterService;

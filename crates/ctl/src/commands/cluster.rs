@@ -1,6 +1,7 @@
 //! `cluster status` shows the leader and the state of every master. The other commands of `cluster` are its children.
 
 pub(crate) mod backup;
+mod finish_upgrade;
 pub(super) mod passphrase;
 mod removal;
 pub(super) mod restore;
@@ -10,12 +11,8 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use tonic::{Code, Status};
-use xebec_client::{ApiError, Reason};
 use xebec_json::{Value, json};
-use xebec_rpc::error::to_status;
-use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest};
+use xebec_rpc::v1::ClusterStatusResponse;
 use xebec_session::diagnosis::{self, ClusterDiagnosis, fetch_status};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
@@ -35,7 +32,7 @@ pub(crate) enum ClusterCommand {
     RemoveMaster(RemoveMasterArgs),
     /// Install a package on all masters and nodes, one host at a time
     Upgrade(upgrade::UpgradeArgs),
-    /// After all masters are upgraded, give up the way back to release 0.2.0
+    /// Give up the way back to the previous release. Happens by itself a week after the last host was upgraded
     FinishUpgrade,
 }
 
@@ -53,26 +50,9 @@ pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut O
         ClusterCommand::Restore(args) => restore::run(args, out).await?,
         ClusterCommand::RemoveMaster(args) => removal::run(session, &args.name, out).await?,
         ClusterCommand::Upgrade(args) => Box::pin(upgrade::run(session, args, out)).await?,
-        ClusterCommand::FinishUpgrade => finish_upgrade(session, out).await?,
+        ClusterCommand::FinishUpgrade => finish_upgrade::run(session, out).await?,
     }
     Ok(ExitCode::SUCCESS)
-}
-
-async fn finish_upgrade(session: &Session, out: &mut Output) -> Result<()> {
-    let finished = session.client.call_service(true, |channel| async move {
-        let response = ClusterClient::new(channel).finish_upgrade(FinishUpgradeRequest {}).await;
-        response.map_err(|status| skip_outdated_master(status, "cannot finish an upgrade"))
-    });
-    let level = finished.await?.into_inner().feature_level;
-    Ok(out.line(format!("the upgrade is finished: the cluster has feature level {level}"))?)
-}
-
-/// Makes the client try the next master: during an upgrade only some know a request.
-pub(super) fn skip_outdated_master(status: Status, lack: &str) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    to_status(&ApiError::new(Reason::ServiceUnavailable, format!("this master's version {lack}: upgrade it")))
 }
 
 /// Output for programs ends with 0: they ask for the leader also while a master is down.
@@ -106,11 +86,18 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
             "folderBytes": master.folder_bytes, "problem": diagnosis::problem(master),
         })
     });
+    let unfinished_upgrade = finish_upgrade::find_unfinished(status).map(|upgrade| {
+        let finishes_at = Some(upgrade.finishes_at).filter(|time| !time.is_empty());
+        // Unchecked keys: the output of this command.
+        json!({
+            "awaitedMasters": upgrade.awaited_masters, "awaitedNodes": upgrade.awaited_nodes, "finishesAt": finishes_at,
+        })
+    });
     // Unchecked keys: the output of this command.
     json!({
         "clusterId": status.cluster_id, "leader": status.leader, "term": status.term,
         "answeredBy": status.answered_by, "revision": status.revision, "version": status.version,
-        "backupProblems": status.backup_problems,
+        "backupProblems": status.backup_problems, "unfinishedUpgrade": unfinished_upgrade,
         "masters": masters.collect::<Vec<_>>(), "exitCode": diagnosis::diagnose(status).condition.exit_code(),
     })
 }
@@ -125,6 +112,9 @@ fn print_status(status: &ClusterStatusResponse, out: &mut Output) -> Result<()> 
     out.line(format!("version   {}", status.version))?;
     out.line(format!("leader    {leader} (term {})", status.term))?;
     out.line(format!("revision  {}", status.revision))?;
+    if let Some(upgrade) = finish_upgrade::find_unfinished(status) {
+        out.line(format!("upgrade   unfinished: {}", finish_upgrade::outlook(&upgrade)))?;
+    }
     out.line("")?;
     let rows: Vec<Vec<String>> = status
         .masters

@@ -21,6 +21,8 @@ struct FakeMasters {
     removals: Arc<Mutex<Vec<String>>>,
     /// The answers to the next requests for the status.
     statuses: Arc<Mutex<VecDeque<v1::ClusterStatusResponse>>>,
+    /// The answer to `finish-upgrade`.
+    feature_level: u32,
 }
 
 #[tonic::async_trait]
@@ -91,7 +93,7 @@ impl Cluster for FakeMasters {
         &self,
         _: Request<v1::FinishUpgradeRequest>,
     ) -> Result<Response<v1::FinishUpgradeResponse>, Status> {
-        Err(Status::unimplemented("not used by these tests"))
+        Ok(Response::new(v1::FinishUpgradeResponse { feature_level: self.feature_level }))
     }
 
     async fn transfer_leadership(
@@ -256,6 +258,82 @@ async fn a_removal_without_an_answer_is_repeated_only_for_the_same_master() {
         assert!(output.starts_with(outcome), "{case}: {output}");
         assert_eq!(masters.removals.lock().expect("lock is not poisoned").len(), requests, "{case}");
     }
+}
+
+/// Runs a command on masters with these versions. One without a version is silent.
+async fn run_during_upgrade(
+    words: &str,
+    versions: [&str; 3],
+    unfinished_upgrade: Option<v1::UnfinishedUpgrade>,
+    feature_level: u32,
+) -> String {
+    let members = (1..).zip(versions).map(|(raft_id, version)| v1::MasterStatus {
+        name: format!("m{raft_id}"),
+        raft_id,
+        voter: true,
+        reachable: !version.is_empty(),
+        version: version.to_owned(),
+        ..Default::default()
+    });
+    let status = v1::ClusterStatusResponse {
+        leader: "m1".to_owned(),
+        masters: members.collect(),
+        unfinished_upgrade,
+        ..Default::default()
+    };
+    let statuses = Arc::new(Mutex::new([status].into()));
+    let (client, _) = start_masters(FakeMasters { statuses, feature_level, ..FakeMasters::default() }).await;
+    run_xctl(client, words).await
+}
+
+#[tokio::test]
+async fn success_of_a_master_that_checks_no_hosts_finishes_no_upgrade() {
+    let finish =
+        async |versions, level| run_during_upgrade("cluster finish-upgrade", versions, None, level).await;
+    let output = [
+        finish(["0.4.0-dev", "0.5.0-dev", "0.4.1"], 3).await,
+        finish(["0.5.0", "0.5.0", ""], 4).await,
+        finish(["0.5.0"; 3], 5).await,
+    ];
+    expect![[r#"
+        error: cannot finish the upgrade: these masters run an earlier release: m1, m3: upgrade them
+        [failed]
+        error: cannot finish the upgrade: a master of an earlier release has answered: find it with `xctl cluster status`, and upgrade it
+        [failed]
+        the upgrade is finished: the cluster has feature level 5
+    "#]]
+    .assert_eq(&output.concat());
+}
+
+#[tokio::test]
+async fn status_has_a_line_for_an_unfinished_upgrade() {
+    let waiting = v1::UnfinishedUpgrade {
+        awaited_masters: vec!["m3".to_owned()],
+        awaited_nodes: (1..=6).map(|number| format!("n{number}")).collect(),
+        ..Default::default()
+    };
+    let counting =
+        v1::UnfinishedUpgrade { finishes_at: "2027-01-08T10:00:00Z".to_owned(), ..Default::default() };
+    let mut lines = String::new();
+    for (versions, upgrade) in [
+        (["0.4.0", "0.4.0", ""], None),
+        (["0.4.0", "0.5.0", "0.4.0"], None),
+        (["0.5.0", "0.5.0", "0.4.0"], Some(waiting)),
+        (["0.5.0"; 3], Some(counting)),
+        (["0.5.0"; 3], None),
+    ] {
+        let output = run_during_upgrade("cluster status", versions, upgrade, 0).await;
+        lines += output.lines().find(|line| line.starts_with("upgrade")).unwrap_or("-");
+        lines.push('\n');
+    }
+    expect![[r#"
+        -
+        upgrade   unfinished: it waits for master m1, master m3
+        upgrade   unfinished: it waits for master m3, node n1, node n2, node n3, node n4, and 2 more
+        upgrade   unfinished: it finishes by itself at 2027-01-08T10:00:00Z, or with `xctl cluster finish-upgrade`
+        -
+    "#]]
+    .assert_eq(&lines);
 }
 
 #[tokio::test]

@@ -22,13 +22,12 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 pub fn rotate_keys(
     config: &MasterConfig,
     overlap: Duration,
-    force: bool,
     report: fn(&str),
 ) -> BoxFuture<'_, Result<Vec<String>, MasterError>> {
     Box::pin(async move {
         let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
         let overlap_seconds = u32::try_from(overlap.as_secs()).unwrap_or(u32::MAX);
-        let begun = client.rotate_keys(RotateKeysRequest { envelope, overlap_seconds, force }).await;
+        let begun = client.rotate_keys(RotateKeysRequest { envelope, overlap_seconds }).await;
         begun.map_err(|status| call_error(config, &status))?;
         let mut reported = String::new();
         let mut answered_at = Instant::now();

@@ -24,6 +24,7 @@ use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::json_record::put_json;
 use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id};
+use crate::services::upgrade::Countdown;
 
 /// How long another master may take for a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -69,6 +70,8 @@ async fn install_archive(
     let epoch = revision_bound(state.revision() + 1, taken_at_us, now.as_microsecond());
     set_cluster_id(&mut state, &identity.cluster_id, epoch);
     distrust_replicated_volumes(&mut state);
+    // The feature level stays that of the backup. If its upgrade is unfinished, the way back is open for a new week.
+    state.apply(&Countdown::cancellation(), 0).expect("no hash is compared");
     state = state.renumbered_after(epoch);
     assert!(state.revision() >= epoch, "a master below its own epoch would refuse its own nodes");
     let dir = &config.data_dir;

@@ -193,11 +193,6 @@ impl ClusterConfig {
         Ok([parse("pod_cidr", self.pod_cidr())?, parse("service_cidr", self.service_cidr())?])
     }
 
-    /// Whether release 0.2.0 could not read the networks.
-    pub(crate) fn has_ipv6(&self) -> bool {
-        self.pod_cidr().contains(':')
-    }
-
     /// Checks that the pod network of a new cluster has room for a node, since it cannot grow later.
     pub(crate) fn check_room_for_nodes(&self) -> Result<(), String> {
         let [pods, _] = self.networks()?;

@@ -1,20 +1,15 @@
 //! Executes a controller's plan through the API server, fenced by the leader's term.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::{ApiServer, DeleteOptions, Propagation, RequestContext, Target};
 use xebec_controllers::Action;
-use xebec_raft::FeatureLevel;
 
 use crate::leader::LeaderTerm;
 
 /// The number of concurrent creates. Consecutive creates of a plan are independent.
 const MAX_CONCURRENT_CREATES: usize = 32;
-/// How long all masters may take to agree on a feature level.
-const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Executes the actions in order, consecutive creates concurrently. Stops at the first error.
 ///
@@ -122,16 +117,7 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
             term.events.record(context, &event).await;
             Ok(())
         }
-        Action::EnableReplication => enable_replication(term).await,
     }
-}
-
-/// Has the masters agree on the feature level that a replicated volume needs.
-pub(super) async fn enable_replication(term: &LeaderTerm) -> Result<(), ApiError> {
-    // Without one, this process is only an API server for tests.
-    let Some(master) = term.context.master.upgrade() else { return Ok(()) };
-    let raised = master.node.raise_feature_level(FeatureLevel::REPLICATION, AGREEMENT_TIMEOUT).await;
-    raised.map_err(|error| ApiError::new(Reason::Forbidden, error.to_string()))
 }
 
 /// The target of an object, and the object in the target's version. Controllers see a custom object as

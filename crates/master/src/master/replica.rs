@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
-use xebec_raft::{RaftNode, RecordCipher};
+use xebec_raft::{FeatureLevel, RaftNode, RecordCipher};
 
 use super::key_upkeep::unless_disk_is_full;
 use super::{JOIN_TIMEOUT, PROMOTE_RETRY_INTERVAL, retry_join_step, stop_error, until_stopped};
@@ -112,6 +112,7 @@ async fn wait_for_state(
         node.bootstrap(bootstrap::member_from_config(config)).await?;
         let mut transaction = keys.bootstrap_transaction(&identity.cluster_id, &cipher)?;
         transaction.operations.push(cluster_settings::initial_record(identity.raft_id, config)?);
+        transaction.operations.push(FeatureLevel::SUPPORTED.to_operation());
         node.propose(&transaction).await?;
     }
     let was_rebuilding = node.is_rebuilding();

@@ -5,6 +5,7 @@ mod encryption;
 mod node_joins;
 mod own_threads;
 mod signed_requests;
+mod upgrade;
 
 use expect_test::expect;
 use rcgen::{CertificateParams, DnType, KeyPair};

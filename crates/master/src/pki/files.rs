@@ -3,12 +3,16 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use xebec_raft::FeatureLevel;
+
 use crate::error::MasterError;
 
 /// The CAs that clients trust.
 pub(crate) const CA_FILE: &str = "ca.crt";
 /// The CAs of the other masters.
 pub(crate) const PEER_CA_FILE: &str = "peer-ca.crt";
+/// The certificate of the client port.
+const SERVING_CERTIFICATE_FILE: &str = "serving.crt";
 
 /// The certificate and key files of a master.
 #[derive(Clone, Debug)]
@@ -56,6 +60,24 @@ impl PkiFiles {
     pub(crate) fn write(&self, name: &str, bytes: impl AsRef<[u8]>) -> Result<(), MasterError> {
         write_private(&self.0.join(name), bytes.as_ref())
     }
+
+    /// Writes the certificate of the client port, after a line that names this release. Readers of PEM skip that line.
+    ///
+    /// # Errors
+    /// [`MasterError::Io`].
+    pub(super) fn write_serving_certificate(&self, certificate: &str) -> Result<(), MasterError> {
+        self.write(SERVING_CERTIFICATE_FILE, release_line() + certificate)
+    }
+
+    /// Whether no other release has run on this folder since this one did. Every release replaces the certificate of the
+    /// client port at each start, so that file tells even of one that keeps no record of its runs.
+    pub(crate) fn was_last_used_by_this_release(&self) -> bool {
+        self.read_text(SERVING_CERTIFICATE_FILE).is_ok_and(|text| text.starts_with(&release_line()))
+    }
+}
+
+fn release_line() -> String {
+    format!("Saved by a master of feature level {}\n", FeatureLevel::SUPPORTED)
 }
 
 /// Creates a folder that only its owner can access, or restricts an existing one. The store's

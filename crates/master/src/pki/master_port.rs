@@ -57,11 +57,15 @@ impl MasterPort {
         key: String,
         certificate: String,
     ) -> Result<(), MasterError> {
-        let stem = match self {
-            Self::Client => "serving",
-            Self::Peer => "peer",
-        };
-        files.write(&format!("{stem}.key"), key)?;
-        files.write(&format!("{stem}.crt"), certificate)
+        match self {
+            Self::Client => {
+                files.write("serving.key", key)?;
+                files.write_serving_certificate(&certificate)
+            }
+            Self::Peer => {
+                files.write("peer.key", key)?;
+                files.write("peer.crt", certificate)
+            }
+        }
     }
 }

@@ -16,6 +16,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 
 pub(crate) use self::backup::last_backup_time;
+use super::upgrade;
 use crate::backups::survey::overview;
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
@@ -67,6 +68,7 @@ impl v1::cluster_server::Cluster for ClusterService {
                 .unwrap_or(u32::MAX),
             revision: self.0.node.state().revision(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            unfinished_upgrade: upgrade::describe(&self.0.node.state(), &answers, self.0.now()),
         }))
     }
 
@@ -225,7 +227,7 @@ impl v1::cluster_server::Cluster for ClusterService {
         request: Request<v1::FinishUpgradeRequest>,
     ) -> Result<Response<v1::FinishUpgradeResponse>, Status> {
         self.0.authorize_admin(&request, "finish an upgrade")?;
-        self.0.finish_upgrade().await.map_err(|error| to_status(&error))?;
+        upgrade::finish(&self.0.node).await.map_err(|error| to_status(&error))?;
         let FeatureLevel(feature_level) = FeatureLevel::from_state(&self.0.node.state());
         Ok(Response::new(v1::FinishUpgradeResponse { feature_level }))
     }

@@ -44,12 +44,9 @@ impl v1::host_server::Host for HostService {
         &self,
         request: Request<v1::RotateKeysRequest>,
     ) -> Result<Response<v1::RotateKeysResponse>, Status> {
-        let v1::RotateKeysRequest { envelope, overlap_seconds, force } = request.into_inner();
+        let v1::RotateKeysRequest { envelope, overlap_seconds } = request.into_inner();
         let overlap = SignedDuration::from_secs(overlap_seconds.into());
-        self.admit(envelope.as_ref())?
-            .begin_rotation(overlap, force)
-            .await
-            .map_err(|error| to_status(&error))?;
+        self.admit(envelope.as_ref())?.begin_rotation(overlap).await.map_err(|error| to_status(&error))?;
         Ok(Response::new(v1::RotateKeysResponse {}))
     }
 

@@ -1,17 +1,13 @@
-//! Begins a rotation of the cluster's keys, describes it, and retires the old CA of the servers. Each first checks that
-//! no node or pod would lose its access.
-
-use std::time::Duration;
+//! Begins a rotation of the cluster's keys, describes it, and retires the old CA of the servers. The old CA is retired
+//! only if no node or pod would lose its access.
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
-use xebec_model::abilities::{self, KEY_ROTATION};
 use xebec_model::well_known::ACCOUNT_TOKEN_SECRET;
 use xebec_model::{container_status, pod, secret};
-use xebec_raft::FeatureLevel;
 use xebec_rpc::raft::v1::RotationStatus;
 use xebec_state::{Operation, State, TransactionReply, json_scan};
 
@@ -20,31 +16,17 @@ use crate::master::MasterContext;
 use crate::pki::{ClusterKeys, KeyGeneration, KeyRotation, RotationStep, SealingKey, check_clock};
 use crate::tokens;
 
-/// How long all masters may take to agree on the feature level.
-const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many nodes or pods a refusal names.
 const NAMED_OBJECTS: usize = 5;
 
 impl MasterContext {
-    /// Raises the feature level, so that no master of release 0.2.0 takes part again.
-    pub(super) async fn finish_upgrade(&self) -> Result<(), ApiError> {
-        self.node.raise_feature_level(FeatureLevel::KEY_ROTATION, AGREEMENT_TIMEOUT).await.map_err(conflict)
-    }
-
     /// Does nothing while a rotation is in progress.
-    pub(super) async fn begin_rotation(&self, overlap: SignedDuration, force: bool) -> Result<(), ApiError> {
+    pub(super) async fn begin_rotation(&self, overlap: SignedDuration) -> Result<(), ApiError> {
         self.node.barrier().await.map_err(api_error)?;
-        let state = self.node.state();
-        if KeyRotation::read(&state).is_some() {
+        if KeyRotation::read(&self.node.state()).is_some() {
             return Ok(());
         }
-        if !force {
-            let why =
-                "these nodes run an earlier release, and their pods would lose access for up to an hour";
-            refuse_if_any(&state, "nodes", cannot_follow_rotation, why, "upgrade them").await?;
-        }
         check_clock(self.now()).map_err(conflict)?;
-        self.finish_upgrade().await?;
         let name = uuid::Uuid::new_v4().to_string();
         let now = self.now();
         let begin = KeyGeneration::create(&name, now)
@@ -102,10 +84,6 @@ impl MasterContext {
             TransactionReply::Refused(_) => Err(is_rotating()),
         }
     }
-}
-
-fn cannot_follow_rotation(node: &Object) -> bool {
-    abilities::agent_lacks(node, KEY_ROTATION)
 }
 
 /// Most programs read `ca.crt` once. Xebec's own read it for each connection.
@@ -191,26 +169,5 @@ mod tests {
         assert!(check(sidecar.clone(), "2026-01-03T00:00:00Z"));
         assert!(!check(sidecar, "2026-01-01T00:00:00Z"));
         assert!(!check(json!([]), "2026-01-03T00:00:00Z"));
-    }
-
-    #[test]
-    fn only_agents_with_the_ability_allow_a_rotation() {
-        let own = abilities::declaration();
-        for (case, version, declaration, is_refused) in [
-            ("release 0.1.0", "xebec://0.1.0", "", true),
-            ("release 0.2.0", "xebec://0.2.0-dev", "", true),
-            ("release 0.3.0", "xebec://0.3.0-dev", "", false),
-            ("this release", abilities::RUNTIME_VERSION, own.as_str(), false),
-            ("back on 0.2.0", "xebec://0.2.0-dev", own.as_str(), true),
-            ("an unknown name", "xebec://nightly", "", true),
-            ("other abilities", "xebec://9.0.0", "xebec://9.0.0 sailing", true),
-            ("no agent yet", "", "", false),
-        ] {
-            let node = json!({
-                "metadata": {"annotations": {abilities::ABILITIES_ANNOTATION: declaration}},
-                "status": {"nodeInfo": {"containerRuntimeVersion": version}},
-            });
-            assert_eq!(cannot_follow_rotation(&Object::from_typed(&node)), is_refused, "{case}");
-        }
     }
 }

@@ -5,7 +5,6 @@ use xebec_api::error::{ApiError, bad_request};
 use xebec_apiserver::authentication::certificate_revocation::Revocation;
 use xebec_apiserver::clock::rfc3339;
 use xebec_apiserver::{NODE_USER_PREFIX, node_key};
-use xebec_raft::MemberAnswer;
 use xebec_rpc::v1;
 use xebec_rpc::v1::revoke_certificate_request::Subject;
 use xebec_state::{Operation, Transaction};
@@ -51,10 +50,7 @@ impl MasterContext {
             key = revocation.key,
             "revoked certificates"
         );
-        let answers = self.node.ask_members().await.into_iter();
-        let earlier = answers.filter(|(_, answer)| *answer == MemberAnswer::EarlierRelease);
-        let unenforced_by = earlier.map(|(status, _)| status.member.name).collect();
-        Ok(v1::RevokeCertificateResponse { revocation: Some(to_wire(revocation)), unenforced_by })
+        Ok(v1::RevokeCertificateResponse { revocation: Some(to_wire(revocation)) })
     }
 
     pub(super) async fn list_revocations(&self) -> Result<Vec<v1::Revocation>, ApiError> {

@@ -1,24 +1,24 @@
 //! The feature level: the newest formats that the masters have agreed to write.
 //!
-//! It is a record in the state. It rises only when a feature needs it and every member supports it, and
-//! it never falls. Members are asked each time, because a stored answer would outlive a downgrade.
+//! It is a record in the state. Each release has a level of its own, which follows from its version. A cluster is founded
+//! at its founder's level. The level rises only at the end of an upgrade, when every member supports it, and it never
+//! falls. Members are asked each time, because a stored answer would outlive a master's way back.
 //!
-//! An older master may join during the rise. Level 2 changes only a master's own folder, and a rotation of keys waits
-//! for every member, so that is safe. A level that changes how entries are applied must also raise their format, which
-//! stops such a master.
+//! A master of the previous release may join during the rise, and is refused only at its next start. So a level that
+//! changes how entries are applied must also raise their format, which stops such a master at once.
 
 use std::fmt;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};
-use tonic::{Code, Response, Status};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
 
 use crate::{MemberStatus, ProposeError, RaftNode};
 
 /// The header in which a master answers an announcement with the level that it supports.
 pub(crate) const LEVEL_HEADER: &str = "xebec-feature-level";
+const LEVELS_PER_MAJOR_VERSION: u32 = 1000;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -50,16 +50,28 @@ pub enum FeatureLevelError {
 }
 
 impl FeatureLevel {
-    /// The formats of release 0.1.0.
+    /// The level of a cluster without a record.
     pub const INITIAL: Self = Self(1);
-    /// Data folders may be encrypted.
-    pub const ENCRYPTION: Self = Self(2);
-    /// No master goes back to release 0.2.0, and the cluster's keys may be rotated.
-    pub const KEY_ROTATION: Self = Self(3);
-    /// No master goes back to release 0.3.0, which would restore the record of a replicated volume as it was.
-    pub const REPLICATION: Self = Self(4);
-    /// The newest level of this binary.
-    pub const SUPPORTED: Self = Self::REPLICATION;
+    /// The level of this binary.
+    pub const SUPPORTED: Self =
+        Self::from_numbers(env!("CARGO_PKG_VERSION_MAJOR"), env!("CARGO_PKG_VERSION_MINOR"))
+            .expect("the minor version is below 1000");
+
+    /// The level of a release: 5 for `0.5.1` and for `0.5.0-dev`, 1002 for `1.2.0`. `None` if this is no version.
+    #[must_use]
+    pub fn from_version(version: &str) -> Option<Self> {
+        let mut numbers = version.split('.');
+        Self::from_numbers(numbers.next()?, numbers.next()?)
+    }
+
+    const fn from_numbers(major: &str, minor: &str) -> Option<Self> {
+        match (u16::from_str_radix(major, 10), u32::from_str_radix(minor, 10)) {
+            (Ok(major), Ok(minor)) if minor < LEVELS_PER_MAJOR_VERSION => {
+                Some(Self(major as u32 * LEVELS_PER_MAJOR_VERSION + minor))
+            }
+            _ => None,
+        }
+    }
 
     /// The level of a cluster. An unreadable record counts as newer than any binary.
     #[must_use]
@@ -79,15 +91,10 @@ impl FeatureLevel {
         Ok(())
     }
 
-    /// Older masters send no header, or know no announcements.
-    fn from_answer<T>(answer: Result<Response<T>, Status>) -> Option<Self> {
-        match answer {
-            Ok(response) => {
-                let header = response.metadata().get(LEVEL_HEADER);
-                Some(header.and_then(|level| level.to_str().ok()?.parse().ok()).map_or(Self::INITIAL, Self))
-            }
-            Err(status) => (status.code() == Code::Unimplemented).then_some(Self::INITIAL),
-        }
+    /// Stores this level without asking any member, as the founder of a cluster does.
+    #[must_use]
+    pub fn to_operation(self) -> Operation {
+        Operation::Put(key(), self.to_string().into())
     }
 }
 
@@ -137,7 +144,7 @@ impl RaftNode {
             Some(entry) => Precondition::AtRevision(key(), entry.revision),
             None => Precondition::Absent(key()),
         };
-        let operations = vec![Operation::Put(key(), level.to_string().into())];
+        let operations = vec![level.to_operation()];
         let transaction =
             Transaction { preconditions: vec![unchanged], operations, ..Transaction::default() };
         if let TransactionReply::Applied { .. } = self.propose(&transaction).await? {
@@ -151,13 +158,28 @@ impl RaftNode {
             return Some(FeatureLevel::SUPPORTED);
         }
         let address = self.handle.peers.addresses.resolve(status.raft_id, &status.member);
-        match timeout(ANSWER_TIMEOUT, self.handle.announce_to(&address, None)).await.ok()? {
-            Ok(response) if response.get_ref().raft_id != status.raft_id => None,
-            answer => FeatureLevel::from_answer(answer),
+        let response = timeout(ANSWER_TIMEOUT, self.handle.announce_to(&address, None)).await.ok()?.ok()?;
+        if response.get_ref().raft_id != status.raft_id {
+            return None;
         }
+        response.metadata().get(LEVEL_HEADER)?.to_str().ok()?.parse().ok().map(FeatureLevel)
     }
 }
 
 fn key() -> Key {
     Key::new("xebec/cluster", "", "feature-level")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_release_has_a_higher_level() {
+        let level = |version| FeatureLevel::from_version(version).map(|level| level.0);
+        let releases = ["0.1.0", "0.4.0-dev", "0.4.7", "0.5.0-rc.1", "0.10.0", "0.999.0", "1.0.0", "2.1.0"];
+        assert_eq!(releases.map(level), [1, 4, 4, 5, 10, 999, 1000, 2001].map(Some));
+        assert_eq!(["", "nightly", "5", "0.x.0", "0.1000.0", "99999999.0.0"].map(level), [None; 6]);
+        assert_eq!(FeatureLevel::from_version(env!("CARGO_PKG_VERSION")), Some(FeatureLevel::SUPPORTED));
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use xebec_client::{Identity, Kubeconfig};
 use xebec_files::pem;
@@ -11,7 +11,6 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::revoke_certificate_request::Subject;
 use xebec_rpc::v1::{ListRevocationsRequest, Revocation, RevokeCertificateRequest};
 
-use crate::commands::cluster::skip_outdated_master;
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
 use crate::session::Session;
@@ -32,22 +31,15 @@ pub(super) async fn revoke(session: &Session, args: &RevokeArgs, out: &mut Outpu
     let subject = &certificate.map(Subject::Certificate).or_else(|| args.user.clone().map(Subject::User));
     let response = session.client.call_service(true, |channel| async move {
         let request = RevokeCertificateRequest { subject: subject.clone() };
-        let response = ClusterClient::new(channel).revoke_certificate(request).await;
-        response.map_err(|status| skip_outdated_master(status, "has no revocations"))
+        ClusterClient::new(channel).revoke_certificate(request).await
     });
     let response = response.await?.into_inner();
     let Revocation { user, key, .. } = response.revocation.unwrap_or_default();
-    out.line(if key.is_empty() {
+    Ok(out.line(if key.is_empty() {
         format!("revoked all present certificates of {user}")
     } else {
         format!("revoked the certificate of {user} with the key {key}")
-    })?;
-    ensure!(
-        response.unenforced_by.is_empty(),
-        "masters of an earlier release still accept it: upgrade {}",
-        response.unenforced_by.join(", ")
-    );
-    Ok(())
+    })?)
 }
 
 /// Returns only the certificate, also from a file that has its key.

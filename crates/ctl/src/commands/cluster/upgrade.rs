@@ -16,10 +16,12 @@ use futures::{StreamExt as _, stream};
 use xebec_client::ListParams;
 use xebec_model::node;
 use xebec_package::PackageContents;
+use xebec_session::diagnosis::fetch_status;
 
 use self::health::HealthCheck;
 use self::member::ClusterMember;
 use self::plan::{HostUpgrade, PackageFile, plan_upgrade};
+use super::finish_upgrade::{find_unfinished, outlook};
 use crate::cli::durations;
 use crate::cli::selectors;
 use crate::output::Output;
@@ -67,8 +69,12 @@ pub(super) async fn run(session: &Session, args: &UpgradeArgs, out: &mut Output)
             out.line(format!("{host}: healthy"))?;
         }
     }
-    if !args.dry_run {
-        out.note("When you are sure that you will not go back, run `xctl cluster finish-upgrade`.")?;
+    // Every host is healthy by now, so a status that fails is no failure of the upgrade.
+    if !args.dry_run
+        && let Ok(status) = fetch_status(session).await
+        && let Some(upgrade) = find_unfinished(&status)
+    {
+        out.note(format!("The upgrade is unfinished, so hosts can still go back: {}.", outlook(&upgrade)))?;
     }
     Ok(())
 }

@@ -30,7 +30,7 @@ impl VolumeMove {
         let plan = MovePlan::new(&api.state(), &self.read_volume()?, &self.request)?;
         let volume = self.write_status(status).await?;
         let planned = match &self.request.class {
-            Some(class) => Box::pin(self.prepare_conversion(&volume, class)).await?,
+            Some(class) => self.prepare_conversion(&volume, class)?,
             None => after_move(&volume, target, &plan.root),
         };
         let mut transfer = FolderTransfer::open(api.outbound(), &volume, &planned).await?;

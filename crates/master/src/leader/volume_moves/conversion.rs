@@ -23,7 +23,6 @@ use super::move_plan::{find_class, with_placement};
 use super::{MoveError, VolumeMove};
 use crate::backups::survey::{BoundClaim, find_node};
 use crate::json_record::put_json;
-use crate::leader::execute::enable_replication;
 
 /// A claim and its volume, as they are to be.
 struct ConvertedClaim {
@@ -33,13 +32,9 @@ struct ConvertedClaim {
 
 impl VolumeMove {
     /// Returns the volume that the target fills. Its copies are placed now, while its pods exist and its room is free.
-    pub(super) async fn prepare_conversion(&self, volume: &Object, class: &str) -> Result<Object, MoveError> {
-        let planned = {
-            let state = self.writer.api().state();
-            place_copies(&state, ConvertedClaim::plan(&state, volume, class)?.volume, &self.request.target)?
-        };
-        enable_replication(&self.writer.term).await?;
-        Ok(planned)
+    pub(super) fn prepare_conversion(&self, volume: &Object, class: &str) -> Result<Object, MoveError> {
+        let state = self.writer.api().state();
+        place_copies(&state, ConvertedClaim::plan(&state, volume, class)?.volume, &self.request.target)
     }
 
     /// Fails unless the stored volume is still `closed`.

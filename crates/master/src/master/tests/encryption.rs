@@ -40,12 +40,8 @@ impl IsolatedMaster {
         Ok(Self { shared, runtime })
     }
 
-    /// The cluster's feature level, and whether this master has a plain log.
-    fn formats(&self) -> (u32, bool) {
-        (
-            FeatureLevel::from_state(&self.shared.node.state()).0,
-            self.shared.config.data_dir.join("log/0000000000000000.wal").exists(),
-        )
+    fn has_plain_log(&self) -> bool {
+        self.shared.config.data_dir.join("log/0000000000000000.wal").exists()
     }
 
     pub(super) fn create_token(&self) -> String {
@@ -77,7 +73,7 @@ pub(super) fn with_keys(config: MasterConfig) -> MasterConfig {
 }
 
 #[test]
-fn first_encrypting_master_raises_the_level_for_all_who_join() {
+fn encrypted_masters_join_a_plain_one_and_an_earlier_release_does_not() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let first = IsolatedMaster::start(&numbered_config(&dir, 1));
     let token = first.create_token();
@@ -89,22 +85,26 @@ fn first_encrypting_master_raises_the_level_for_all_who_join() {
         token_file: Some(token_file.clone()),
         ..numbered_config(&dir, number)
     };
-    assert_eq!(IsolatedMaster::start(&joining(2)).formats(), (1, true));
+    assert!(IsolatedMaster::start(&joining(2)).has_plain_log());
     let second = IsolatedMaster::start(&with_keys(joining(2)));
     let third = IsolatedMaster::start(&with_keys(joining(3)));
-    assert_eq!([&first, &second, &third].map(IsolatedMaster::formats), [(2, true), (2, false), (2, false)]);
+    assert_eq!([&first, &second, &third].map(IsolatedMaster::has_plain_log), [true, false, false]);
 
     let released = v1::JoinMasterRequest { token, name: "m4".into(), feature_level: 1, ..Default::default() };
     let service = ClusterService(first.shared.clone());
     let refusal = first.runtime.block_on(service.join_master(Request::new(released))).expect_err("refused");
-    assert_eq!(refusal.message(), "master m4 supports feature level 1, but the cluster needs 2: upgrade m4");
+    let needed = FeatureLevel::SUPPORTED;
+    assert_eq!(
+        refusal.message(),
+        format!("master m4 supports feature level 1, but the cluster needs {needed}: upgrade m4")
+    );
 }
 
 #[test]
 fn backup_of_an_encrypted_master_restores_with_or_without_keys() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let founder = IsolatedMaster::start(&with_keys(numbered_config(&dir, 11)));
-    assert_eq!(founder.formats(), (2, false));
+    assert!(!founder.has_plain_log());
     let state = founder.shared.node.state();
     let sealing_key = founder.shared.sealing_key.clone();
     drop(founder);
@@ -119,7 +119,7 @@ fn backup_of_an_encrypted_master_restores_with_or_without_keys() {
         };
         staging::store(&config.data_dir, archive.encode().map(Ok)).expect("staged");
         for start in ["restore", "restart"] {
-            assert_eq!(IsolatedMaster::start(&config).formats(), (2, is_plain), "{start}");
+            assert_eq!(IsolatedMaster::start(&config).has_plain_log(), is_plain, "{start}");
         }
     }
 }

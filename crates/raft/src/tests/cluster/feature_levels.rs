@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::FeatureLevel;
-use crate::transport::service::raft_service;
 
 fn level(member: &TestMember) -> FeatureLevel {
     FeatureLevel::from_state(&member.node.state())
@@ -14,16 +13,16 @@ async fn level_rises_on_request_and_then_needs_no_quorum() {
     let mut members = start_three(&dir).await;
     assert_eq!(level(&members[0]), FeatureLevel::INITIAL);
     let raises =
-        members.iter().map(|member| member.node.raise_feature_level(FeatureLevel::ENCRYPTION, TIMEOUT));
+        members.iter().map(|member| member.node.raise_feature_level(FeatureLevel::SUPPORTED, TIMEOUT));
     futures::future::try_join_all(raises).await.expect("all agree");
-    assert!(members.iter().all(|member| level(member) == FeatureLevel::ENCRYPTION));
+    assert!(members.iter().all(|member| level(member) == FeatureLevel::SUPPORTED));
 
     let last = members.remove(0);
     futures::future::join_all(members.into_iter().map(TestMember::stop)).await;
-    for lower in [FeatureLevel::ENCRYPTION, FeatureLevel::INITIAL] {
+    for lower in [FeatureLevel::SUPPORTED, FeatureLevel::INITIAL] {
         last.node.raise_feature_level(lower, Duration::ZERO).await.expect("reached already");
     }
-    assert_eq!(level(&last), FeatureLevel::ENCRYPTION);
+    assert_eq!(level(&last), FeatureLevel::SUPPORTED);
     last.stop().await;
 }
 
@@ -31,29 +30,25 @@ async fn level_rises_on_request_and_then_needs_no_quorum() {
 async fn silent_or_older_member_holds_the_level() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let leader = start_single(dir.path(), 1).await;
-    let refusal = async |id, peer_address, patience| {
+    let refusal = async |id, peer_address| {
         let member = Member { name: format!("m{id}"), peer_address, ..Member::default() };
         leader.node.add_learner(id, member).await.expect("added");
-        let raised = leader.node.raise_feature_level(FeatureLevel::ENCRYPTION, patience).await;
+        let raised = leader.node.raise_feature_level(FeatureLevel::SUPPORTED, Duration::ZERO).await;
         leader.node.remove(id).await.expect("removed");
         raised.expect_err("refused").to_string()
     };
     // Another master has taken the member's address, and must not answer for it.
     let other = TestMember::start(dir.path(), 3, bind(), false).await.expect("starts");
     assert_eq!(
-        refusal(2, other.member.peer_address.clone(), Duration::ZERO).await,
+        refusal(2, other.member.peer_address.clone()).await,
         "master m2 must agree to a new feature level, but does not answer: start or remove it"
     );
 
-    // Like release 0.1.0, this port serves Raft but no announcements.
-    let listener = bind();
-    let address = listener.local_addr().expect("bound").to_string();
-    let server = tonic::transport::Server::builder().add_service(raft_service(other.node.handle.clone()));
-    let incoming = tonic::transport::server::TcpIncoming::from(listener);
-    tokio::spawn(server.serve_with_incoming_shutdown(incoming, other.stop.clone().cancelled_owned()));
+    let supported = FeatureLevel::SUPPORTED;
+    let next = FeatureLevel(supported.0 + 1);
     assert_eq!(
-        refusal(3, address, TIMEOUT).await,
-        "master m3 supports feature level 1, but the cluster needs 2: upgrade m3"
+        leader.node.raise_feature_level(next, TIMEOUT).await.expect_err("refused").to_string(),
+        format!("master m1 supports feature level {supported}, but the cluster needs {next}: upgrade m1")
     );
     assert_eq!(level(&leader), FeatureLevel::INITIAL);
     leader.stop().await;
