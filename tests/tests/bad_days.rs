@@ -269,24 +269,6 @@ fn assert_old_masters_yield_to_m3(masters: &mut Masters) {
 }
 
 #[test]
-fn master_converts_its_folder_back_and_forth() {
-    let mut masters = Masters::one();
-    let mut writer = RecordingWriter::default();
-    let has_sled_log = |masters: &Masters| masters.master_dir("m1").join("data/log/db").exists();
-    writer.write(&masters);
-    assert!(expect_failure(&mut masters.command("m1", &["downgrade"])).contains("locked by another process"));
-    masters.kill("m1");
-    expect_success(&mut masters.command("m1", &["downgrade"]));
-    assert!(has_sled_log(&masters));
-    masters.start("m1");
-    writer.assert_healthy(&masters);
-    assert!(!has_sled_log(&masters));
-    masters.xctl().run(&["cluster", "finish-upgrade"]).expect("every master is new");
-    masters.kill("m1");
-    assert!(expect_failure(&mut masters.command("m1", &["downgrade"])).contains("finished"));
-}
-
-#[test]
 fn small_files_heal_from_the_others() {
     let mut masters = Masters::three();
     let mut writer = RecordingWriter::default();

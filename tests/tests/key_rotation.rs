@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
 use xebec_json::{Value, json};
-use xebec_tests::child_process::{expect_failure, expect_success};
+use xebec_tests::child_process::expect_success;
 use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;
 use xebec_tests::stop_flag::StopOnDrop;
@@ -86,7 +86,6 @@ fn rotation_fails_no_request_and_ends_old_credentials() {
 
     expect_success(&mut masters.command("m3", &["rotate-keys", "--retire-old-ca"]));
     masters.names().iter().for_each(|name| masters.kill(name));
-    assert!(expect_failure(&mut masters.command("m1", &["downgrade"])).contains("finished"));
     masters.names().iter().for_each(|name| masters.start(name));
     masters.eventually("a healthy cluster", || masters.xctl().run(&["cluster", "status"]));
     masters.kill("m3");

@@ -32,7 +32,7 @@ mod tokens;
 pub use admin::key_rotation::{retire_old_ca, rotate_keys};
 pub use admin::{AdminCredentials, request_admin_credentials, write_kubeconfig};
 pub use bootstrap::is_member;
-pub use bootstrap::stopped_master::{DataSource, downgrade, read_stopped_master, recover};
+pub use bootstrap::stopped_master::{DataSource, read_stopped_master, recover};
 pub use config::MasterConfig;
 pub use error::MasterError;
 pub use master::run;

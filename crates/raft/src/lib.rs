@@ -30,7 +30,7 @@ pub use disk::data_dir_error::{DataDirError, describe_io_error};
 pub use disk::database::DatabaseError;
 pub use disk::fdatasync::sync_file_range;
 pub use disk::identity;
-pub use disk::migration::{downgrade_folder, upgrade_folder};
+pub use disk::migration::upgrade_folder;
 pub use disk::record_cipher::RecordCipher;
 pub use encryption::data_key::DATA_KEY_FILE;
 pub use encryption::{EncryptionError, EncryptionPlan};

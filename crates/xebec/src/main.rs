@@ -62,8 +62,6 @@ enum XebecCommand {
     Backup(stopped_master::FolderBackupArgs),
     /// Let this host's stopped master go on as a cluster of one, after the others are lost for good.
     Recover(stopped_master::StoppedMasterArgs),
-    /// Convert the folder of this host's stopped master, so that release 0.2.0 opens it.
-    Downgrade(master_args::MasterArgs),
     /// Say what this host lacks for Xebec, and how to get it.
     Check(node_args::NodeArgs),
     /// Run a whole cluster in one process: one master, one node.
@@ -145,7 +143,6 @@ fn main() -> ExitCode {
         XebecCommand::RotateKeys(args) => process::run("rotate-keys", |stop| rotate_keys::run(args, stop)),
         XebecCommand::Backup(args) => process::run("backup", |_| stopped_master::backup(args)),
         XebecCommand::Recover(args) => process::run("recover", |_| stopped_master::recover(args)),
-        XebecCommand::Downgrade(args) => process::run("downgrade", |_| stopped_master::downgrade(args)),
         XebecCommand::Up(args) => process::run_on_all_cores("up", |stop| up::run(args, stop)),
         XebecCommand::Node { config } => process::run("node", |stop| run_node(config, stop)),
         XebecCommand::Check(node) => process::run("check", |_| check::run(node)),

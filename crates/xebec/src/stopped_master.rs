@@ -1,4 +1,4 @@
-//! `xebec backup`, `xebec recover` and `xebec downgrade`: work on the folder of a stopped master.
+//! `xebec backup` and `xebec recover`: work on the folder of a stopped master.
 
 #![allow(clippy::print_stdout, reason = "the commands print their result")]
 
@@ -50,13 +50,5 @@ pub(crate) async fn recover(args: StoppedMasterArgs) -> Result<()> {
          never start the old masters again; new ones join with empty data folders",
         config.name
     );
-    Ok(())
-}
-
-pub(crate) async fn downgrade(args: MasterArgs) -> Result<()> {
-    make_files_private();
-    let config = args.load_config()?;
-    xebec_master::downgrade(&config).await?;
-    println!("{} has the format of release 0.2.0: start that release now", config.data_dir.display());
     Ok(())
 }

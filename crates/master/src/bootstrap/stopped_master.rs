@@ -1,5 +1,5 @@
-//! What an operator does with the folder of a stopped master: back it up, go on with it alone, or convert it for
-//! the earlier release. Each takes the folder's lock, so none works beside a running master.
+//! What an operator does with the folder of a stopped master: back it up, or go on with it alone. Both take the
+//! folder's lock, so neither works beside a running master.
 
 use std::fs;
 
@@ -62,17 +62,6 @@ pub fn recover(config: &MasterConfig, source: DataSource) -> BoxFuture<'_, Resul
             .and_then(|()| xebec_files::sync_folder(dir))
             .map_err(|source| MasterError::Io { path, source })?;
         Ok(objects)
-    })
-}
-
-/// Converts the folder of a stopped master, so that release 0.2.0 opens it.
-///
-/// # Errors
-/// If the master runs, or the folder cannot be converted. This release still opens it then.
-pub fn downgrade(config: &MasterConfig) -> BoxFuture<'_, Result<(), MasterError>> {
-    Box::pin(async move {
-        let (mut identity, cipher) = open_folder(config).await?;
-        Ok(xebec_raft::downgrade_folder(&config.data_dir, &config.name, &cipher, &mut identity)?)
     })
 }
 

@@ -229,27 +229,7 @@ pub(crate) fn unseal<'a>(record: &'a [u8], what: &dyn Fn() -> String) -> Result<
     Ok(body)
 }
 
-/// The number of chunks for a value of this length.
-fn chunk_count(length: usize) -> u32 {
-    u32::try_from(length.div_ceil(CHUNK_PAYLOAD_BYTES).max(1)).expect("a value is below 4 GiB")
-}
-
-/// Splits a value into sealed chunks, stored under `key` followed by the chunk number. Every chunk
-/// begins with the number of chunks.
-pub(crate) fn seal_chunks(cipher: &RecordCipher, key: &[u8], value: &[u8]) -> Vec<(Vec<u8>, IVec)> {
-    let count = chunk_count(value.len());
-    (0..count)
-        .map(|number| {
-            let from = number as usize * CHUNK_PAYLOAD_BYTES;
-            let part = &value[from..value.len().min(from + CHUNK_PAYLOAD_BYTES)];
-            let key = chunk_key(key, number);
-            let chunk = seal_chunk(cipher, &key, count, part);
-            (key, chunk)
-        })
-        .collect()
-}
-
-/// Seals one of the `count` chunks of a value.
+/// Seals one of the `count` chunks of a value. Every chunk begins with that number.
 pub(crate) fn seal_chunk(cipher: &RecordCipher, key: &[u8], count: u32, part: &[u8]) -> IVec {
     seal(&[count.to_be_bytes().as_slice(), &cipher.encrypt(key, part)].concat())
 }
@@ -308,17 +288,13 @@ mod tests {
 
     #[test]
     fn chunks_round_trip() {
-        for length in [0, 1, CHUNK_BYTES, 3 * CHUNK_BYTES + 7] {
+        let cipher = RecordCipher::default();
+        for length in [0, 1, CHUNK_PAYLOAD_BYTES] {
             let value: Vec<u8> = (0..length).map(|i| (i % 251) as u8).collect();
-            let chunks = seal_chunks(&RecordCipher::default(), b"key", &value);
-            assert!(chunks.iter().all(|(_, chunk)| chunk.len() <= CHUNK_BYTES));
-            let mut joined: Vec<u8> = Vec::new();
-            for (key, chunk) in &chunks {
-                let (count, part) = unseal_chunk(&RecordCipher::default(), key, chunk, &what).expect("valid");
-                assert_eq!(count as usize, chunks.len());
-                joined.extend(&*part);
-            }
-            assert_eq!(joined, value);
+            let chunk = seal_chunk(&cipher, b"key", 3, &value);
+            assert!(chunk.len() <= CHUNK_BYTES);
+            let (count, part) = unseal_chunk(&cipher, b"key", &chunk, &what).expect("valid");
+            assert_eq!((count, part.into_owned()), (3, value));
         }
     }
 

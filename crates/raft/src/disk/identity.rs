@@ -15,10 +15,7 @@ use crate::disk::private_file;
 
 /// The name of the file in the data folder.
 pub const FILE: &str = "meta.json";
-/// The formats with a log in sled. A new format adds no field to this file: release 0.1.0 would report that as damage.
-pub(crate) const PLAIN_FORMAT: u32 = 1;
-pub(crate) const ENCRYPTED_FORMAT: u32 = 2;
-/// The format with a write-ahead log, encrypted or not.
+/// The format with a write-ahead log, encrypted or not. Formats 1 (plain) and 2 (encrypted) have a log in sled.
 pub(crate) const WAL_FORMAT: u32 = 3;
 /// The newest format that this binary reads.
 const FORMAT: u32 = WAL_FORMAT;
@@ -134,11 +131,6 @@ impl Identity {
         private_file::write_json(dir, FILE, self)
             .map_err(|source| IdentityError::Io { path: dir.join(FILE), source })
     }
-
-    /// Stores the identity with this format, unless it has it already.
-    pub(crate) fn store_format(&mut self, dir: &Path, format: u32) -> Result<(), IdentityError> {
-        if std::mem::replace(&mut self.format, format) == format { Ok(()) } else { self.store(dir) }
-    }
 }
 
 /// Instructions for a master whose data folder, the parent of `path`, cannot be used.
@@ -172,7 +164,7 @@ mod tests {
         let identity = Identity::new(42, "c-1");
         identity.store(dir.path()).expect("stored");
         let text = fs::read_to_string(dir.path().join(FILE)).expect("exists");
-        assert!(!text.contains("removed"), "earlier versions reject unknown fields: {text}");
+        assert!(!text.contains("removed"), "only a removed master has this field: {text}");
         assert_eq!(Identity::load(dir.path(), "m1").expect("exists"), Some(identity.clone()));
         let removed = Identity { removed: true, ..identity };
         removed.store(dir.path()).expect("stored");

@@ -1,4 +1,4 @@
-//! The log as releases up to 0.2.0 keep it: a sled database in `log/`. Only a migration reads or writes it.
+//! Reads the log that releases up to 0.2.0 have stored: a sled database in `log/`.
 //!
 //! | key | value |
 //! |---|---|
@@ -8,7 +8,6 @@
 //! A power loss leaves a prefix of the writes. So purged entries may still be there, and the last entry may
 //! lack chunks. Anything else that is missing is damage.
 
-use std::io;
 use std::ops::Range;
 use std::path::Path;
 
@@ -58,36 +57,6 @@ impl SledLog {
     pub(crate) fn read(&self, indexes: Range<u64>) -> Result<Vec<Entry>, DatabaseError> {
         read_entries(&self.tree, &self.cipher, indexes.start, indexes.end)
     }
-}
-
-/// Writes a new log durably, with the entries that `read` returns for a range.
-pub(super) fn write(
-    path: &Path,
-    cipher: &RecordCipher,
-    positions: LogPositions,
-    read: impl Fn(Range<u64>) -> Result<Vec<Entry>, DatabaseError>,
-) -> io::Result<()> {
-    let tree = SledTree::open(path, TREE)?;
-    let mut rest = positions.indexes();
-    while let entries @ [.., last] = &read(rest.clone())?[..] {
-        for entry in entries {
-            let bytes = types::entry_to_wire(entry).encode_to_vec();
-            for (key, chunk) in database::seal_chunks(cipher, &entry_key(entry.log_id.index), &bytes) {
-                tree.insert(key, chunk)?;
-            }
-        }
-        rest.start = last.log_id.index + 1;
-    }
-    let encode = |id: LogId| types::log_id_to_wire(&id).encode_to_vec();
-    for (key, body) in [
-        (VOTE, positions.vote.map(|vote| types::vote_to_wire(&vote).encode_to_vec())),
-        (PURGED, positions.purged.map(encode)),
-        (COMMITTED, positions.committed.map(encode)),
-        (TRUNCATIONS, Some(encode(types::log_id(0, positions.truncations)))),
-    ] {
-        body.map(|body| tree.insert(key, database::seal(&body))).transpose()?;
-    }
-    Ok(database::sync(&tree, path)?)
 }
 
 pub(super) fn entry_key(index: u64) -> Vec<u8> {

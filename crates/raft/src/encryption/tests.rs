@@ -212,12 +212,15 @@ async fn released_folder_gets_encrypted() {
 }
 
 #[tokio::test]
-async fn encrypted_folder_goes_back_to_the_earlier_format() {
+async fn encrypted_folder_with_a_sled_log_is_converted() {
     let mut folder = TestFolder::new();
+    crate::disk::migration::tests::unpack_folders_with_events(folder.root.path());
+    fs::rename(folder.root.path().join("encrypted"), &folder.data).expect("moved");
+    assert_eq!(folder.identity().format, 2);
     let key = aesgcm("one", 1);
     folder.run(&[&key]).await;
+    assert_eq!((folder.identity().format, folder.contains(MARKER)), (3, false));
     let cipher = folder.plan(&[&key]).await.expect("planned").cipher();
-    crate::downgrade_folder(&folder.data, "m1", &cipher, &mut folder.identity()).expect("converted");
-    assert_eq!((folder.identity().format, folder.contains(MARKER)), (2, false));
-    folder.run(&[&key]).await;
+    let state = OpenStores::open(&folder.data, "m1", &cipher, true, QUICK).expect("opens").applied.state;
+    assert!(state.get(&Key::new("configmaps", "default", "kept")).is_some());
 }

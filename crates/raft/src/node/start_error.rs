@@ -58,12 +58,6 @@ pub enum StartError {
         /// The folder.
         dir: PathBuf,
     },
-    /// Release 0.2.0 does not support the cluster's feature level.
-    #[error(
-        "the cluster has finished its upgrade or rotated its keys, so release 0.2.0 cannot be its master anymore: \
-         to go back, restore a backup from before that"
-    )]
-    UpgradeFinished,
     /// openraft failed to start.
     #[error("Raft did not start: {0}")]
     Raft(String),

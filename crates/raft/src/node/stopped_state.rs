@@ -43,30 +43,22 @@ pub fn read_stopped_state(
     cipher: &RecordCipher,
     identity: &Identity,
 ) -> Result<StoppedState, StartError> {
+    let damaged = |cause| StartError::from_database_error(dir, name, cause);
     if identity.format < WAL_FORMAT {
         let (log, applied) = open_earlier_format(dir, name, cipher)?;
-        let replayed = replay(&applied, log.positions, |indexes| log.read(indexes));
-        let state = replayed.map_err(|cause| StartError::from_database_error(dir, name, cause))?.state;
+        let state = replay(&applied, log.positions, |indexes| log.read(indexes)).map_err(damaged)?.state;
         // That format has no history.
         return Ok(StoppedState { state, history: Vec::new() });
     }
     let stores = OpenStores::open_whole(dir, name, cipher)?;
-    let StoppedState { state, history } = state_after_log(&stores, dir, name)?;
+    let StoppedState { state, history } =
+        replay(&stores.applied, stores.log.positions(), |indexes| stores.log.read(indexes))
+            .map_err(damaged)?;
     let history = stores.store.history.export(stores.applied.state.revision()).chain(history).collect();
     Ok(StoppedState { state, history })
 }
 
-/// The stored state with the rest of the log applied, and the changes of that rest. `dir` and `name` are for errors.
-pub(crate) fn state_after_log(
-    stores: &OpenStores,
-    dir: &Path,
-    name: &str,
-) -> Result<StoppedState, StartError> {
-    let OpenStores { log, applied, .. } = stores;
-    replay(applied, log.positions(), |indexes| log.read(indexes))
-        .map_err(|cause| StartError::from_database_error(dir, name, cause))
-}
-
+/// The stored state with the rest of the log applied, and the changes of that rest.
 /// `read` returns the first entries of a range of the log.
 fn replay(
     applied: &AppliedState,
@@ -82,14 +74,11 @@ fn replay(
     while let entries @ [.., last] = &read(rest.clone())?[..] {
         for entry in entries {
             let EntryPayload::Normal(command) = &entry.payload else { continue };
-            let invalid =
-                |why: String| DatabaseError::Missing { what: format!("entry {}: {why}", entry.log_id.index) };
-            let transaction =
-                Transaction::decode(command.0.clone()).map_err(|error| invalid(error.to_string()))?;
+            let transaction = Transaction::decode(command.0.clone()).map_err(|error| {
+                DatabaseError::Missing { what: format!("entry {}: {error}", entry.log_id.index) }
+            })?;
             let change = AppliedChange::new(&state, &transaction);
-            let reply = state
-                .apply(&transaction, entry.log_id.leader_id.term)
-                .map_err(|error| invalid(error.to_string()))?;
+            let reply = state.apply(&transaction, entry.log_id.leader_id.term);
             if let TransactionReply::Applied { .. } = reply {
                 history.extend(AppliedChange::into_records(change));
             }

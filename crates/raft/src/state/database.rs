@@ -121,40 +121,12 @@ impl StateDatabase {
         previous: &mut Option<Self>,
         settings: RaftSettings,
     ) -> io::Result<Self> {
-        Self::replace(path, cipher, previous, settings, |new| {
-            new.add_checkpoint(&applied.state, all_objects(&applied.state))?;
-            new.commit(applied, durable_position)
-        })
-    }
-
-    /// Like [`StateDatabase::create`], in the layout that release 0.2.0 reads. The folder's database must be closed.
-    pub(crate) fn create_keyed(
-        path: &Path,
-        cipher: &RecordCipher,
-        applied: &AppliedState,
-        durable_position: DurablePosition,
-    ) -> io::Result<()> {
-        let write = |new: &mut Self| {
-            keyed_objects::write(&new.store, &applied.state)?;
-            new.commit(applied, durable_position)?;
-            // The log cannot rebuild this copy, so its hash is checked before it replaces the original.
-            Ok(new.load().map(drop)?)
-        };
-        Self::replace(path, cipher, &mut None, RaftSettings::SHIPPED, write).map(drop)
-    }
-
-    fn replace(
-        path: &Path,
-        cipher: &RecordCipher,
-        previous: &mut Option<Self>,
-        settings: RaftSettings,
-        write: impl FnOnce(&mut Self) -> io::Result<()>,
-    ) -> io::Result<Self> {
         let next = path.join(NEXT_FOLDER);
         if_found(fs::remove_dir_all(&next))?;
         let write_new = || {
             let mut new = Self::open_unread(&next, cipher.clone(), settings)?;
-            write(&mut new)?;
+            new.add_checkpoint(&applied.state, all_objects(&applied.state))?;
+            new.commit(applied, durable_position)?;
             new.file.sync_all()
         };
         write_new().inspect_err(|_| {

@@ -1,4 +1,4 @@
-//! The layout of `state/` in releases up to 0.2.0, with a key for each object and event.
+//! Reads the layout of `state/` that releases up to 0.2.0 have stored, with a key for each object and event.
 //!
 //! | key | value |
 //! |---|---|
@@ -6,12 +6,12 @@
 //! | `e` + resource NUL + revision + chunk number | an event, split into chunks |
 //! | `r` + resource | which events the resource's ring holds: one sealed record |
 //!
-//! Such keys count as the first checkpoint, so an upgrade converts nothing. Only a downgrade writes them.
+//! Such keys count as the first checkpoint, so an upgrade converts nothing.
 
 use bytes::Bytes;
 use prost::Message;
 use sled::Tree;
-use xebec_state::{RingExtent, State, StoredRing, encode_object};
+use xebec_state::{RingExtent, StoredRing};
 
 use super::checkpoint::StateReplay;
 use super::chunk_store::ChunkStore;
@@ -53,27 +53,6 @@ fn read_ring(
     let records =
         join_chunks(cipher, events, |_| what()).map(|value| value.map(|(_, value)| Bytes::from(value)));
     Ok(StoredRing { resource: resource.into(), extent, records: records.collect::<Result<_, _>>()? })
-}
-
-/// Writes a state into an empty database.
-pub(super) fn write(store: &ChunkStore, state: &State) -> sled::Result<()> {
-    let insert = |key: &[u8], value: &[u8]| {
-        let mut chunks = database::seal_chunks(&store.cipher, key, value).into_iter();
-        chunks.try_for_each(|(key, chunk)| store.tree().insert(key, chunk).map(drop))
-    };
-    for (key, entry) in state.objects() {
-        insert(
-            format!("o{}\0{}\0{}\0", key.resource, key.namespace, key.name).as_bytes(),
-            &encode_object(&key, entry),
-        )?;
-    }
-    for (resource, extent) in state.ring_extents() {
-        for (revision, record) in state.event_records(resource, 0) {
-            insert(&event_key(resource, revision), &record)?;
-        }
-        store.tree().insert([b"r", resource.as_bytes()].concat(), database::seal(&extent.encode_to_vec()))?;
-    }
-    Ok(())
 }
 
 /// Names never contain a NUL, so no key is a prefix of another.

@@ -1,4 +1,4 @@
-//! Folders of a release go to the current format and back, also when that is interrupted.
+//! Folders of a release get the current format, also when that is interrupted.
 
 use std::fs;
 
@@ -9,14 +9,24 @@ use xebec_tests::skips::root_or_skip;
 use xebec_tests::small_disk::SmallDisk;
 
 use super::*;
+use crate::disk::database::{self, CHUNK_PAYLOAD_BYTES};
 use crate::disk::sled_log::{PURGED, TREE, VOTE, entry_key};
-use crate::tests::damage::{entry, vote};
-use crate::types::{log_id, log_id_to_wire};
+use crate::tests::damage::entry;
+use crate::types::{entry_to_wire, log_id, log_id_to_wire};
 
 /// Release 0.1.0 wrote this folder, and was killed right after it stored the ConfigMap `last`.
 pub(crate) fn unpack_released_folder(dir: &Path) {
-    let archive = zstd::Decoder::new(&include_bytes!("folder-0.1.0.tar.zst")[..]).expect("zstd");
-    tar::Archive::new(archive).unpack(dir).expect("unpacked");
+    unpack(include_bytes!("folder-0.1.0.tar.zst"), dir);
+}
+
+/// Release 0.2.0 wrote the folders `plain` and `encrypted`. The second opens with `encryption.yaml`. Each has the
+/// ConfigMaps `kept`, of two chunks, `changed` and `gone` in the namespace `default`, created in this order.
+pub(crate) fn unpack_folders_with_events(dir: &Path) {
+    unpack(include_bytes!("folders-0.2.0.tar.zst"), dir);
+}
+
+fn unpack(archive: &[u8], dir: &Path) {
+    tar::Archive::new(zstd::Decoder::new(archive).expect("zstd")).unpack(dir).expect("unpacked");
 }
 
 fn identity(dir: &Path) -> Identity {
@@ -27,10 +37,6 @@ fn upgrade(dir: &Path) -> Result<(), StartError> {
     upgrade_folder(dir, "m1", &RecordCipher::default(), &mut identity(dir))
 }
 
-fn downgrade(dir: &Path) {
-    downgrade_folder(dir, "m1", &RecordCipher::default(), &mut identity(dir)).expect("converted");
-}
-
 fn assert_has_last_write(dir: &Path) {
     let state =
         crate::read_stopped_state(dir, "m1", &RecordCipher::default(), &identity(dir)).expect("opens").state;
@@ -38,7 +44,7 @@ fn assert_has_last_write(dir: &Path) {
 }
 
 #[test]
-fn released_folder_goes_forth_and_back() {
+fn released_folder_is_converted() {
     let root = tempfile::tempdir().expect("temporary folder");
     let dir = root.path();
     unpack_released_folder(dir);
@@ -46,17 +52,12 @@ fn released_folder_goes_forth_and_back() {
     fs::remove_dir_all(dir.join("state")).expect("removed");
     let layout =
         || (identity(dir).format, dir.join("log/db").exists(), segments::has_segments(&dir.join("log")));
-    for _ in 0..2 {
-        assert_has_last_write(dir);
-        assert_eq!(layout(), (1, true, false), "reading converts nothing");
-        upgrade(dir).expect("converted");
-        generation::remove_others(dir, &RecordCipher::default()).expect("removed");
-        assert_eq!(layout(), (3, false, true));
-        assert_has_last_write(dir);
-        downgrade(dir);
-        downgrade(dir);
-        assert_eq!(layout(), (1, true, false));
-    }
+    assert_has_last_write(dir);
+    assert_eq!(layout(), (1, true, false), "reading converts nothing");
+    upgrade(dir).expect("converted");
+    generation::remove_others(dir, &RecordCipher::default()).expect("removed");
+    assert_eq!(layout(), (3, false, true));
+    assert_has_last_write(dir);
 }
 
 #[test]
@@ -68,9 +69,6 @@ fn leftovers_of_an_interrupted_conversion_do_not_count() {
     upgrade(dir).expect("converted");
     fs::write(dir.join("log/db"), "half written, or half deleted").expect("written");
     upgrade(dir).expect("has the format");
-    assert_has_last_write(dir);
-    downgrade(dir);
-    upgrade(dir).expect("converted");
     assert_has_last_write(dir);
 }
 
@@ -99,13 +97,18 @@ fn full_disk_leaves_the_old_format() {
 fn edited_log(change: impl FnOnce(&sled::Tree)) -> (TempDir, Result<SledLog, DatabaseError>) {
     let dir = tempfile::tempdir().expect("temporary folder");
     let cipher = RecordCipher::default();
-    let positions =
-        LogPositions { vote: Some(vote(1)), last: Some(log_id(1, 59)), ..LogPositions::default() };
-    sled_log::write(dir.path(), &cipher, positions, |indexes| Ok(indexes.map(entry).collect()))
-        .expect("written");
     {
         let db = database::open(dir.path()).expect("opens");
-        change(&db.open_tree(TREE).expect("exists"));
+        let tree = db.open_tree(TREE).expect("created");
+        for index in 0..60 {
+            let bytes = entry_to_wire(&entry(index)).encode_to_vec();
+            let count = bytes.len().div_ceil(CHUNK_PAYLOAD_BYTES) as u32;
+            for (number, part) in (0..).zip(bytes.chunks(CHUNK_PAYLOAD_BYTES)) {
+                let key = database::chunk_key(&entry_key(index), number);
+                tree.insert(&key, database::seal_chunk(&cipher, &key, count, part)).expect("inserted");
+            }
+        }
+        change(&tree);
         db.flush().expect("flushed");
     }
     let log = SledLog::open(dir.path(), cipher);

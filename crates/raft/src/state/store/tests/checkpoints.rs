@@ -3,6 +3,9 @@
 use std::io::Write as _;
 
 use super::*;
+use crate::disk::generation;
+use crate::disk::migration::tests::unpack_folders_with_events;
+use crate::encryption::load_cipher;
 use crate::state::chunk_store::ChunkStore;
 use crate::tests::damage::incompressible;
 
@@ -79,18 +82,30 @@ fn lost_or_changed_chunk_is_damage() {
     );
 }
 
-#[test]
-fn checkpoints_continue_the_layout_of_earlier_releases() {
-    for cipher in ciphers() {
-        let dir = tempfile::tempdir().expect("temporary folder");
-        let [.., applied] = ["kept", "changed", "gone"]
-            .map(|name| write(dir.path(), &cipher, Operation::Put(key(name), incompressible(30_000))));
-        StateDatabase::create_keyed(dir.path(), &cipher, &applied, DurablePosition::default())
-            .expect("written");
-        assert_eq!(count_chunks(dir.path()), 0);
-        assert_stored(dir.path(), &cipher, &applied);
-        write(dir.path(), &cipher, Operation::Put(key("changed"), "2".into()));
-        assert_stored(dir.path(), &cipher, &write(dir.path(), &cipher, Operation::Delete(key("gone"))));
+#[tokio::test]
+async fn checkpoints_continue_the_layout_of_earlier_releases() {
+    let root = tempfile::tempdir().expect("temporary folder");
+    unpack_folders_with_events(root.path());
+    let config = root.path().join("encryption.yaml");
+    let config_map = |name| Key::new("configmaps", "default", name);
+    for dir in ["plain", "encrypted"].map(|name| root.path().join(name)) {
+        let cipher = load_cipher(&dir, Some(config.as_path())).await.expect("the key fits");
+        let [_, path] = generation::folders(&dir, &cipher);
+        assert_eq!(count_chunks(&path), 0);
+        let released = StateDatabase::open(&path, cipher.clone(), QUICK).expect("opens").1.applied.state;
+        let kept = released.get(&config_map("kept")).expect("stored");
+        assert!(kept.value.len() > 30_000);
+        let events = released.events_after("configmaps", kept.revision).expect("events are retained");
+        assert!(events.iter().any(|event| event.key == config_map("gone")));
+
+        write(&path, &cipher, Operation::Put(config_map("changed"), "2".into()));
+        let applied = write(&path, &cipher, Operation::Delete(config_map("gone")));
+        assert_stored(&path, &cipher, &applied);
+        let found = StateDatabase::open(&path, cipher.clone(), QUICK).expect("opens").1.applied.state;
+        assert_eq!(
+            found.events_after("configmaps", kept.revision).expect("retained").len(),
+            events.len() + 2
+        );
     }
 }
 

@@ -9,10 +9,11 @@ use prost::Message;
 use xebec_state::{Compacted, Key, Operation, State, Transaction};
 
 use crate::disk::database;
+use crate::disk::migration::tests::unpack_folders_with_events;
 use crate::disk::record_cipher::RecordCipher;
-use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
+use crate::log::durable_position::SharedDurablePosition;
 use crate::state::chunk_store::ChunkStore;
-use crate::state::database::{STATE_RECORD_KEY, StateDatabase, StateRecord};
+use crate::state::database::{STATE_RECORD_KEY, StateRecord};
 use crate::state::store::{AppliedState, StateStore};
 use crate::tests::QUICK;
 use crate::types::log_id;
@@ -28,7 +29,7 @@ fn open(dir: &Path) -> (StateStore, AppliedState) {
 fn put_object(store: &StateStore, applied: &mut AppliedState, name: &str, value: Bytes) {
     let key = Key::new("pods", "default", name);
     let operations = vec![Operation::Put(key.clone(), value)];
-    applied.state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+    applied.state.apply(&Transaction { operations, ..Transaction::default() }, 1);
     applied.last = Some(log_id(1, applied.last.map_or(0, |last| last.index + 1)));
     store.write_behind(applied.clone(), [key]);
 }
@@ -128,20 +129,18 @@ async fn stale_events_of_an_older_version_are_ignored() {
 
 #[tokio::test]
 async fn damaged_events_cost_the_history_only_once() {
-    let dir = tempfile::tempdir().expect("temporary folder");
-    let cipher = RecordCipher::default();
-    let (store, mut applied) = open(dir.path());
-    put_object(&store, &mut applied, "a", "1".into());
-    drop(store);
-    StateDatabase::create_keyed(dir.path(), &cipher, &applied, DurablePosition::default()).expect("written");
-    let mut chunks = ChunkStore::open(dir.path(), cipher, QUICK).expect("opens");
-    chunks.tree().insert("rpods", "damaged record").expect("inserted").expect("the ring has a record");
+    let root = tempfile::tempdir().expect("temporary folder");
+    unpack_folders_with_events(root.path());
+    let dir = root.path().join("plain/state");
+    let mut chunks = ChunkStore::open(&dir, RecordCipher::default(), QUICK).expect("opens");
+    chunks.tree().insert("rconfigmaps", "damaged record").expect("inserted").expect("the ring has a record");
     chunks.flush().expect("flushed");
     drop(chunks);
-    let (store, mut reloaded) = open(dir.path());
-    assert_eq!(reloaded.state.events_after("pods", 0), Err(Compacted { floor: 1 }));
+    let (store, mut reloaded) = open(&dir);
+    let floor = reloaded.state.revision();
+    assert_eq!(reloaded.state.events_after("configmaps", 0), Err(Compacted { floor }));
     put_object(&store, &mut reloaded, "b", "2".into());
     store.observer().wait_written().await.expect("written");
     drop(store);
-    assert_same(&open(dir.path()).1.state, &reloaded.state);
+    assert_same(&open(&dir).1.state, &reloaded.state);
 }
