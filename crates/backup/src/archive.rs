@@ -149,7 +149,7 @@ pub(crate) mod tests {
         let put = |value: Bytes| Operation::Put(Key::new("secrets", "default", "password"), value);
         let operations = vec![put("replaced".into()), put(vec![b'x'; secret_bytes].into())];
         let mut state = State::default();
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
         BackupContent { taken_at_us: 7, sealing_key: vec![9; 32], state, history: Vec::new() }
     }
 

@@ -7,8 +7,7 @@
 //! | no majority has room on its disks | refuses writes that grow the state: [`growth`] |
 //! | another voter has a better disk than its own | hands over its leadership |
 //!
-//! None of this is in the log, so it works without a leader and needs no feature level. A master of an earlier
-//! release takes no part, and counts as healthy while it answers.
+//! None of this is in the log, so it works without a leader and needs no feature level.
 
 pub(crate) mod digests;
 pub(crate) mod growth;

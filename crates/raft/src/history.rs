@@ -12,8 +12,8 @@
 //! - It is synced before each checkpoint of the state, so after a crash the log has the rest.
 //! - The folder knows which revisions it has seen. Others, as after a snapshot or damage, are copied from a master
 //!   that has them, or else become a gap.
-//! - A master of an earlier release does not say which of its writes are changes. So each of its writes is recorded
-//!   as a cluster-wide gap: changes of any object may be missing up to that revision.
+//! - A log entry that a release up to 0.2.0 has stored does not say whether it is a change. So it is recorded as a
+//!   cluster-wide gap: changes of any object may be missing up to that revision.
 
 mod compaction;
 mod folder;

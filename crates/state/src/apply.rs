@@ -6,45 +6,19 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::event_ring::{Event, EventKind};
 use crate::{
-    Key, ObjectEntry, Operation, Precondition, ProposalId, RefusalReason, State, StateHash, Transaction,
+    Key, ObjectEntry, Operation, Precondition, ProposalId, RefusalReason, State, Transaction,
     TransactionReply,
 };
 
-/// This replica's state differs from the leader's. The replica must stop, otherwise it diverges
-/// further.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "this replica's state differs from the leader's at revision {revision} \
-     (hash {found:016x}, expected {expected:016x}): set its data folder aside and rejoin"
-)]
-pub struct StateDivergence {
-    /// The revision at which the states were compared.
-    pub revision: u64,
-    /// The leader's hash.
-    pub expected: u64,
-    /// This replica's hash.
-    pub found: u64,
-}
-
 impl State {
     /// Applies a transaction from a log entry of `term`.
-    ///
-    /// # Errors
-    /// [`StateDivergence`] if the transaction contains another hash for this revision.
-    pub fn apply(
-        &mut self,
-        transaction: &Transaction,
-        term: u64,
-    ) -> Result<TransactionReply, StateDivergence> {
-        if let Some(expected) = transaction.expect_hash {
-            self.check_hash(expected)?;
-        }
+    pub fn apply(&mut self, transaction: &Transaction, term: u64) -> TransactionReply {
         if transaction.fence.is_some_and(|fence| fence != term) {
-            return Ok(TransactionReply::Refused(RefusalReason::Fenced { term }));
+            return TransactionReply::Refused(RefusalReason::Fenced { term });
         }
         for (index, precondition) in transaction.preconditions.iter().enumerate() {
             if let Err(found) = self.check_precondition(precondition) {
-                return Ok(TransactionReply::Refused(RefusalReason::Precondition { index, found }));
+                return TransactionReply::Refused(RefusalReason::Precondition { index, found });
             }
         }
         let before = self.revision;
@@ -59,18 +33,7 @@ impl State {
         );
         debug_assert_eq!(self.objects.is_empty(), self.object_bytes == 0, "the size follows the objects");
         debug_assert!(!self.objects.is_empty() || self.hash == 0, "the hash depends on the objects alone");
-        Ok(TransactionReply::Applied { revisions })
-    }
-
-    fn check_hash(&self, expected: StateHash) -> Result<(), StateDivergence> {
-        if expected.revision == self.revision && expected.hash != self.hash {
-            return Err(StateDivergence {
-                revision: self.revision,
-                expected: expected.hash,
-                found: self.hash,
-            });
-        }
-        Ok(())
+        TransactionReply::Applied { revisions }
     }
 
     fn check_precondition(&self, precondition: &Precondition) -> Result<(), Option<u64>> {

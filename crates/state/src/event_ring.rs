@@ -36,8 +36,7 @@ pub struct Event {
     pub previous: Bytes,
     /// The revision of the object before the change. 0 for a new object.
     pub previous_revision: u64,
-    /// The id of the transaction. `None` if the proposer gave none, or if the event comes from a
-    /// snapshot of a master of version 0.1.0.
+    /// The id of the transaction. `None` if the proposer gave none.
     pub proposal: Option<ProposalId>,
 }
 

@@ -121,7 +121,7 @@ mod tests {
             after in option::of("[w-z]"),
         ) {
             let mut state = State::default();
-            state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+            state.apply(&Transaction { operations, ..Transaction::default() }, 1);
             let events = state.events_after("pods", revision).expect("small histories stay in the ring");
             let labels: Vec<_> = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
             let namespace = namespace.as_deref();

@@ -29,7 +29,6 @@ mod snapshot;
 mod state;
 mod transaction;
 
-pub use apply::StateDivergence;
 pub use change_author::ChangeAuthor;
 pub use event_records::{RingExtent, StoredRing};
 pub use event_ring::{Compacted, Event, EventKind};
@@ -37,9 +36,7 @@ pub use key::{INTERNAL_PREFIX, Key};
 pub use proposal_id::ProposalId;
 pub use snapshot::{SnapshotError, SnapshotReader, StateBuilder, encode_attachment, encode_object};
 pub use state::{ObjectEntry, State};
-pub use transaction::{
-    DecodeError, Operation, Precondition, RefusalReason, StateHash, Transaction, TransactionReply,
-};
+pub use transaction::{DecodeError, Operation, Precondition, RefusalReason, Transaction, TransactionReply};
 
 #[cfg(test)]
 mod tests;

@@ -277,9 +277,7 @@ mod tests {
         let mut state = State::default();
         let operations =
             ["a", "b"].map(|name| crate::Operation::Put(Key::new("pods", "", name), "{}".into()));
-        state
-            .apply(&crate::Transaction { operations: operations.into(), ..Default::default() }, 1)
-            .expect("applies");
+        state.apply(&crate::Transaction { operations: operations.into(), ..Default::default() }, 1);
         let refusal = |state: &State| read(&encode_snapshot(state), 64).expect_err("refused").to_string();
         let set_back = State { revision: 1, ..state.clone() };
         assert_eq!(refusal(&set_back), "invalid snapshot: a record is newer than the state");

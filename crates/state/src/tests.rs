@@ -9,8 +9,8 @@ use proptest::prelude::*;
 
 use crate::event_ring::MAX_RING_BYTES;
 use crate::{
-    DecodeError, EventKind, Key, Operation, Precondition, ProposalId, RefusalReason, State, StateDivergence,
-    StateHash, Transaction, TransactionReply,
+    DecodeError, EventKind, Key, Operation, Precondition, ProposalId, RefusalReason, State, Transaction,
+    TransactionReply,
 };
 
 /// Few keys, so that transactions often touch the same object.
@@ -49,7 +49,6 @@ fn any_transaction() -> impl Strategy<Value = Transaction> {
             preconditions,
             operations,
             fence,
-            expect_hash: None,
             id,
             author: fence.map(|number| {
                 Box::new(crate::ChangeAuthor { user: number.to_string(), ..Default::default() })
@@ -68,7 +67,7 @@ pub(crate) fn transactions() -> impl Strategy<Value = Vec<(Transaction, u64)>> {
 pub(crate) fn replica(history: &[(Transaction, u64)]) -> State {
     let mut state = State::default();
     for (transaction, term) in history {
-        state.apply(transaction, *term).expect("no hash is compared");
+        state.apply(transaction, *term);
     }
     state
 }
@@ -76,7 +75,7 @@ pub(crate) fn replica(history: &[(Transaction, u64)]) -> State {
 /// Creates or replaces a pod.
 pub(crate) fn put(state: &mut State, name: &str, value: Bytes) {
     let operations = vec![Operation::Put(Key::new("pods", "default", name), value)];
-    state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+    state.apply(&Transaction { operations, ..Transaction::default() }, 1);
 }
 
 /// A model of `apply` on a plain map.
@@ -140,7 +139,7 @@ proptest! {
         let mut state = State::default();
         let mut model = ReferenceModel::default();
         for (transaction, term) in &history {
-            prop_assert_eq!(state.apply(transaction, *term), Ok(model.apply(transaction, *term)));
+            prop_assert_eq!(state.apply(transaction, *term), model.apply(transaction, *term));
         }
         prop_assert_eq!(state.revision(), model.revision);
         let objects = state.objects().map(|(key, entry)| (key, (entry.value.clone(), entry.revision)));
@@ -153,7 +152,7 @@ proptest! {
         let clone = state.clone();
         let printed = format!("{state:?}");
         for (transaction, term) in &after {
-            state.apply(transaction, *term).expect("no hash is compared");
+            state.apply(transaction, *term);
         }
         prop_assert_eq!(format!("{clone:?}"), printed);
     }
@@ -164,7 +163,7 @@ proptest! {
         let past = state.clone();
         let from = state.revision();
         for (transaction, term) in &after {
-            state.apply(transaction, *term).expect("no hash is compared");
+            state.apply(transaction, *term);
         }
         for resource in ["pods", "apps/deployments", "nodes"] {
             let mut objects: BTreeMap<Key, Bytes> = listing(&past, resource);
@@ -188,7 +187,7 @@ proptest! {
         let mut state = replica(&before);
         let past = state.clone();
         for (transaction, term) in &after {
-            state.apply(transaction, *term).expect("no hash is compared");
+            state.apply(transaction, *term);
         }
         for resource in ["pods", "apps/deployments", "nodes"] {
             let events = state.events_after(resource, past.revision()).expect("small histories stay in the ring");
@@ -199,11 +198,7 @@ proptest! {
     }
 
     #[test]
-    fn transactions_survive_their_encoding(
-        transaction in any_transaction(), hash in prop::option::of((any::<u64>(), any::<u64>())),
-    ) {
-        let expect_hash = hash.map(|(revision, hash)| StateHash { revision, hash });
-        let transaction = Transaction { expect_hash, ..transaction };
+    fn transactions_survive_their_encoding(transaction in any_transaction()) {
         prop_assert_eq!(Transaction::decode(transaction.encode()).expect("encoding round-trips"), transaction);
     }
 
@@ -254,28 +249,20 @@ fn newer_format_is_refused() {
 }
 
 #[test]
-fn transactions_of_released_masters_are_unattributed() {
+fn stored_transactions_of_early_releases_are_unattributed() {
     let is_unattributed = |bytes| Transaction::decode(bytes).expect("valid").is_unattributed;
     assert_eq!([vec![0x08, 1].into(), Transaction::default().encode()].map(is_unattributed), [true, false]);
 }
 
 #[test]
-fn diverged_replica_stops_unchanged() {
-    let key = Key::new("pods", "default", "a");
-    let mut state = State::default();
-    let first =
-        Transaction { operations: vec![Operation::Put(key.clone(), "1".into())], ..Default::default() };
-    state.apply(&first, 1).expect("applies");
-    let revision = state.revision();
-    let hash = state.hash();
-    let compare = |hash| Transaction {
-        operations: vec![Operation::Delete(key.clone())],
-        expect_hash: Some(StateHash { revision, hash }),
-        ..Transaction::default()
-    };
-    assert_eq!(state.apply(&compare(1), 1), Err(StateDivergence { revision, expected: 1, found: hash }));
-    assert_eq!((state.revision(), state.hash()), (revision, hash));
-    assert_eq!(state.apply(&compare(hash), 1), Ok(TransactionReply::Applied { revisions: vec![2] }));
+fn stored_transaction_with_a_leaders_hash_applies() {
+    let operations = vec![Operation::Put(Key::new("pods", "default", "a"), "1".into())];
+    let transaction = Transaction { operations, ..Transaction::default() };
+    // Field 5 has a revision and a hash.
+    let hash: &[u8] = &[0x2a, 11, 0x08, 7, 0x11, 1, 2, 3, 4, 5, 6, 7, 8];
+    let stored = Transaction::decode([&transaction.encode()[..], hash].concat().into()).expect("valid");
+    assert_eq!(stored, transaction);
+    assert_eq!(State::default().apply(&stored, 1), TransactionReply::Applied { revisions: vec![1] });
 }
 
 #[test]
@@ -285,7 +272,7 @@ fn ring_is_bounded_by_bytes_and_reports_its_floor() {
     let mut state = State::default();
     for _ in 0..20 {
         let operations = vec![Operation::Put(key.clone(), value.clone())];
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
     }
     let floor = state.events_after("pods", 0).expect_err("oldest events are dropped").floor;
     let kept = state.events_after("pods", floor).expect("events after the floor are retained");

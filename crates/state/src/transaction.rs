@@ -18,24 +18,12 @@ pub struct Transaction {
     /// The term in which the proposer led. Set by the leader's loops. The transaction is refused if
     /// its log entry has another term.
     pub fence: Option<u64>,
-    /// The hash of the leader's state at a revision. Only leaders of releases up to 0.2.0 set it. A
-    /// replica with another hash at this revision stops.
-    pub expect_hash: Option<StateHash>,
     /// Stored with the resulting events, so that a proposer finds them if the reply is lost.
     pub id: Option<ProposalId>,
     /// Set if the first operation belongs in the history of changes.
     pub author: Option<Box<ChangeAuthor>>,
-    /// It comes from a master of a release up to 0.2.0, which names no author even for a user's write.
+    /// A release up to 0.2.0 has stored it in the log, and named no author even for a user's write.
     pub is_unattributed: bool,
-}
-
-/// The hash of a state at a revision.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StateHash {
-    /// The revision.
-    pub revision: u64,
-    /// The hash, see [`crate::State::hash`].
-    pub hash: u64,
 }
 
 /// A condition for the whole transaction.
@@ -156,9 +144,10 @@ impl TransactionReply {
 
 /// The protobuf messages. Field numbers never change.
 mod wire {
-    use super::{Bytes, DecodeError, FORMAT, RefusalReason, StateHash};
+    use super::{Bytes, DecodeError, FORMAT, RefusalReason};
     use crate::{ChangeAuthor, Key, ProposalId};
 
+    /// Number 5 is reserved: stored entries of releases up to 0.2.0 have it.
     #[derive(Clone, PartialEq, prost::Message)]
     pub(super) struct Transaction {
         #[prost(uint32, tag = "1")]
@@ -169,25 +158,14 @@ mod wire {
         pub(super) operations: Vec<Operation>,
         #[prost(uint64, optional, tag = "4")]
         pub(super) fence: Option<u64>,
-        #[prost(message, optional, tag = "5")]
-        pub(super) expect_hash: Option<Hash>,
-        /// Zero means none. Masters of version 0.1.0 ignore this field and preserve it.
+        /// Zero means none.
         #[prost(fixed64, tag = "6")]
         pub(super) id: u64,
-        /// Masters up to version 0.2.0 ignore this field and preserve it.
         #[prost(message, optional, boxed, tag = "7")]
         pub(super) author: Option<Box<ChangeAuthor>>,
-        /// Set by every later master. Earlier ones treat it like `author`.
+        /// Missing in the entries that releases up to 0.2.0 have stored.
         #[prost(bool, tag = "8")]
         pub(super) names_authors: bool,
-    }
-
-    #[derive(Clone, PartialEq, prost::Message)]
-    pub(super) struct Hash {
-        #[prost(uint64, tag = "1")]
-        pub(super) revision: u64,
-        #[prost(fixed64, tag = "2")]
-        pub(super) hash: u64,
     }
 
     #[derive(Clone, PartialEq, prost::Message)]
@@ -255,7 +233,6 @@ mod wire {
                 preconditions: from.preconditions.iter().map(Into::into).collect(),
                 operations: from.operations.iter().map(Into::into).collect(),
                 fence: from.fence,
-                expect_hash: from.expect_hash.map(|hash| Hash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::to_wire(from.id),
                 author: from.author.clone(),
                 names_authors: !from.is_unattributed,
@@ -275,9 +252,6 @@ mod wire {
                     .collect::<Result<_, _>>()?,
                 operations: from.operations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
                 fence: from.fence,
-                expect_hash: from
-                    .expect_hash
-                    .map(|hash| StateHash { revision: hash.revision, hash: hash.hash }),
                 id: ProposalId::from_wire(from.id),
                 author: from.author,
                 is_unattributed: !from.names_authors,

@@ -167,7 +167,7 @@ mod tests {
         for (resource, name, bytes) in
             [("secrets", "shop", 3 << 20), ("pods", "web", 9_000), ("nodes", "", 100)]
         {
-            state.apply(&put(resource, name, "", bytes), 1).expect("applies");
+            state.apply(&put(resource, name, "", bytes), 1);
         }
         state
     }
@@ -231,7 +231,7 @@ mod tests {
             );
         }
         let pods = (0..100).map(|number| create("pods", "kube-system", &format!("ingress-{number}")));
-        let admitted = pods.take_while(|pod| limit.admits(&state, pod) && state.apply(pod, 1).is_ok());
+        let admitted = pods.map_while(|pod| limit.admits(&state, &pod).then(|| state.apply(&pod, 1)));
         assert_eq!(admitted.count(), 11);
     }
 }

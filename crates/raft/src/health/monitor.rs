@@ -1,6 +1,6 @@
 //! Exchanges health reports with the other members, and starts what follows from them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use arc_swap::ArcSwap;
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::{Instant, timeout, timeout_at};
-use tonic::{Code, Status};
+use tonic::Status;
 use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
 use xebec_wakeups::next_tick_at;
 
@@ -43,8 +43,6 @@ pub(crate) struct HealthMonitor {
 pub(super) struct HealthKnowledge {
     pub(super) right: VotingRight,
     pub(super) peers: PeerReports,
-    /// Members that answer, but give no reports.
-    pub(super) earlier_releases: BTreeSet<u64>,
     /// When each member last asked this master.
     asked_at: BTreeMap<u64, Instant>,
     pub(super) is_cut_off: bool,
@@ -61,7 +59,6 @@ impl HealthMonitor {
         let knowledge = HealthKnowledge {
             right: if rebuild::is_rebuilding(dir) { VotingRight::Suspended } else { VotingRight::Granted },
             peers: PeerReports::default(),
-            earlier_releases: BTreeSet::new(),
             asked_at: BTreeMap::new(),
             is_cut_off: false,
             quota_bytes: u64::MAX,
@@ -133,7 +130,6 @@ impl RaftHandle {
                 .knowledge()
                 .peers
                 .forget_silent(|id| membership.get_node(&id).is_some(), Instant::now());
-            self.health.knowledge().earlier_releases.retain(|id| membership.get_node(id).is_some());
             self.update_limit();
             self.advance_voting_right().await;
             if self.health.knowledge().peers.is_outvoted(&self.voters(), Instant::now()) {
@@ -159,9 +155,7 @@ impl RaftHandle {
     pub(crate) fn answer_health(&self, from: u64, message: HealthExchange) -> Option<HealthExchange> {
         self.hear(from, message)?;
         if self.membership().get_node(&from).is_some() {
-            let mut knowledge = self.health.knowledge();
-            knowledge.asked_at.insert(from, Instant::now());
-            knowledge.earlier_releases.remove(&from);
+            self.health.knowledge().asked_at.insert(from, Instant::now());
         }
         Some(self.health_message(from))
     }
@@ -211,21 +205,12 @@ impl RaftHandle {
         let Ok(mut client) = self.peer_client(id, member, TrafficClass::Control) else {
             return MemberAnswer::Silent;
         };
-        let answer = match timeout(ANSWER_TIMEOUT, client.exchange_health(self.health_message(id))).await {
+        match timeout(ANSWER_TIMEOUT, client.exchange_health(self.health_message(id))).await {
             Ok(Ok(response)) => {
                 self.hear(id, response.into_inner()).map_or(MemberAnswer::Silent, MemberAnswer::Report)
             }
-            Ok(Err(status)) if status.code() == Code::Unimplemented => MemberAnswer::EarlierRelease,
             _ => MemberAnswer::Silent,
-        };
-        let earlier_releases = &mut self.health.knowledge().earlier_releases;
-        if answer == MemberAnswer::EarlierRelease {
-            self.peers.record_report(id);
-            earlier_releases.insert(id);
-        } else {
-            earlier_releases.remove(&id);
         }
-        answer
     }
 
     /// This master's report, and what it knows about the receiver.

@@ -18,8 +18,6 @@ use crate::{MemberStatus, RaftNode};
 pub enum MemberAnswer {
     /// It does not answer.
     Silent,
-    /// It runs a release that gives no reports.
-    EarlierRelease,
     /// Its report.
     Report(HealthReport),
 }
@@ -65,7 +63,6 @@ impl MemberAnswer {
     pub fn serves_clients(&self) -> bool {
         match self {
             Self::Silent => false,
-            Self::EarlierRelease => true,
             Self::Report(report) => !report.is_cut_off && !report.is_rebuilding,
         }
     }
@@ -75,7 +72,6 @@ impl MemberAnswer {
     pub fn problem(&self) -> Option<MemberProblem> {
         match self {
             Self::Silent => Some(MemberProblem::Silent),
-            Self::EarlierRelease => None,
             Self::Report(report) => problem_of(report),
         }
     }
@@ -134,7 +130,6 @@ impl RaftNode {
         let with_answer = |status: MemberStatus| {
             let answer = match knowledge.peers.current(Instant::now()).find(|(id, _)| *id == status.raft_id) {
                 Some((_, report)) => MemberAnswer::Report(report.clone()),
-                None if knowledge.earlier_releases.contains(&status.raft_id) => MemberAnswer::EarlierRelease,
                 None => MemberAnswer::Silent,
             };
             (status, answer)
@@ -147,7 +142,7 @@ impl RaftNode {
     pub fn has_mixed_releases(&self) -> bool {
         let knowledge = self.handle.health.knowledge();
         let mut versions = knowledge.peers.current(Instant::now()).map(|(_, report)| &report.version);
-        !knowledge.earlier_releases.is_empty() || versions.any(|version| version != env!("CARGO_PKG_VERSION"))
+        versions.any(|version| version != env!("CARGO_PKG_VERSION"))
     }
 
     /// Sets whether this master tells the others that it sends its clients away.

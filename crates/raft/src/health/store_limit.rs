@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_rpc::raft::v1::HealthReport;
 use xebec_state::Transaction;
 
 use crate::health::growth::GrowthLimit;
@@ -41,14 +40,7 @@ impl RaftHandle {
     pub(super) fn update_limit(&self) {
         let own = self.own_report();
         let knowledge = self.health.knowledge();
-        let unlimited =
-            HealthReport { free_bytes: u64::MAX, quota_bytes: u64::MAX, ..HealthReport::default() };
-        let earlier_releases = knowledge.earlier_releases.iter().map(|id| (*id, &unlimited));
-        let all = knowledge
-            .peers
-            .current(Instant::now())
-            .chain(earlier_releases)
-            .chain([(self.peers.own_id, &own)]);
+        let all = knowledge.peers.current(Instant::now()).chain([(self.peers.own_id, &own)]);
         let reports = all.filter(|(id, _)| own.voters.contains(id)).map(|(_, report)| report).collect();
         self.health.limit.store(Arc::new(GrowthLimit::from_reports(reports, own.voters.len())));
     }

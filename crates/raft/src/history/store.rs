@@ -33,7 +33,7 @@ const MAX_QUEUE_BYTES: usize = 64 << 20;
 #[derive(Default)]
 pub(crate) struct AppliedBatch {
     pub(crate) changes: Vec<AppliedChange>,
-    /// The revision of the last write through a master of an earlier release. Such a write names no author, so nobody
+    /// The revision of the last entry that a release up to 0.2.0 has stored. Such an entry names no author, so nobody
     /// knows whether it belongs in the history.
     pub(crate) last_unattributed: Option<u64>,
 }
@@ -211,8 +211,8 @@ impl HistoryStore {
         })
     }
 
-    /// Stores an export as the whole history up to a revision. An empty export, as from an earlier release, leaves
-    /// those revisions missing.
+    /// Stores an export as the whole history up to a revision. An empty export, as in a backup of release 0.2.0,
+    /// leaves those revisions missing.
     pub(crate) fn import(
         &self,
         records: impl IntoIterator<Item = io::Result<HistoryRecord>>,

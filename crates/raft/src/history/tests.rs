@@ -17,7 +17,7 @@ fn change(store: &HistoryStore, state: &mut State, name: &str, bytes: usize) {
     let operations = vec![Operation::Put(Key::new("configmaps", "shop", name), value.into())];
     let transaction = Transaction { operations, author: Some(Box::default()), ..Transaction::default() };
     let change = AppliedChange::new(state, &transaction);
-    state.apply(&transaction, 1).expect("applies");
+    state.apply(&transaction, 1);
     store.enqueue(
         AppliedBatch { changes: Vec::from_iter(change), last_unattributed: None },
         state.revision()..state.revision() + 1,
@@ -64,7 +64,7 @@ fn each_change_of_a_batch_has_the_uid_of_its_own_namespace() {
     for uid in ["first", "second"] {
         let namespace = format!(r#"{{"metadata":{{"uid":"{uid}"}}}}"#);
         let operations = vec![Operation::Put(Key::new("namespaces", "", "shop"), namespace.into())];
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
         (0..2).for_each(|_| change(&store, &mut state, "web", 1));
     }
     let changes = store.export(state.revision()).filter(|record| record.scope() == RecordScope::Change);

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use prost::Message as _;
 use rangemap::RangeSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tonic::{Code, Status};
+use tonic::Status;
 use xebec_history::{HistoryPage, HistoryQuery, HistoryRecord};
 use xebec_rpc::raft::v1::{ReadHistoryRequest, ReadHistoryResponse};
 
@@ -208,7 +208,7 @@ impl RaftHandle {
             match self.copy_history(answer, &missing).await {
                 Ok(true) => return,
                 Ok(false) => {}
-                Err(status) => have_all_answered &= status.code() == Code::Unimplemented,
+                Err(_) => have_all_answered = false,
             }
         }
         if have_all_answered || !waits_for_all {

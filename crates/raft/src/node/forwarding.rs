@@ -1,10 +1,4 @@
 //! Sends a follower's proposals to the leader. Small ones share a call, which costs more than replicating them.
-//!
-//! A leader gets batches only after it has said that it takes them. A restart, also with an earlier release, ends
-//! its term.
-
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures::StreamExt as _;
@@ -36,18 +30,8 @@ pub(super) struct ForwardedProposal {
     transaction: Bytes,
 }
 
-pub(super) struct ForwardingQueue {
-    queue: Arc<BatchQueue<ForwardedProposal, ForwardResult>>,
-    /// The term whose leader takes batches.
-    batching_term: AtomicU64,
-}
-
-impl ForwardingQueue {
-    pub(super) fn new() -> (Arc<Self>, BatchReader<ForwardedProposal, ForwardResult>) {
-        let (queue, batches) = BatchQueue::new();
-        (Arc::new(Self { queue, batching_term: AtomicU64::new(u64::MAX) }), batches)
-    }
-}
+/// A call waits for the leader's answer.
+pub(super) type ForwardingQueue = BatchQueue<ForwardedProposal, ForwardResult>;
 
 impl RaftHandle {
     /// Returns once this master has applied the transaction too.
@@ -56,11 +40,8 @@ impl RaftHandle {
         TermLeader { term, id: leader_id, member: leader }: TermLeader,
         transaction: Bytes,
     ) -> Result<TransactionReply, ProposeError> {
-        let ForwardingQueue { queue, batching_term } = &*self.forwarding;
-        let response = if transaction.len() <= MAX_BATCHED_BYTES
-            && batching_term.load(Ordering::Relaxed) == term
-        {
-            let answer = queue.call(ForwardedProposal { leader_id, leader, transaction }).await;
+        let response = if transaction.len() <= MAX_BATCHED_BYTES {
+            let answer = self.forwarding.call(ForwardedProposal { leader_id, leader, transaction }).await;
             answer
                 .ok_or_else(|| ProposeError::Unknown("the forwarded proposal got no answer".to_owned()))??
         } else {
@@ -68,9 +49,6 @@ impl RaftHandle {
             let mut client = self.peer_client(leader_id, &leader, TrafficClass::Data)?;
             wait_for_answer(&leader, client.propose(request)).await?
         };
-        if response.takes_batches {
-            batching_term.store(term, Ordering::Relaxed);
-        }
         // The transaction is committed, even if this master lags.
         let local = self.wait_applied(term, response.applied_index).await;
         local.map_err(|error| ProposeError::Unknown(error.to_string()))?;
@@ -121,6 +99,7 @@ impl RaftHandle {
     pub(crate) async fn answer_proposal(&self, transaction: Bytes) -> Result<v1::ProposeResponse, Status> {
         let (reply, applied_index) =
             self.propose_as_leader(transaction).await.map_err(|error| to_status(error.into()))?;
+        // A follower of release 0.4.0 sends batches only to a leader that says so.
         Ok(v1::ProposeResponse { reply: reply.encode(), applied_index, takes_batches: true })
     }
 

@@ -1,8 +1,8 @@
 //! Membership changes and leadership transfers. Any master accepts them, the leader performs them.
 //!
 //! Adding or removing one voter takes one entry, because every old majority overlaps every new one.
-//! A leader of release 0.3.0 or earlier takes two: a joint configuration, which needs both majorities,
-//! and a final one. If it fails in between, the next leader completes the change.
+//! A log or a state that release 0.3.0 or an earlier one has stored may end in the middle of a change of two entries:
+//! with a joint configuration, which needs both majorities. The next leader completes that change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -111,15 +111,15 @@ impl StateMachine {
         id: LogId,
         dirty: &mut BTreeSet<Key>,
     ) -> io::Result<TransactionReply> {
-        let halt = |why: String| io::Error::new(io::ErrorKind::InvalidData, format!("entry {id}: {why}"));
-        let transaction = Transaction::decode(command.0.clone()).map_err(|error| halt(error.to_string()))?;
+        let transaction = Transaction::decode(command.0.clone())
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("entry {id}: {error}")))?;
         let term = id.leader_id.term;
         let change = if self.store.history.is_on() {
             AppliedChange::new(&self.applied.state, &transaction)
         } else {
             None
         };
-        let reply = self.applied.state.apply(&transaction, term).map_err(|error| halt(error.to_string()))?;
+        let reply = self.applied.state.apply(&transaction, term);
         if matches!(reply, TransactionReply::Applied { .. }) {
             self.for_history.changes.extend(change);
             if transaction.is_unattributed {

@@ -89,7 +89,7 @@ impl PeerNetwork {
         *self.seeking_votes_since.lock().expect("lock is not poisoned") = None;
     }
 
-    /// Records that a master has reported, or gives no reports.
+    /// Records that a master has reported.
     pub(crate) fn record_report(&self, id: u64) {
         self.heard_from.lock().expect("lock is not poisoned").insert(id);
     }

@@ -1,7 +1,6 @@
 //! Sends a snapshot in parts, and resumes after a broken connection.
 //!
-//! A state always encodes to the same parts. So the sender asks how many have arrived, and skips those. A
-//! receiver that does not know the question gets all parts again.
+//! A state always encodes to the same parts. So the sender asks how many have arrived, and skips those.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -10,7 +9,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Status};
+use tonic::Status;
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::raft_client::RaftClient;
 use xebec_rpc::raft::v1::snapshot_chunk::Part;
@@ -81,7 +80,6 @@ impl SnapshotTransfers {
                 match timeout(QUESTION_TIMEOUT, client.snapshot_progress(question)).await {
                     Ok(Ok(answer)) if answer.get_ref().parts > first_part => break answer.get_ref().parts,
                     Ok(Ok(_)) => return Err(failure),
-                    Ok(Err(status)) if status.code() == Code::Unimplemented => return Err(failure),
                     _ if fruitless_attempts == MAX_FRUITLESS_ATTEMPTS => return Err(failure),
                     _ => fruitless_attempts += 1,
                 }

@@ -42,7 +42,7 @@ pub(crate) struct Ring {
     pub(crate) resource: String,
     #[prost(uint64, tag = "2")]
     pub(crate) floor: u64,
-    /// Makes this record an attachment. Releases up to 0.2.0 read an empty ring, where a new type of record would stop them.
+    /// Makes this record an attachment. The other fields are empty then.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub(crate) attachment: Option<Bytes>,
 }
@@ -65,7 +65,7 @@ pub(crate) struct Event {
     pub(crate) previous: Option<Bytes>,
     #[prost(uint64, tag = "7")]
     pub(crate) previous_revision: u64,
-    /// Zero means none. Masters of version 0.1.0 ignore it.
+    /// Zero means none.
     #[prost(fixed64, tag = "8")]
     pub(crate) proposal: u64,
 }

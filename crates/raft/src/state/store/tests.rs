@@ -18,7 +18,7 @@ fn apply_operation(applied: &mut AppliedState, operation: Operation) -> [Key; 1]
     let (Operation::Put(key, _) | Operation::Delete(key)) = &operation;
     let key = key.clone();
     let transaction = Transaction { operations: vec![operation], ..Transaction::default() };
-    applied.state.apply(&transaction, 1).expect("applies");
+    applied.state.apply(&transaction, 1);
     let index = applied.last.map_or(0, |last| last.index + 1);
     applied.last = Some(log_id(1, index));
     [key]

@@ -15,7 +15,7 @@ fn records(member: &TestMember, revision: u64) -> Vec<(u64, RecordScope)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_of_an_earlier_release_ends_a_gap_on_every_member() {
+async fn an_entry_of_an_earlier_release_ends_a_gap_on_every_member() {
     let dir = TempDir::new().expect("a folder");
     let members = start_three(&dir).await;
     for (name, is_unattributed) in [("before", false), ("unknown", true), ("after", false)] {

@@ -141,7 +141,7 @@ async fn next_leader_completes_a_joint_change() {
         let metrics = metrics.borrow_watched();
         metrics.membership_config.membership().get_joint_config().len()
     };
-    // This is the first of the two entries with which a leader of release 0.3.0 removes a voter.
+    // A log of release 0.3.0 may end with this entry, the first of two that remove a voter.
     let nodes = BTreeMap::from_iter(members.iter().map(|member| (member.id, member.member.clone())));
     let old_voters = BTreeSet::from_iter(nodes.keys().copied());
     let new_voters = &old_voters - &BTreeSet::from([members[leaving].id]);

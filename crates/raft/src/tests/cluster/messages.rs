@@ -127,7 +127,7 @@ async fn invalid_snapshot_is_refused() {
     single.stop().await;
 }
 
-/// The request is that of every release: a flag, without the name of the leader that hands over.
+/// The request has a flag, without the name of the leader that hands over.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_transfer_from_the_present_leader_ends_its_lease() {
     let dir = tempfile::tempdir().expect("temporary folder");

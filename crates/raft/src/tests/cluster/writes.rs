@@ -32,7 +32,6 @@ async fn each_of_a_followers_concurrent_proposals_gets_its_own_reply() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let members = start_three(&dir).await;
     let follower = &members[(wait_for_leader(&members).await + 1) % 3].node;
-    // The first answer tells that the leader takes batches.
     follower.propose(&create("taken", 10)).await.expect("accepted");
     let writes = (0..300).map(|number| async move {
         let name = if number % 7 == 0 { "taken".to_owned() } else { number.to_string() };

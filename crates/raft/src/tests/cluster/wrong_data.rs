@@ -136,7 +136,7 @@ async fn member_with_other_objects_is_found_under_load() {
         let cipher = RecordCipher::default();
         let mut stores =
             crate::node::stores::OpenStores::open(&folder, "m", &cipher, true, QUICK).expect("opens");
-        stores.applied.state.apply(&create("invented", 10), 1).expect("applies");
+        stores.applied.state.apply(&create("invented", 10), 1);
         stores.store.replace(stores.applied);
     }
     let isolation = Isolation::new(cluster_id(dir.path()), stopped.id);

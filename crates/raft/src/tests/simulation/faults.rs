@@ -117,7 +117,7 @@ async fn inject(cluster: &mut SimulatedCluster, fault: Fault, victim: u64) {
                 let revision = state.revision();
                 let key = Key::new("secrets", "default", "invented");
                 let operations = vec![Operation::Put(key, "{}".into())];
-                state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("applies");
+                state.apply(&Transaction { operations, ..Transaction::default() }, 0);
                 state.reverted([].iter(), revision)
             });
             heal(cluster, victim).await;
