@@ -100,14 +100,18 @@ fn bucket_keeps_the_newest_backups(masters: &Masters) {
 }
 
 fn verify_reads_a_backup_without_a_cluster(masters: &Masters) {
-    run(masters, &masters.xctl(), "backup verify").expect("as in 0.2.0, this is a file's name");
+    let before = file_names(masters.dir());
+    for words in ["backup verify", "backup one verify", "backup --keep 1 verify"] {
+        let error = run(masters, &masters.xctl(), words).expect_err(words);
+        assert!(error.contains("required arguments were not provided: <FILE>"), "{words}: {error}");
+    }
+    assert_eq!(file_names(masters.dir()), before);
+    run(masters, &masters.xctl(), "backup ./verify").expect("a backup");
     let nobody = Xctl::new(&masters.dir().join("no-kubeconfig"));
     assert!(run(masters, &nobody, "backup verify verify").expect("intact").starts_with("verify is intact: "));
     let error = run(masters, &nobody, "backup verify verify --passphrase-file admin.kubeconfig");
     assert!(error.is_err_and(|error| error.contains("passphrase")));
-    for words in
-        ["backup one verify", "backup one verify two", "backup --keep 1 verify two", "backup --keep 1 verify"]
-    {
+    for words in ["backup one verify two", "backup --keep 1 verify two"] {
         assert!(run(masters, &masters.xctl(), words).is_err_and(|error| error.contains("takes one file")));
     }
 }

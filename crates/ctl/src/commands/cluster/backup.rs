@@ -23,7 +23,6 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{BackupRequest, BackupResponse};
 
 use super::passphrase::PassphraseArgs;
-use super::skip_outdated_master;
 use crate::output::{self, Output};
 use crate::session::Session;
 use crate::signals::until_interrupted;
@@ -58,7 +57,7 @@ enum BackupAction {
     /// Check that a backup is intact, and that the passphrase opens it
     Verify {
         /// A backup, or a folder (DIR/ or s3://BUCKET/DIR/) for its newest one
-        file: Option<PathBuf>,
+        file: PathBuf,
     },
 }
 
@@ -67,7 +66,7 @@ impl BackupCommand {
     pub(crate) fn verification(&self) -> Option<(&Path, &PassphraseArgs)> {
         let BackupAction::Verify { file } = self.action.as_ref()?;
         let BackupArgs { target: None, keep: None, passphrase } = &self.args else { return None };
-        Some((file.as_deref()?, passphrase))
+        Some((file.as_path(), passphrase))
     }
 }
 
@@ -80,15 +79,8 @@ fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
 }
 
 pub(super) async fn run(session: &Session, command: &BackupCommand, out: &mut Output) -> Result<()> {
-    if let Some(BackupAction::Verify { file }) = &command.action {
-        ensure!(
-            file.is_none() && command.args.target.is_none() && command.args.keep.is_none(),
-            "`backup verify` takes one file and no --keep"
-        );
-        output::warning(
-            "`verify` is the name of the new backup here: to check one, run `backup verify FILE`",
-        );
-    }
+    // A valid `backup verify` needs no session, and does not get here.
+    ensure!(command.action.is_none(), "`backup verify` takes one file and no --keep");
     let receive = async |mut parts| anyhow::Ok(Some((next_part(&mut parts).await?, parts)));
     let parts = Box::pin(open_stream(session)).map_ok(|parts| stream::try_unfold(parts, receive));
     let now = Timestamp::from_second((session.now)())?;
@@ -114,8 +106,7 @@ async fn save_to_target(
     parts: impl Stream<Item = Result<Part>>,
     out: &mut Output,
 ) -> Result<()> {
-    // Release 0.2.0 took the name of the subcommand for a file's.
-    let target = args.target.as_deref().unwrap_or(Path::new("verify"));
+    let target = args.target.as_deref().expect("clap requires the file unless there is a subcommand");
     ensure!(target != Path::new("-"), "a backup cannot go to standard output: name a file or a folder");
     let target = parse_location(target)?;
     let is_folder = target.is_folder();
@@ -157,8 +148,7 @@ async fn save(
 
 async fn open_stream(session: &Session) -> Result<Streaming<BackupResponse>> {
     let response = session.client.call_service(true, |channel| async move {
-        let response = ClusterClient::new(channel).backup(BackupRequest {}).await;
-        response.map_err(|status| skip_outdated_master(status, "has no backups"))
+        ClusterClient::new(channel).backup(BackupRequest {}).await
     });
     Ok(response.await?.into_inner())
 }
