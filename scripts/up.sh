@@ -35,9 +35,6 @@ build() {
         local quiet=--quiet
         [ ! -t 2 ] || quiet=
         cargo build ${quiet:+"$quiet"} --profile "$PROFILE" --locked --package xebec --package guestbook
-        # Scripts for earlier releases expect xctl at this path, whichever profile is built.
-        mkdir -p "$TARGET_DIR/release"
-        ln -sf "../$PROFILE/xebec" "$TARGET_DIR/release/xctl"
     fi
     XCTL=$(dirname "$XEBEC")/xctl
     [ -e "$XCTL" ] || ln -sf xebec "$XCTL"
