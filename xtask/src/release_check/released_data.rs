@@ -1,10 +1,10 @@
 //! Checks that the data of every release opens whole. The release's own binary and the new one each open a
-//! copy, and the new one must serve every object with the same identity and content. So must the release
-//! afterwards, if there is a way back to it.
+//! copy, and the new one must serve every object with the same identity and content. So must the previous release
+//! afterwards, on the same folder.
 //!
 //! The release's binary writes the data first, from `tests/released/`. If the shared folder has
-//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too. Masters of each release also
-//! run together with a new one.
+//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too. Masters of the previous release
+//! also run together with new ones.
 
 mod mixed_masters;
 mod samples;
@@ -28,33 +28,18 @@ struct EarlierRelease {
     has_more_formats: bool,
     /// Whether its samples have [`DELETED_OBJECT`] in their history.
     has_history: bool,
-    way_back: Option<WayBack>,
 }
 
-/// How a folder that the new binary has used goes back to a release.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum WayBack {
-    /// The release opens it as it is.
-    SameFormat,
-    /// `xebec downgrade` converts it.
-    DowngradeCommand,
-}
-
-const RELEASES: [EarlierRelease; 3] = [
-    EarlierRelease { commit: "2ec7fc9", has_more_formats: false, has_history: false, way_back: None },
-    EarlierRelease {
-        commit: "2b98a48",
-        has_more_formats: true,
-        has_history: false,
-        way_back: Some(WayBack::DowngradeCommand),
-    },
-    EarlierRelease {
-        commit: "e7593f2",
-        has_more_formats: true,
-        has_history: true,
-        way_back: Some(WayBack::SameFormat),
-    },
+/// From 0.1.0 on.
+const RELEASES: [EarlierRelease; 4] = [
+    EarlierRelease { commit: "2ec7fc9", has_more_formats: false, has_history: false },
+    EarlierRelease { commit: "2b98a48", has_more_formats: true, has_history: false },
+    EarlierRelease { commit: "e7593f2", has_more_formats: true, has_history: true },
+    EarlierRelease { commit: "5434d73", has_more_formats: true, has_history: true },
 ];
+
+/// The only release that runs beside the new binary, and to which a master can go back.
+const PREVIOUS_RELEASE: &EarlierRelease = &RELEASES[RELEASES.len() - 1];
 
 /// The name of a ConfigMap.
 const DELETED_OBJECT: &str = "gone";
@@ -98,15 +83,16 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
                 checklist.run(&name, || compare_binaries(&data, &released_binary, binary, release));
             }
         }
-        checklist
-            .run(&format!("{commit} beside a new master"), || mixed_masters::check(&released_binary, binary));
     }
+    let previous_binary = previous_release(dirs)?;
+    let name = format!("{} beside new masters", PREVIOUS_RELEASE.commit);
+    checklist.run(&name, || mixed_masters::check(&previous_binary, binary));
     checklist.finish()
 }
 
 /// The binary of the last release.
 pub(crate) fn previous_release(dirs: &WorkspaceDirs) -> Result<PathBuf> {
-    binary_of(dirs, &RELEASES[RELEASES.len() - 1])
+    binary_of(dirs, PREVIOUS_RELEASE)
 }
 
 fn binary_of(dirs: &WorkspaceDirs, release: &EarlierRelease) -> Result<PathBuf> {
@@ -134,8 +120,8 @@ fn compare_binaries(
         master.xctl(&["undo", "configmap", DELETED_OBJECT, NAMESPACE, "--yes"])?;
         master.xctl(&["get", "configmap", DELETED_OBJECT, NAMESPACE]).context("after `xctl undo`")?;
     }
-    if let Some(way_back) = release.way_back {
-        master.go_back(way_back, released_binary)?;
+    if release.commit == PREVIOUS_RELEASE.commit {
+        master.go_back(released_binary)?;
         check_served(&expected, &master).context("back on the release")?;
     }
     println!("{} objects are the same", expected.len());

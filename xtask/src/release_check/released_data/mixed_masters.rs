@@ -1,5 +1,7 @@
-//! Checks the middle of an upgrade: one master has the new binary, and two have that of a release. Whichever leads, it
-//! must keep its term, and each master must serve what the others have accepted.
+//! Checks an upgrade of three masters from the previous release.
+//!
+//! In its middle, any leader must keep its term, and each master must serve what the others have accepted. The upgrade
+//! cannot be finished while a master has the previous release. A master can go back until it is finished, and not after.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -13,7 +15,7 @@ use tempfile::TempDir;
 use crate::commands::read_output;
 
 const MASTERS: usize = 3;
-/// The master that gets the new binary.
+/// The master that gets the new binary first, and later goes back.
 const UPGRADED: usize = 2;
 const FIRST_CLIENT_PORT: usize = 26_443;
 const FIRST_PEER_PORT: usize = 26_543;
@@ -23,6 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const QUIET_TIME: Duration = Duration::from_secs(6);
 /// Each gives the upgraded master an even chance.
 const MAX_ELECTIONS: usize = 30;
+const FINISH_UPGRADE: [&str; 2] = ["cluster", "finish-upgrade"];
 
 /// Dropping it kills the masters.
 struct MixedCluster {
@@ -42,13 +45,27 @@ pub(super) fn check(released_binary: &Path, new_binary: &Path) -> Result<()> {
     let mut cluster = MixedCluster::start(released_binary, new_binary)?;
     cluster.restart(UPGRADED, new_binary)?;
     cluster.check_steady("released-leader")?;
-    for _ in 0..MAX_ELECTIONS {
-        match cluster.await_leadership()?.leader {
-            UPGRADED => return cluster.check_steady("new-leader"),
-            released => cluster.restart(released, released_binary)?,
-        }
+    cluster.check_finish_is_refused()?;
+    cluster.elect_upgraded(released_binary)?;
+    cluster.check_steady("new-leader")?;
+    cluster.check_finish_is_refused()?;
+
+    for index in (0..MASTERS).filter(|index| *index != UPGRADED) {
+        cluster.restart(index, new_binary)?;
+        cluster.await_leadership()?;
     }
-    anyhow::bail!("the upgraded master has won none of {MAX_ELECTIONS} elections")
+    cluster.check_steady("all-new")?;
+    cluster.restart(UPGRADED, released_binary)?;
+    cluster.check_steady("gone-back").context("after a master has gone back")?;
+    cluster.check_finish_is_refused()?;
+
+    cluster.restart(UPGRADED, new_binary)?;
+    cluster.check_steady("upgraded-again")?;
+    cluster.xctl(0, &FINISH_UPGRADE).context("with only new masters")?;
+    cluster.check_steady("finished")?;
+    cluster.check_way_back_is_closed(released_binary)?;
+    cluster.restart(UPGRADED, new_binary)?;
+    cluster.check_steady("refused").context("after the previous release has refused the folder")
 }
 
 impl MixedCluster {
@@ -64,6 +81,46 @@ impl MixedCluster {
             cluster.await_leadership()?;
         }
         Ok(cluster)
+    }
+
+    fn elect_upgraded(&mut self, released_binary: &Path) -> Result<()> {
+        for _ in 0..MAX_ELECTIONS {
+            match self.await_leadership()?.leader {
+                UPGRADED => return Ok(()),
+                released => self.restart(released, released_binary)?,
+            }
+        }
+        anyhow::bail!("the upgraded master has won none of {MAX_ELECTIONS} elections")
+    }
+
+    /// Asks each master, of either release.
+    fn check_finish_is_refused(&self) -> Result<()> {
+        for index in 0..MASTERS {
+            let output = self.command(index)?.args(FINISH_UPGRADE).output()?;
+            ensure!(
+                !output.status.success(),
+                "`finish-upgrade` succeeds through {} while a master has the previous release",
+                name(index)
+            );
+            print!("{} refuses: {}", name(index), String::from_utf8_lossy(&output.stderr));
+        }
+        Ok(())
+    }
+
+    /// Leaves the master stopped.
+    fn check_way_back_is_closed(&mut self, released_binary: &Path) -> Result<()> {
+        self.restart(UPGRADED, released_binary)?;
+        let deadline = Instant::now() + TIMEOUT;
+        while self.processes[UPGRADED].try_wait()?.is_none() {
+            ensure!(Instant::now() < deadline, "the previous release runs after the upgrade was finished");
+            thread::sleep(POLL_INTERVAL);
+        }
+        let log = fs::read_to_string(self.path(UPGRADED, "log"))?;
+        ensure!(
+            log.contains("but the cluster needs"),
+            "the previous release ends for another reason:\n{log}"
+        );
+        Ok(())
     }
 
     fn check_steady(&self, object_prefix: &str) -> Result<()> {

@@ -10,7 +10,6 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 use xebec_json::Value;
 
-use super::WayBack;
 use crate::commands::{read_output, run_checked};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -76,13 +75,10 @@ impl TrialMaster {
     }
 
     /// Kills the master, and starts a release on its folder.
-    pub(super) fn go_back(&mut self, way_back: WayBack, released_binary: &Path) -> Result<()> {
+    pub(super) fn go_back(&mut self, released_binary: &Path) -> Result<()> {
         self.process.kill()?;
         self.process.wait()?;
         let config = self.dir.path().join("m1.toml");
-        if way_back == WayBack::DowngradeCommand {
-            read_output(Command::new(&self.binary).args(["downgrade", "--config"]).arg(&config))?;
-        }
         self.process = spawn(released_binary, self.dir.path())?;
         released_binary.clone_into(&mut self.binary);
         self.await_kubeconfig(&config)
