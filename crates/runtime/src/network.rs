@@ -164,7 +164,7 @@ impl PodNetwork {
             plan.direct.iter().chain(&plan.tunneled).map(|(_, node)| *node).chain(endpoints).collect();
         outcome = outcome.and(self.restore_pod_links(&host, &own, find_process, carrier_gains).await);
         let settings = IpFamily::BOTH.map(|family| {
-            // Masters of version 0.1.0 do not send the pod network.
+            // The pod network is unknown until a master has answered.
             let ranges = own
                 .iter()
                 .chain(peers.routed.iter().map(|(range, _)| range))

@@ -30,13 +30,10 @@ pub struct SandboxSpec {
     /// Use the host's IPC namespace.
     pub host_ipc: bool,
     /// Give all containers one PID namespace. Ignored with `host_pid`.
-    #[serde(skip_serializing_if = "is_false")]
     pub share_pid_namespace: bool,
     /// Run the containers in a user namespace, with a range of the host's ids that no other pod has.
-    #[serde(skip_serializing_if = "is_false")]
     pub user_namespace: bool,
     /// Use `fqdn` as the kernel's host name, if it is set.
-    #[serde(skip_serializing_if = "is_false")]
     pub hostname_as_fqdn: bool,
     /// Additional entries for /etc/hosts.
     pub host_aliases: Vec<HostAlias>,
@@ -50,11 +47,9 @@ pub struct SandboxSpec {
     /// disk. Access them through [`crate::Runtime::pod_root`].
     pub memory_dirs: Vec<PathBuf>,
     /// Sysctls of the pod's own namespaces, such as `net.ipv4.tcp_rmem`, with their values.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sysctls: Vec<(String, String)>,
     /// The SELinux level of the pod, if its containers get labels. The runtime replaces an empty one with a level
     /// that no other pod has.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub selinux_level: Option<String>,
     /// How long containers may take to exit if the shim itself gets SIGTERM.
     pub termination_grace_seconds: u64,
@@ -111,19 +106,14 @@ pub struct ContainerSpec {
     /// Close stdin when the first attached client disconnects.
     pub stdin_once: bool,
     /// Replaces the image's stop signal; see [`crate::parse_signal`].
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_signal: Option<i32>,
     /// The id of a running container of the pod whose PID namespace this one joins.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub pid_namespace_of: Option<String>,
     /// The devices of the host that the container can use.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<BlockDevice>,
     /// Programs of the host that run while the container is created, in order.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub hooks: Vec<ContainerHook>,
-    /// Replaces the default rotation of the log. Shims of earlier versions keep the default.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// Replaces the default rotation of the log.
     pub log_rotation: Option<LogRotation>,
 }
 
@@ -198,27 +188,20 @@ pub struct Mount {
     pub propagate: bool,
     /// Also propagate the container's mounts to the host (`Bidirectional`). The source must be on a
     /// shared mount.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default)]
     pub bidirectional: bool,
     /// Also make mounts below the source read-only.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default)]
     pub recursive_read_only: bool,
     /// Restrictions of the mount: `noexec`, `nodev` and `nosuid`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub bind_options: Vec<String>,
     /// Give the source's files the container's SELinux label, if it has one.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default)]
     pub relabel: bool,
-    /// Create the mount points of other mounts in the source, even if this one is read-only. Shims before
-    /// version 7 do not, and report that they cannot mount there.
-    #[serde(default, skip_serializing_if = "is_false")]
+    /// Create the mount points of other mounts in the source, even if this one is read-only.
+    #[serde(default)]
     pub takes_mount_points: bool,
-}
-
-/// Omits an unused field, since earlier versions do not know it.
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_false(value: &bool) -> bool {
-    !value
 }
 
 impl Mount {
@@ -289,10 +272,8 @@ pub struct Resources {
     /// The OOM score adjustment. Ignored if the host does not permit the value.
     pub oom_score_adj: Option<i32>,
     /// The CPUs that a container may run on, such as `0-2,5`. Ignored for a whole pod.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub cpuset: Option<String>,
     /// The limits of huge pages, one for each page size.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub huge_pages: Vec<HugePageLimit>,
 }
 
@@ -341,19 +322,14 @@ pub struct ContainerSecurity {
     /// Disable the default seccomp profile.
     pub seccomp_unconfined: bool,
     /// Replaces the default seccomp profile; see [`crate::read_seccomp_profile`].
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub seccomp_profile: Option<xebec_json::Value>,
     /// Ignore groups in the image's /etc/group (`supplementalGroupsPolicy: Strict`).
-    #[serde(skip_serializing_if = "is_false")]
     pub only_given_groups: bool,
     /// No masked or read-only paths in /proc and /sys (`procMount: Unmasked`).
-    #[serde(skip_serializing_if = "is_false")]
     pub unmasked_proc: bool,
     /// Confine the container with AppArmor. It does not start if the host cannot.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub app_armor: Option<AppArmorProfile>,
     /// Confine the container with SELinux. It does not start if the host cannot.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub selinux: Option<SelinuxLabels>,
 }
 

@@ -24,6 +24,9 @@ pub struct Sandbox {
     pub alive: bool,
     /// Whether all resources were released. Only the record is left.
     pub stopped: bool,
+    /// Whether the shim is older than the previous release. It may refuse to start containers, so the pod needs a
+    /// new sandbox.
+    pub has_outdated_shim: bool,
     /// The SELinux level of the pod, if its containers get labels.
     pub selinux_level: Option<String>,
     /// All containers that were started and not removed, in the order in which they started.
@@ -41,6 +44,7 @@ impl Sandbox {
             pid,
             alive,
             stopped: false,
+            has_outdated_shim: false,
             selinux_level: spec.selinux_level.clone(),
             containers: Vec::new(),
         }
@@ -54,8 +58,8 @@ pub struct ContainerState {
     pub id: String,
     /// The image name as requested.
     pub image: String,
-    /// `REGISTRY/REPOSITORY@sha256:…` with the digest that the registry has. For an imported image, and in a
-    /// container that an earlier version started, the digest of the manifest alone.
+    /// `REGISTRY/REPOSITORY@sha256:…` with the digest that the registry has. For an imported image, the
+    /// digest of the manifest alone.
     #[serde(rename = "image_digest")]
     pub image_id: String,
     /// The id of its main process in the host's PID namespace. 0 after the exit.

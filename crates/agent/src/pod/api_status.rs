@@ -27,33 +27,15 @@ pub(crate) fn hex_container_id(uid: &str, run: &str) -> String {
     hex::encode(Sha256::digest(format!("{uid}/{run}")))
 }
 
-/// A run's ID in the API. A run keeps the ID that an agent of release 0.2.0 or earlier has reported for it.
-pub(crate) fn container_id(pod: &Object, uid: &str, run: &str) -> String {
-    let old_form = format!("xebec://{uid}/{run}");
-    let mut reported = pod::all_container_statuses(pod).flat_map(|status| {
-        [
-            container_status::CONTAINER_ID.get(status),
-            container_status::last_state::terminated::CONTAINER_ID.get(status),
-        ]
-    });
-    if reported.any(|id| id == old_form) {
-        old_form
-    } else {
-        format!("xebec://{}", hex_container_id(uid, run))
-    }
-}
-
-/// Whether a container still runs that release 0.2.0 or an earlier one has started.
-pub(crate) fn has_run_of_old_release(pod: &Object) -> bool {
-    let prefix = format!("xebec://{}/", pod.uid());
-    pod::all_container_statuses(pod)
-        .any(|it| is_reported_running(it) && container_status::CONTAINER_ID.get(it).starts_with(&prefix))
+/// A run's ID in the API.
+pub(crate) fn container_id(uid: &str, run: &str) -> String {
+    format!("xebec://{}", hex_container_id(uid, run))
 }
 
 /// The stored status of this run, if it is shown as running. After a restart the agent continues
 /// from it, so that the pod stays ready.
 pub(super) fn reported_running<'a>(pod: &'a Object, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
-    let id = container_id(pod, uid, run);
+    let id = container_id(uid, run);
     pod::all_container_statuses(pod)
         .find(|status| is_reported_running(status) && container_status::CONTAINER_ID.get(status) == id)
 }
@@ -69,13 +51,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_new_runs_get_hex_ids() {
-        let status =
-            xebec_json::json!({"status": {"containerStatuses": [{"containerID": "xebec://u/web.0"}]}});
-        let pod = Object::from_typed(&status);
-        assert_eq!(container_id(&pod, "u", "web.0"), "xebec://u/web.0");
+    fn id_of_a_run_is_a_hash() {
         assert_eq!(
-            container_id(&pod, "u", "web.1"),
+            container_id("u", "web.1"),
             "xebec://116c6eec91d6c66e641a5c9413677f76db1f9fa51b2fe946f6ef80e54b16db40"
         );
     }

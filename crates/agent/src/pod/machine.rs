@@ -53,6 +53,7 @@
 //! - An ephemeral container starts as soon as the sandbox exists, and only once.
 //! - A container whose image changes restarts at once, whatever its policy.
 //! - A system pod keeps serving while it is upgraded or replaced ([`succession`]).
+//! - A pod whose shim is too old is stopped, and continues as after the loss of its sandbox ([`outdated_shim`]).
 //! - A run gets SIGTERM after its `preStop` hook, and SIGKILL after the grace period. A hook that outlasts the
 //!   grace period is aborted ([`PodStep::SkipPreStop`]), and the run gets SIGTERM and 2 more seconds.
 //! - [`stop_order`] decides in which order the runs of a pod stop.
@@ -65,6 +66,7 @@ mod container_plan;
 pub(crate) mod history;
 pub(crate) mod lost_sandbox;
 mod messages;
+mod outdated_shim;
 pub(crate) mod plan;
 mod pod_drain;
 pub(crate) mod restart_all;
@@ -153,6 +155,9 @@ fn plan_active_pod(pod: &Object, sandbox: Option<&Sandbox>, history: &PodHistory
         // The phase or the failure is final: nothing starts again.
         return sandbox
             .map_or_else(PodPlan::default, |sandbox| plan_finished_pod(pod, sandbox, history, now));
+    }
+    if let Some(stop) = outdated_shim::plan_stop(pod, sandbox, history, now) {
+        return stop;
     }
     if history.drain.is_some() {
         return match sandbox

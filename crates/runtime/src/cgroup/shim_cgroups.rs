@@ -23,7 +23,7 @@ pub(crate) fn shim_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
     format!("{node_cgroup}/{SHIMS}/{}", pod_uid.replace('-', ""))
 }
 
-/// Where releases up to 0.3.0 have put a shim.
+/// Where an [outdated shim](crate::Sandbox::has_outdated_shim) is. That cgroup is removed with its pod.
 pub(crate) fn former_shim_cgroup(node_cgroup: &str, pod_uid: &str) -> String {
     format!("{node_cgroup}/{SHIMS}/{pod_uid}")
 }
@@ -56,14 +56,6 @@ impl CgroupHierarchies {
         let mut folders = paths.into_iter().flat_map(|path| tracking.folders(path));
         let present = folders.find(|folder| processes_in(folder).contains(&pid.cast_signed()));
         present.map_or(Ok(()), |folder| fs::write(folder.join("cgroup.procs"), pid.to_string()))
-    }
-
-    /// The cgroup that a shim belongs in. One of an earlier release stays where it is, since on v1 its containers may
-    /// have made cgroups below it.
-    pub(crate) fn choose_shim_cgroup(&self, node_cgroup: &str, pod_uid: &str) -> String {
-        let former = former_shim_cgroup(node_cgroup, pod_uid);
-        let exists = self.tracking().folders(&former).iter().any(|folder| folder.exists());
-        if exists { former } else { shim_cgroup(node_cgroup, pod_uid) }
     }
 
     /// Moves a shim into its cgroup, unless it is there already.
@@ -118,18 +110,5 @@ mod tests {
             cgroups.prepare_move().expect("prepared");
             assert_eq!(fs::read_to_string(&file).expect("a file"), afterwards);
         }
-    }
-
-    #[test]
-    fn only_the_shim_of_an_earlier_release_has_the_uid_in_its_cgroup() {
-        let root = tempfile::tempdir().expect("a folder");
-        fs::create_dir_all(root.path().join("node/shims/old-1")).expect("created");
-        let hierarchies = CgroupHierarchies::Unified(CgroupHierarchy {
-            controllers: Vec::new(),
-            root: root.path().to_owned(),
-            _mount: None,
-        });
-        assert_eq!(hierarchies.choose_shim_cgroup("node", "old-1"), "node/shims/old-1");
-        assert_eq!(hierarchies.choose_shim_cgroup("node", "new-1"), "node/shims/new1");
     }
 }

@@ -27,7 +27,7 @@ pub struct ProcessConfig {
     /// The stop signal. Empty for `SIGTERM`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stop_signal: String,
-    /// The paths of `VOLUME`. Shims before version 7 ignore them, so their pods restart as they first ran.
+    /// The paths of `VOLUME`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
 }

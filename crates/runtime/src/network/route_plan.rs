@@ -1,9 +1,8 @@
 //! Decides how packets reach the pods of each other node, and how large they may be. Pure.
 //!
 //! Two nodes must come to the same decision, because a node without tunnel peers has no tunnel
-//! device. They use the tunnel if both ask for it, or if a router is between them. Agents of
-//! earlier versions never ask for it, and follow the same rule. Pod ranges of another IP family than the nodes'
-//! addresses always use it.
+//! device. They use the tunnel if both ask for it, or if a router is between them. Pod ranges of another IP
+//! family than the nodes' addresses always use it.
 
 use std::net::IpAddr;
 

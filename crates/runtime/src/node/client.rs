@@ -72,8 +72,6 @@ impl ShimConnection {
 }
 
 impl ShimSender {
-    /// Sends a request with the lowest protocol version that supports it, so that older shims
-    /// accept it.
     pub(super) async fn send(&mut self, request: &Request) -> Result<(), RuntimeError> {
         let envelope = RequestEnvelope { version: request.min_version(), request: request.clone() };
         let bytes = serde_json::to_vec(&envelope).expect("a request has only string keys");

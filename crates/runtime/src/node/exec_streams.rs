@@ -41,8 +41,6 @@ impl NodeRuntime {
         stdin: bool,
     ) -> Result<ExecHandle, RuntimeError> {
         let request = Request::Attach { id: id.to_owned(), stdin };
-        let limitation = "does not support attach: delete the pod to recreate it, or use `logs -f`";
-        self.check_version(uid, &request, limitation)?;
         self.open_streams(uid, &request).await.map_err(|error| error.with_container(id))
     }
 

@@ -97,14 +97,10 @@ impl NodeRuntime {
     }
 
     /// Starts a container in an existing sandbox.
-    pub(super) async fn start(&self, uid: &str, mut spec: ContainerSpec) -> Result<(), RuntimeError> {
+    pub(super) async fn start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         self.require_sandbox(uid)?;
-        self.keep_earlier_behavior(uid, &mut spec);
         let id = spec.id.clone();
-        let started = match self.must_correct_limits(uid, &spec.resources) {
-            true => self.start_and_correct_limits(uid, spec).await,
-            false => self.request_start(uid, spec).await,
-        };
+        let started = self.request_start(uid, spec).await;
         // If the container exists or may still start, it keeps its lease and files.
         let is_listed = |sandbox: Sandbox| sandbox.containers.iter().any(|container| container.id == id);
         let may_exist =
@@ -116,28 +112,12 @@ impl NodeRuntime {
         started
     }
 
-    /// Earlier versions ran pods with a stop signal or a bidirectional mount, without these effects. Such a
-    /// pod stays as it was, since its containers could otherwise never restart.
-    fn keep_earlier_behavior(&self, uid: &str, spec: &mut ContainerSpec) {
-        let is_affected = spec.stop_signal.is_some() || spec.mounts.iter().any(|mount| mount.bidirectional);
-        if is_affected && self.has_shim_before(uid, 5) {
-            tracing::warn!(
-                pod_uid = uid,
-                "an older shim ignores stopSignal and Bidirectional: delete the pod"
-            );
-            spec.stop_signal = None;
-            spec.mounts.iter_mut().for_each(|mount| mount.bidirectional = false);
-        }
-    }
-
-    pub(super) async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
+    async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         let store = self.shared.store.clone();
         let pod_uid = uid.to_owned();
         let id = spec.id.clone();
         let request = run_blocking(move || lease_images(&store, &pod_uid, spec)).await?;
         let request = Request::Start(Box::new(request));
-        let limitation = "does not support this container's settings: delete the pod to recreate it";
-        self.check_version(uid, &request, limitation)?;
         self.call_shim(uid, request).await.map_err(|error| error.with_container(&id))
     }
 

@@ -1,16 +1,11 @@
-//! Changes the limits of running pods. The agent writes the cgroups itself, so that it also works for the
-//! shims of earlier versions.
+//! Changes the limits of running pods. The agent writes the cgroups itself.
 
 use xebec_files::write_without_sync;
 
 use super::{NodeRuntime, run_blocking};
 use crate::cgroup::WeightScale;
-use crate::shim::protocol::{RESIZED, read_json};
-use crate::{ContainerPhase, ContainerSpec, Resources, RuntimeError};
-
-/// Earlier shims ignore the CPU set and the huge pages of a container. On cgroup v1, they also reset the
-/// pod's limits to those of its creation whenever a container starts.
-const FIRST_RESIZING_VERSION: u32 = 5;
+use crate::shim::protocol::RESIZED;
+use crate::{ContainerPhase, Resources, RuntimeError};
 
 impl NodeRuntime {
     pub(super) async fn resize_pod(&self, uid: &str, resources: Resources) -> Result<(), RuntimeError> {
@@ -55,41 +50,5 @@ impl NodeRuntime {
             return Err(RuntimeError::NoContainer { pod_uid: uid.to_owned(), id: id.to_owned() });
         }
         Ok(format!("{}/{id}", self.cgroup(uid)))
-    }
-
-    /// Whether the pod's shim is too old to start a container with the right limits.
-    pub(super) fn must_correct_limits(&self, uid: &str, resources: &Resources) -> bool {
-        let dir = self.run_dir(uid);
-        let is_affected =
-            resources.cpuset.is_some() || !resources.huge_pages.is_empty() || dir.join(RESIZED).exists();
-        is_affected && self.has_shim_before(uid, FIRST_RESIZING_VERSION)
-    }
-
-    /// Starts a container with such a shim, and sets the limits afterwards.
-    pub(super) async fn start_and_correct_limits(
-        &self,
-        uid: &str,
-        mut spec: ContainerSpec,
-    ) -> Result<(), RuntimeError> {
-        let id = spec.id.clone();
-        let resources = spec.resources.clone();
-        // cgroup v1 would reject a quota above the one to which the shim resets the pod.
-        spec.resources.cpu_limit_millis = None;
-        let started = self.request_start(uid, spec).await;
-        let mut corrected = self.restore_pod_limits(uid).await;
-        if started.is_ok() {
-            corrected = corrected.and(self.resize_container(uid, &id, resources).await);
-        }
-        if let Err(error) = corrected {
-            tracing::warn!(pod_uid = uid, id, %error, "cannot correct the limits of a pod with an older shim");
-        }
-        started
-    }
-
-    async fn restore_pod_limits(&self, uid: &str) -> Result<(), RuntimeError> {
-        match read_json(&self.run_dir(uid).join(RESIZED)) {
-            Some(resources) => self.resize_pod(uid, resources).await,
-            None => Ok(()),
-        }
     }
 }

@@ -2,6 +2,7 @@
 //! failures are warnings.
 
 use super::{NodeRuntime, run_blocking};
+use crate::cgroup::shim_cgroup;
 
 impl NodeRuntime {
     /// Sets the common limits of all pods.
@@ -18,11 +19,10 @@ impl NodeRuntime {
         drop(tokio::task::spawn_blocking(move || hierarchies.prepare_move()));
     }
 
-    /// Takes a shim out of the agent's service. The agent does this, so that it also works for the shims
-    /// of earlier versions.
+    /// Takes a shim out of the agent's service.
     pub(super) async fn move_shim(&self, uid: &str, pid: i32) {
         let hierarchies = self.shared.hierarchies.clone();
-        let shim = hierarchies.choose_shim_cgroup(&self.shared.config.cgroup_root, uid);
+        let shim = shim_cgroup(&self.shared.config.cgroup_root, uid);
         let pod = self.cgroup(uid);
         if let Ok(Err(error)) = run_blocking(move || Ok(hierarchies.move_shim(pid, &shim, &pod))).await {
             self.warn(vec![format!("moving shims out of the agent's cgroup: {error}: set KillMode=process")]);

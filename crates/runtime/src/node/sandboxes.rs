@@ -47,7 +47,7 @@ impl NodeRuntime {
                         tracing::error!(pod_uid = uid, %error, "cannot remove an incomplete sandbox yet");
                         // Listed as a dead sandbox, so that the agent removes it later.
                         let spec = SandboxSpec { pod_uid: uid.clone(), ..SandboxSpec::default() };
-                        self.insert(&spec, &[], 0, false);
+                        self.insert(Sandbox::new(&spec, Vec::new(), 0, false));
                     }
                 }
             }
@@ -70,10 +70,7 @@ impl NodeRuntime {
         self.selinux_levels().extend(config.spec.selinux_level.clone().map(|level| (uid.clone(), level)));
         let identity = live_identity(&self.run_dir(&uid));
         let found = match &identity {
-            Some(shim) => {
-                self.move_shim(&uid, shim.pid).await;
-                self.watch(&uid).await.ok()
-            }
+            Some(_) => self.watch(&uid).await.ok(),
             None => None,
         };
         let saved_state = read_json::<Response>(&self.run_dir(&uid).join(STATE));
@@ -83,7 +80,9 @@ impl NodeRuntime {
             None => (None, saved_state),
         };
         let alive = channel.is_some();
-        self.insert(&config.spec, &config.ips, identity.map_or(0, |it| it.pid as u32), alive);
+        let pid = identity.map_or(0, |it| it.pid as u32);
+        let sandbox = Sandbox::new(&config.spec, config.ips, pid, alive);
+        self.insert(Sandbox { has_outdated_shim: alive && is_outdated_shim(pid), ..sandbox });
         if let Some(Response::State { revision, containers }) = state {
             self.update(&uid, revision, containers);
         }
@@ -106,7 +105,8 @@ impl NodeRuntime {
     pub(super) async fn add(&self, config: &ShimConfig, pid: u32) -> Result<Sandbox, RuntimeError> {
         let uid = &config.spec.pod_uid;
         let (channel, state) = self.watch(uid).await?;
-        let sandbox = self.insert(&config.spec, &config.ips, pid, true);
+        let sandbox = Sandbox::new(&config.spec, config.ips.clone(), pid, true);
+        self.insert(sandbox.clone());
         if let Response::State { revision, containers } = state {
             self.update(uid, revision, containers);
         }
@@ -114,12 +114,9 @@ impl NodeRuntime {
         Ok(sandbox)
     }
 
-    fn insert(&self, spec: &SandboxSpec, ips: &[IpAddr], pid: u32, alive: bool) -> Sandbox {
-        let sandbox = Sandbox::new(spec, ips.to_owned(), pid, alive);
+    fn insert(&self, sandbox: Sandbox) {
         let watch = self.shared.stop.child_token();
-        let entry = SandboxEntry { sandbox: sandbox.clone(), revision: None, watch };
-        self.sandboxes().insert(sandbox.pod_uid.clone(), entry);
-        sandbox
+        self.sandboxes().insert(sandbox.pod_uid.clone(), SandboxEntry { sandbox, revision: None, watch });
     }
 
     /// Applies updates of the shim until it exits or the sandbox is removed.
@@ -196,28 +193,13 @@ impl NodeRuntime {
     pub(super) fn require_sandbox(&self, uid: &str) -> Result<Sandbox, RuntimeError> {
         self.sandbox(uid).ok_or_else(|| RuntimeError::NoSandbox { pod_uid: uid.to_owned() })
     }
+}
 
-    /// Whether the pod's shim runs, and has a protocol version below this one.
-    pub(super) fn has_shim_before(&self, uid: &str, version: u32) -> bool {
-        live_identity(&self.run_dir(uid)).is_some_and(|shim| shim.version < version)
-    }
-
-    /// Checks that the pod's shim supports a request. A shim keeps the version with which its pod
-    /// was started. `limitation` completes the error message: what the version does not support, and how
-    /// to solve it.
-    pub(super) fn check_version(
-        &self,
-        uid: &str,
-        request: &Request,
-        limitation: &str,
-    ) -> Result<(), RuntimeError> {
-        // If the shim is gone, connecting to it reports the error.
-        if !self.has_shim_before(uid, request.min_version()) {
-            return Ok(());
-        }
-        let message = format!("it runs an older version, which {limitation}");
-        Err(RuntimeError::Shim { pod_uid: uid.to_owned(), message })
-    }
+/// Whether a shim is of release 0.3.0 or earlier. Only those have the argument `--dir`. The protocol version does not
+/// tell, since 0.3.0 and 0.4.0 have the same one.
+fn is_outdated_shim(pid: u32) -> bool {
+    let command_line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    command_line.split(|byte| *byte == 0).any(|argument| argument == b"--dir")
 }
 
 /// The identity of the shim in a directory, if that process is still running.

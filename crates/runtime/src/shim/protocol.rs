@@ -12,12 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::id_range::IdRange;
 use crate::image::ProcessConfig;
-use crate::{ContainerSpec, ContainerState, MountSource, Resources, SandboxSpec, TerminalSize};
+use crate::{ContainerSpec, ContainerState, Resources, SandboxSpec, TerminalSize};
 
-/// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], 4
-/// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts, and 5 stop
-/// signals, joined PID namespaces, devices, image volumes, mount options and AppArmor. Version 6
-/// added SELinux labels and hooks. Version 7 orders mounts, creates the volumes of images, and checks ids.
+/// The protocol version.
 pub(crate) const VERSION: u32 = 7;
 /// The name of the socket in the sandbox's directory.
 pub(crate) const SOCKET: &str = "shim.sock";
@@ -118,8 +115,7 @@ pub(crate) enum Request {
         stdin: bool,
         /// Whether it has a terminal.
         tty: bool,
-        /// The initial size of the terminal. Older shims ignore it.
-        #[serde(default)]
+        /// The initial size of the terminal.
         size: Option<TerminalSize>,
     },
     /// Attaches to the streams of a container. The response is [`Response::Done`], followed by
@@ -145,50 +141,11 @@ pub(crate) enum Request {
 }
 
 impl Request {
-    /// The protocol version that introduced the request.
+    /// The version that a shim needs for the request. Only a start needs the current one, so any shim can be
+    /// watched and stopped, and none ignores a setting that it does not know.
     pub(crate) fn min_version(&self) -> u32 {
-        let below = |mount: &crate::Mount| matches!(mount.source, MountSource::Below { .. });
-        match self {
-            Request::Attach { .. } => 2,
-            Request::Start(start) if needs_version_7(start) => 7,
-            Request::Start(start) if needs_version_6(&start.spec) => 6,
-            Request::Start(start) if needs_version_5(&start.spec) => 5,
-            Request::Start(start) if needs_version_4(&start.spec) => 4,
-            Request::Start(start) if start.spec.mounts.iter().any(below) => 3,
-            _ => 1,
-        }
+        if matches!(self, Request::Start(_)) { VERSION } else { 1 }
     }
-}
-
-/// Whether a container needs isolation features that shims before version 4 would silently ignore.
-fn needs_version_4(spec: &ContainerSpec) -> bool {
-    let is_protected = spec.mounts.iter().any(|mount| mount.recursive_read_only);
-    spec.security.seccomp_profile.is_some() || spec.security.only_given_groups || is_protected
-}
-
-/// Whether a container has settings that shims before version 5 would silently ignore.
-fn needs_version_5(spec: &ContainerSpec) -> bool {
-    let needs = [
-        spec.stop_signal.is_some(),
-        spec.pid_namespace_of.is_some(),
-        !spec.devices.is_empty(),
-        spec.volume_images().next().is_some(),
-        spec.mounts.iter().any(|mount| mount.bidirectional || !mount.bind_options.is_empty()),
-        spec.security.unmasked_proc,
-        spec.security.app_armor.is_some(),
-    ];
-    needs.contains(&true)
-}
-
-/// Whether a container has settings that shims before version 6 would silently ignore.
-fn needs_version_6(spec: &ContainerSpec) -> bool {
-    spec.security.selinux.is_some() || !spec.hooks.is_empty()
-}
-
-/// Whether shims before version 7 would run the container with root's user or group instead of the image's.
-fn needs_version_7(start: &StartRequest) -> bool {
-    start.spec.security.run_as_user.is_none()
-        && start.process.user.split(':').any(|id| id.parse() == Ok(u32::MAX))
 }
 
 /// A container to start, with its resolved image.
@@ -254,7 +211,6 @@ pub(crate) enum ShimFailure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AppArmorProfile, BlockDevice, ContainerHook, ContainerSecurity, Mount, SelinuxLabels};
 
     #[test]
     fn version_1_request_still_parses() {
@@ -272,84 +228,8 @@ mod tests {
         assert_eq!(envelope.request.min_version(), 1);
     }
 
-    fn start(spec: ContainerSpec) -> Request {
-        Request::Start(Box::new(StartRequest { spec, ..StartRequest::default() }))
-    }
-
     #[test]
-    fn settings_that_version_4_would_ignore_require_version_5() {
-        let changes: [fn(&mut ContainerSpec); 8] = [
-            |spec| spec.mounts[0].bind_options = vec!["noexec".into()],
-            |spec| spec.stop_signal = Some(libc::SIGQUIT),
-            |spec| spec.pid_namespace_of = Some("a-0".into()),
-            |spec| {
-                spec.devices.push(BlockDevice {
-                    host_path: "/a".into(),
-                    container_path: "/b".into(),
-                    read_only: false,
-                })
-            },
-            |spec| spec.mounts[0].source = MountSource::Image { image: "a".into(), sub_path: None },
-            |spec| spec.mounts[0].bidirectional = true,
-            |spec| spec.security.unmasked_proc = true,
-            |spec| spec.security.app_armor = Some(AppArmorProfile::RuntimeDefault),
-        ];
-        for change in changes {
-            let mut spec =
-                ContainerSpec { mounts: vec![Mount::bind("/a", "/b", true)], ..ContainerSpec::default() };
-            change(&mut spec);
-            assert_eq!(start(spec.clone()).min_version(), 5, "{spec:?}");
-        }
-    }
-
-    #[test]
-    fn settings_that_version_5_would_ignore_require_version_6() {
-        let mut labeled = ContainerSpec::default();
-        labeled.security.selinux = Some(SelinuxLabels { process: "a".into(), file: "b".into() });
-        let hooks = vec![ContainerHook {
-            stage: Default::default(),
-            path: Default::default(),
-            args: Default::default(),
-            env: Default::default(),
-            timeout_seconds: Default::default(),
-        }];
-        let hooked = ContainerSpec { hooks, ..ContainerSpec::default() };
-        assert_eq!([labeled, hooked].map(|spec| start(spec).min_version()), [6, 6]);
-    }
-
-    #[test]
-    fn only_a_user_that_version_6_would_misread_requires_version_7() {
-        let version = |user: &str| {
-            let mut request = StartRequest::default();
-            request.spec.mounts = vec![Mount { takes_mount_points: true, ..Mount::bind("/a", "/b", true) }];
-            request.process.user = user.to_owned();
-            request.process.volumes = vec!["/data".to_owned()];
-            Request::Start(Box::new(request)).min_version()
-        };
-        assert_eq!(["", "1000:1000", "4294967295", "1:04294967295"].map(version), [1, 1, 7, 7]);
-    }
-
-    #[test]
-    fn newer_isolation_settings_require_version_4() {
-        let with =
-            |security: ContainerSecurity| start(ContainerSpec { security, ..ContainerSpec::default() });
-        let mut mount = Mount::bind("/a", "/b", true);
-        let plain = start(ContainerSpec { mounts: vec![mount.clone()], ..ContainerSpec::default() });
-        mount.recursive_read_only = true;
-        let requests = [
-            plain,
-            with(ContainerSecurity { seccomp_unconfined: true, ..ContainerSecurity::default() }),
-            with(ContainerSecurity {
-                seccomp_profile: Some(xebec_json::json!({})),
-                ..ContainerSecurity::default()
-            }),
-            with(ContainerSecurity { only_given_groups: true, ..ContainerSecurity::default() }),
-            start(ContainerSpec { mounts: vec![mount], ..ContainerSpec::default() }),
-        ];
-        assert_eq!(requests.each_ref().map(Request::min_version), [1, 1, 4, 4, 4]);
-        let text = serde_json::to_string(&requests[0]).expect("a document");
-        for field in ["recursive_read_only", "seccomp_profile", "only_given_groups"] {
-            assert!(!text.contains(field), "{field} is new to older shims, and not used here");
-        }
+    fn start_asks_for_no_more_than_the_previous_release_speaks() {
+        assert_eq!(Request::Start(Box::default()).min_version(), 7);
     }
 }

@@ -29,12 +29,6 @@ impl ServiceCgroup {
         command
     }
 
-    pub(crate) fn add(&self, pid: u32) {
-        for folder in &self.folders {
-            fs::write(folder.join("cgroup.procs"), pid.to_string()).expect("moves");
-        }
-    }
-
     /// The processes that a stop of the service would kill, one per line.
     pub(crate) fn processes(&self) -> String {
         let read = |folder: &PathBuf| fs::read_to_string(folder.join("cgroup.procs")).expect("reads");

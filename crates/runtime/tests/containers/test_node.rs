@@ -131,15 +131,6 @@ impl TestNode {
         }
     }
 
-    /// Makes the runtime treat the pod's shim as one of an older protocol version.
-    pub(crate) fn pretend_shim_version(&self, uid: &str, version: u32) {
-        let path = self.dir.join("run").join(uid).join("shim.json");
-        let mut identity: xebec_json::Value =
-            serde_json::from_slice(&fs::read(&path).expect("reads")).expect("is JSON");
-        *identity.get_mut("version").expect("has a version") = version.into();
-        fs::write(path, identity.to_string()).expect("writes");
-    }
-
     fn log_path(&self, id: &str) -> PathBuf {
         self.dir.join("logs").join(format!("{id}.log"))
     }

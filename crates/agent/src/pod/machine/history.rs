@@ -8,6 +8,7 @@ use xebec_model::messages::image_pull;
 use xebec_runtime::{ContainerPhase, Sandbox};
 
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
+use super::outdated_shim::ShimStop;
 use super::start_failure::StartFailure;
 use crate::pod::container_run::{all_runs, newest_run};
 
@@ -55,7 +56,9 @@ pub(crate) struct PodHistory {
     pub(crate) failure: Option<PodFailure>,
     /// The pod's part in the drain of its node.
     pub(crate) drain: Option<PodDrain>,
-    /// Runs that a drain has stopped. Their exits cause no back-off.
+    /// The progress of the stop of an [outdated shim](super::outdated_shim).
+    pub(super) shim_stop: Option<ShimStop>,
+    /// Runs that were stopped for a drain or with an outdated shim. Their exits cause no back-off.
     pub(crate) interrupted: BTreeSet<String>,
     /// The pod has finished, and its volumes are removed.
     pub(crate) volumes_removed: bool,

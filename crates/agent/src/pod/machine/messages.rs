@@ -67,7 +67,7 @@ impl PodHistory {
         check: &str,
         grace_seconds: Option<i64>,
     ) -> Option<SideEffect<'a>> {
-        if !pod::is_active(pod) || self.failure.is_some() || self.is_stopped_by_drain() {
+        if !pod::is_active(pod) || self.failure.is_some() || self.is_interrupted() {
             return None;
         }
         let (container, _) = parse_run_id(run)?;

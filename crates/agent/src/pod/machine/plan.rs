@@ -47,6 +47,8 @@ pub(crate) enum PodStep {
     Kill { id: String },
     /// Release the resources of the sandbox. The states of its containers and their logs stay.
     StopSandbox,
+    /// End an outdated shim. The sandbox then counts as lost.
+    StopShim,
     /// Remove the sandbox and everything in it.
     RemoveSandbox,
     /// Remove the pod's files from this node, and the pod from the API.

@@ -19,6 +19,11 @@ impl PodHistory {
         self.drain.is_some_and(|drain| drain.must_stop)
     }
 
+    /// Whether the node stops all containers although the pod goes on: for a drain, or with an outdated shim.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.is_stopped_by_drain() || self.shim_stop.is_some()
+    }
+
     /// Applies the node's order to a pod of this stage.
     pub(super) fn record_drain(
         &mut self,
@@ -49,16 +54,21 @@ impl PodHistory {
         }
     }
 
-    /// Fails a pod that the drain has interrupted and that does not restart, as the kubelet does. Its work is
+    /// Fails a pod that the node has interrupted and that does not restart, as the kubelet does. Its work is
     /// not done, even if it answers SIGTERM with exit code 0.
     pub(super) fn fail_if_interrupted(&mut self, pod: &Object, sandbox: Option<&Sandbox>) {
-        if !self.is_stopped_by_drain() || self.failure.is_some() || pod::is_terminal(pod) {
+        if !self.is_interrupted() || self.failure.is_some() || pod::is_terminal(pod) {
             return;
         }
         let mut containers =
             self.interrupted.iter().filter_map(|id| find_regular_container(pod, parse_run_id(id)?.0));
         if containers.any(|container| !container::is_sidecar(container)) && !pod_continues(pod, sandbox) {
-            let message = "Pod was terminated in response to imminent node shutdown.".to_owned();
+            let message = if self.shim_stop.is_some() {
+                "Pod was terminated because its shim is of a release that the node no longer supports."
+                    .to_owned()
+            } else {
+                "Pod was terminated in response to imminent node shutdown.".to_owned()
+            };
             self.failure =
                 Some(PodFailure { reason: "Terminated", message, grace_seconds: None, is_disruption: true });
         }

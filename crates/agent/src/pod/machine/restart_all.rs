@@ -63,7 +63,7 @@ impl PodHistory {
 }
 
 fn is_reported_restarting(pod: &Object, sandbox: &Sandbox, run: &ContainerState) -> bool {
-    let id = container_id(pod, &sandbox.pod_uid, &run.id);
+    let id = container_id(&sandbox.pod_uid, &run.id);
     let status =
         pod::all_container_statuses(pod).find(|status| container_status::CONTAINER_ID.get(status) == id);
     status.is_some_and(|status| container_status::state::waiting::REASON.get(status) == RESTARTING_REASON)

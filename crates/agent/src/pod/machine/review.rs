@@ -62,9 +62,10 @@ impl PodHistory {
         self.fail_if_interrupted(pod, sandbox);
         let drain_order = if facts.lacks_lists { None } else { facts.drain_order };
         self.record_drain(drain_order, drain_stage(pod), sandbox);
+        effects.extend(self.review_shim(pod, facts));
         self.postpone_proxy_stop(pod, deletion_grace_seconds(pod), facts.expects_successor, facts.now);
         // Restarts come last: a pod that the drain has just failed gets none.
-        if !pod::is_active(pod) || self.failure.is_some() {
+        if !pod::is_active(pod) || self.failure.is_some() || self.shim_stop.is_some() {
             return effects;
         }
         let Some(live) = live else { return effects };

@@ -22,10 +22,9 @@ use crate::pod::container_run::{all_runs, is_running, newest_run, parse_run_id};
 
 /// How long a proxy runs beside a successor that does not take its sockets.
 pub(super) const HANDOVER_TIME: Duration = Duration::from_secs(15);
-/// The ingress of every release closes its ports 3 s after SIGTERM at the latest, and DNS exits before that.
+/// The ingress closes its ports 3 s after SIGTERM at the latest, and DNS exits before that.
 const PORTS_CLOSED_AFTER: Duration = Duration::from_secs(4);
-/// A proxy that is deleted with less grace does not wait for a successor to appear. That includes the pods of masters
-/// up to 0.2.0, which create the successor only afterwards.
+/// A proxy that is deleted with less grace does not wait for a successor to appear.
 const MIN_GRACE_SECONDS_TO_WAIT: i64 = 30;
 
 impl PodHistory {

@@ -1,5 +1,7 @@
 //! Tests of single decisions of the pod state machine.
 
+mod outdated_shims;
+
 use std::collections::BTreeMap;
 
 use xebec_json::json;
@@ -43,6 +45,7 @@ fn sandbox(runs: &[(u32, ContainerPhase)]) -> Sandbox {
         pid: 1,
         alive: true,
         stopped: false,
+        has_outdated_shim: false,
         selinux_level: None,
         containers: containers.collect(),
     }

@@ -131,7 +131,7 @@ fn build_status(input: &StatusInput<'_>, container: &Container, init: bool) -> C
     }
     if let Some((_, state)) = run.filter(|(_, state)| !is_post_start_pending(input, state)) {
         let uid = input.sandbox.map_or("", |sandbox| &sandbox.pod_uid);
-        container_status::CONTAINER_ID.set(&mut status, container_id(input.pod, uid, &state.id));
+        container_status::CONTAINER_ID.set(&mut status, container_id(uid, &state.id));
     }
     container::lifecycle::STOP_SIGNAL.copy_to(container, container_status::STOP_SIGNAL, &mut status);
     let mounts: Vec<_> = container::VOLUME_MOUNTS.get(container).map(mount_status).collect();
@@ -280,7 +280,7 @@ fn last_state_in_lost_sandbox(input: &StatusInput<'_>, name: &str) -> Option<Val
     let id = container_status::CONTAINER_ID.get(earlier);
     let is_from_lost_sandbox = !input.sandbox.is_some_and(|sandbox| {
         let mut own_runs = all_runs(Some(sandbox)).filter(|((container, _), _)| *container == name);
-        own_runs.any(|(_, run)| id == container_id(input.pod, &sandbox.pod_uid, &run.id))
+        own_runs.any(|(_, run)| id == container_id(&sandbox.pod_uid, &run.id))
     });
     if is_reported_running(earlier) && is_from_lost_sandbox {
         return Some(unknown_termination());
@@ -295,7 +295,7 @@ fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {
     match run {
         Some((_, state)) if input.history.restarting.contains(&state.id) => false,
         Some((_, state)) if init => matches!(state.phase, ContainerPhase::Exited { code: 0, .. }),
-        Some(_) if input.history.is_stopped_by_drain() => false,
+        Some(_) if input.history.is_interrupted() => false,
         Some((_, state)) => is_running(state) && input.history.readiness.get(&state.id) == Some(&true),
         None => false,
     }
@@ -379,7 +379,7 @@ fn terminated(input: &StatusInput<'_>, state: &ContainerState) -> Option<Value> 
     };
     let uid = input.sandbox.map_or("", |sandbox| &sandbox.pod_uid);
     let mut ended = ContainerStateTerminated::from(json!({
-        "exitCode": code, "reason": reason, "containerID": container_id(input.pod, uid, &state.id),
+        "exitCode": code, "reason": reason, "containerID": container_id(uid, &state.id),
         "startedAt": rfc3339(state.started_at), "finishedAt": rfc3339(*finished_at),
     }));
     if let Some(signal) = signal {

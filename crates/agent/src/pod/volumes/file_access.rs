@@ -6,7 +6,6 @@ use xebec_model::{container, pod};
 
 use super::atomic_writer::VolumeFile;
 use super::fs_group::fs_group;
-use crate::pod::api_status::has_run_of_old_release;
 
 #[derive(Clone, Copy)]
 pub(super) struct FileAccess {
@@ -27,10 +26,8 @@ impl FileAccess {
 
     /// A credential is only for its owner and the pod's `fsGroup`, if either is known.
     pub(super) fn for_credential(self, pod: &Object, user: Option<i64>) -> Self {
-        // A process that has changed its user must not lose its token in an upgrade.
-        let pod = Some(pod).filter(|pod| !has_run_of_old_release(pod));
-        let access = self.with(None, user.or(self.owner.map(i64::from)).or_else(|| common_user(pod?)));
-        if access.owner.is_some() || pod.and_then(fs_group).is_some() {
+        let access = self.with(None, user.or(self.owner.map(i64::from)).or_else(|| common_user(pod)));
+        if access.owner.is_some() || fs_group(pod).is_some() {
             Self { mode: 0o600, ..access }
         } else {
             access
@@ -69,11 +66,6 @@ mod tests {
             let access =
                 FileAccess::DEFAULT.for_credential(&Object::from_typed(&json!({"spec": spec})), None);
             assert_eq!((access.mode, access.owner), expected, "{spec}");
-            let status =
-                json!({"containerStatuses": [{"containerID": "xebec://u/a.0", "state": {"running": {}}}]});
-            let upgraded =
-                Object::from_typed(&json!({"metadata": {"uid": "u"}, "spec": spec, "status": status}));
-            assert_eq!(FileAccess::DEFAULT.for_credential(&upgraded, None).mode, 0o644);
         }
     }
 }

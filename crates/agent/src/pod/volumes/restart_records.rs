@@ -2,8 +2,7 @@
 //! and the variables of each container's last run. The files of the volumes are in place already.
 //!
 //! Variables may be secret, so the record is in the [memory of the sandbox](super::secret_memory), where no
-//! container sees it. A sandbox of an older agent lacks that folder and gets no record. A file that was cut short
-//! does not parse, and counts as missing.
+//! container sees it. A file that was cut short does not parse, and counts as missing.
 
 use std::fs;
 use std::path::PathBuf;

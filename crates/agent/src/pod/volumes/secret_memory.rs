@@ -1,8 +1,7 @@
 //! Keeps secret volumes in memory: Secrets, projections, tokens and the restart record.
 //!
 //! The memory is mounted only inside the pod's sandbox and ends with it. It survives a restart of the agent,
-//! and leaves nothing on the host. The agent writes the files through the root of the sandbox. In a sandbox
-//! that an older agent created, this path leads to the folder on the disk that the pod has mounted.
+//! and leaves nothing on the host. The agent writes the files through the root of the sandbox.
 
 use std::path::{PathBuf, absolute};
 use std::{fs, io};

@@ -21,7 +21,7 @@ const PROXY_UPDATE_TIME: Duration = Duration::from_millis(500);
 pub(super) fn drain_delay(services: &Cache, bound: &BoundPod, history: &PodHistory) -> Duration {
     let grace = deletion_grace_seconds(&bound.object);
     let is_leaving =
-        bound.object.is_terminating() || history.is_stopped_by_drain() || !history.outdated.is_empty();
+        bound.object.is_terminating() || history.is_interrupted() || !history.outdated.is_empty();
     let is_selected = || services.list().iter().any(|service| service_selects(service, &bound.object));
     if !is_leaving || grace <= 0 || !is_selected() {
         return Duration::ZERO;

@@ -101,6 +101,7 @@ impl PodWorker {
                 self.tasks.stop_refresher().await;
                 self.node.runtime.stop_sandbox(&self.uid).await?;
             }
+            (PodStep::StopShim, _) => self.node.runtime.stop_sandbox(&self.uid).await?,
             (PodStep::RemoveSandbox, _) => self.node.runtime.remove_sandbox(&self.uid).await?,
             (PodStep::Forget, _) => {
                 self.forget(bound.map(|bound| &*bound.object)).await?;

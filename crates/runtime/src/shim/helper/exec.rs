@@ -64,7 +64,6 @@ pub(in crate::shim) fn exec(
 /// Copies the container's OOM score to the command. Otherwise the command would inherit the
 /// protection of the shim, and the kernel would kill the container instead.
 fn inherit_oom_score(paths: &ContainerPaths) {
-    // Containers that an earlier version started lack this file, and have the default score.
     let score = fs::read_to_string(paths.bundle.join(OOM_SCORE)).unwrap_or_else(|_| "0".to_owned());
     // If the host does not permit it, a warning was logged when the container started.
     let _ = fs::write("/proc/self/oom_score_adj", score);

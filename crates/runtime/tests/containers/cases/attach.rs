@@ -1,6 +1,6 @@
 //! Attaching to the streams of running containers.
 
-use xebec_runtime::{ExecEvent, ExecHandle, ExecInput, Mount, MountSource, Runtime, TerminalSize};
+use xebec_runtime::{ExecEvent, ExecHandle, ExecInput, Runtime, TerminalSize};
 
 use crate::test_node::{TestNode, eventually};
 
@@ -79,31 +79,6 @@ pub(super) async fn stdin_once_closes_after_the_first_client() {
     let mut again = node.runtime.attach("u1", "b-0", true).await.expect("attaches");
     send(&again, "more\n").await;
     read_until(&mut again, "more\n").await;
-    node.runtime.remove_sandbox("u1").await.expect("removes");
-}
-
-pub(super) async fn older_shim_reports_unsupported_requests() {
-    let node = TestNode::new().await;
-    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
-    node.runtime.start_container("u1", node.container("a-0", "exec sleep 1000")).await.expect("starts");
-    node.pretend_shim_version("u1", 1);
-    let error = node.runtime.attach("u1", "a-0", false).await.expect_err("too old").to_string();
-    assert!(error.contains("older version") && error.contains("logs -f"), "{error}");
-    let mut with_sub_path = node.container("b-0", "exec sleep 1000");
-    let volume = node.dir.clone();
-    let written = "logs".to_owned();
-    let source = MountSource::Below { volume, path: "logs".into(), written };
-    with_sub_path.mounts.push(Mount::from_source(source, "/v", false));
-    let error = node.runtime.start_container("u1", with_sub_path).await.expect_err("too old").to_string();
-    assert!(error.contains("older version") && error.contains("delete the pod"), "{error}");
-    let restarted = node.start_sleeper("u1", "c-0", |spec| {
-        spec.stop_signal = Some(libc::SIGQUIT);
-        spec.mounts = vec![Mount { bidirectional: true, ..Mount::bind(node.dir.join("logs"), "/v", false) }];
-    });
-    restarted.await.expect("what the older version ignored does not prevent a restart");
-    let plain = node.container("b-0", "exec sleep 1000");
-    node.runtime.start_container("u1", plain).await.expect("a supported spec starts with the same id");
-    assert_eq!(node.exec("u1", "a-0", "echo still").await, (0, "still\n".into()));
     node.runtime.remove_sandbox("u1").await.expect("removes");
 }
 

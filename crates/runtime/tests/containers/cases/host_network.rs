@@ -34,7 +34,7 @@ async fn set_network(node: &TestNode, manage_firewall: bool) {
         publishes_ipv6: false,
         pod_cidrs: vec!["10.77.1.0/24".into()],
         peers: vec![("10.77.2.0/24".into(), peer)],
-        // As with a master of version 0.1.0.
+        // As before a master has answered.
         cluster_cidr: None,
         address: Some(own),
         tunnel_nodes: [own, peer].into(),

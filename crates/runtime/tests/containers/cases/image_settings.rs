@@ -85,9 +85,6 @@ pub(super) async fn user_out_of_range_never_runs_as_root() {
         |spec: &mut ContainerSpec| (spec.image, spec.security.run_as_non_root) = ("max".into(), true);
     let error = node.start_sleeper("u1", "a-0", change).await.expect_err("does not start").to_string();
     assert_eq!(error, "the id \"4294967295\" in the image's USER must be a number between 0 and 2147483647");
-    node.pretend_shim_version("u1", 6);
-    let error = node.start_sleeper("u1", "a-0", change).await.expect_err("does not start").to_string();
-    assert!(error.contains("it runs an older version"), "{error}");
     node.remove_pods().await;
 }
 

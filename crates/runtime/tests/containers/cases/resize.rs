@@ -46,13 +46,12 @@ pub(super) async fn limits_change_while_containers_run() {
     node.remove_pods().await;
 }
 
-pub(super) async fn resized_limits_outlast_an_older_shim() {
+pub(super) async fn resized_limits_outlast_a_start() {
     let node = TestNode::new().await;
     node.runtime
         .run_sandbox(SandboxSpec { resources: limits(500, 32), ..node.sandbox("u1") })
         .await
         .expect("runs");
-    node.pretend_shim_version("u1", 4);
     node.runtime.update_resources("u1", None, limits(900, 64)).await.expect("raises");
     node.start_sleeper("u1", "a-0", |spec| spec.resources = limits(800, 48)).await.expect("starts");
     assert_eq!(read_limits(&node, "podu1"), [Some(90_000), Some(64 << 20)]);

@@ -1,7 +1,8 @@
-//! What ends a shim and what does not: the stop of the agent's service, SIGTERM, and a purge.
+//! What ends a shim and what does not: the stop of the agent's service, its age, SIGTERM, and a purge.
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
@@ -10,7 +11,7 @@ use xebec_runtime::{Runtime, SandboxSpec, purge_sandboxes};
 
 use super::recovery::{is_dead, run_and_kill_agent};
 use crate::service_cgroup::ServiceCgroup;
-use crate::test_node::{TestNode, eventually, is_unified};
+use crate::test_node::{TestNode, eventually};
 
 pub(super) async fn pods_leave_the_service_of_their_agent() {
     let service = ServiceCgroup::new();
@@ -19,19 +20,51 @@ pub(super) async fn pods_leave_the_service_of_their_agent() {
     // The launcher stays in the service, and ends once it notices that its agent has gone.
     eventually(async || service.processes().is_empty().then_some(())).await;
 
-    // Version 0.1.0 leaves the shim in the service, and on v1 also the containers.
     let restarted = TestNode::open(&node.dir).await;
-    let sandbox = restarted.runtime.list().await.expect("lists").remove(0);
-    restarted.runtime.close().await;
-    service.add(sandbox.pid);
-    if !is_unified() {
-        service.add(sandbox.containers[0].pid);
+    assert_eq!(restarted.exec("u1", "a-0", "echo alive").await, (0, "alive\n".into()));
+    restarted.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(restarted.leaked_resources(), Vec::<String>::new());
+}
+
+pub(super) async fn outdated_shim_is_recognized_and_removed_whole() {
+    let node = TestNode::new().await;
+    for uid in ["old-1", "new-1"] {
+        node.runtime.run_sandbox(node.sandbox(uid)).await.expect("runs");
+        let script = "trap 'exit 7' TERM; echo ready; while true; do sleep 0.05; done";
+        node.runtime.start_container(uid, node.container(uid, script)).await.expect("starts");
+        eventually(async || node.log(uid).contains("ready").then_some(())).await;
     }
+    node.runtime.close().await;
+
+    // This process stands in for a shim of 0.3.0, with its arguments and in its cgroup. The real one serves the socket.
+    let mut command = Command::new("sh");
+    command.args(["-c", "read line", "shim", "--dir"]).stdin(Stdio::piped());
+    let mut stand_in = command.spawn().expect("starts");
+    let pid = stand_in.id();
+    for shims in node.cgroup_folders("shims") {
+        fs::create_dir_all(shims.join("old-1")).expect("mkdir");
+        fs::write(shims.join("old-1/cgroup.procs"), pid.to_string()).expect("moves");
+    }
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("reads");
+    let start_ticks = stat.split(' ').nth(21).expect("a start time");
+    let boot_id = xebec_files::boot_id();
+    let identity =
+        format!(r#"{{"pid":{pid},"start_ticks":{start_ticks},"boot_id":"{boot_id}","version":7}}"#);
+    fs::write(node.dir.join("run/old-1/shim.json"), identity).expect("writes");
+
     let upgraded = TestNode::open(&node.dir).await;
-    // A process that is exiting does not move.
-    eventually(async || service.processes().is_empty().then_some(())).await;
-    assert_eq!(upgraded.exec("u1", "a-0", "echo alive").await, (0, "alive\n".into()));
-    upgraded.runtime.remove_sandbox("u1").await.expect("removes");
+    let is_outdated = |uid: &str| upgraded.runtime.sandbox(uid).expect("is adopted").has_outdated_shim;
+    assert_eq!(["old-1", "new-1"].map(is_outdated), [true, false]);
+    upgraded.runtime.signal_container("old-1", "old-1", libc::SIGTERM).await.expect("signals");
+    assert_eq!(upgraded.wait_for_exit("old-1", "old-1").await, (7, None, false));
+    upgraded.runtime.stop_sandbox("old-1").await.expect("stops");
+    eventually(async || is_dead(pid).then_some(())).await;
+    stand_in.wait().expect("waits");
+    assert!(!upgraded.runtime.run_sandbox(upgraded.sandbox("old-1")).await.expect("runs").has_outdated_shim);
+    assert_eq!(upgraded.exec("new-1", "new-1", "echo alive").await, (0, "alive\n".into()));
+    for uid in ["old-1", "new-1"] {
+        upgraded.runtime.remove_sandbox(uid).await.expect("removes");
+    }
     assert_eq!(upgraded.leaked_resources(), Vec::<String>::new());
 }
 

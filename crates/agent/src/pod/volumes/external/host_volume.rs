@@ -104,7 +104,7 @@ impl ExternalVolumes {
         Ok(self.kubelet_dir.pod_volume(uid, kind, &format!("_{}", request.name)))
     }
 
-    /// Releases up to 0.3.0 did not remember these volumes, and a pod that runs through the upgrade is not set up again.
+    /// Marks the volumes that have a record. Releases up to 0.3.0 left records without marks.
     pub(crate) async fn remember_volumes_in_use(self: Arc<Self>) {
         let volumes = self.clone();
         let listed = spawn_blocking(move || volumes.records.list().map_err(|error| error.to_string())).await;
