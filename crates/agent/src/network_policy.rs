@@ -28,7 +28,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use tokio::sync::{mpsc, watch};
 use xebec_api::ip::IpFamily;
-use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
+use xebec_client::{Cache, CacheSelection, Client};
 use xebec_model::{namespace, pod};
 use xebec_netlink::NetworkWatch;
 use xebec_network_policy::{MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity};
@@ -142,7 +142,6 @@ impl PolicyEnforcer {
     /// Returns once the cluster has a policy. Until then, it removes the tables and lets all pods start.
     async fn wait_for_a_policy(&mut self, has_policies: &watch::Sender<Option<bool>>) {
         let mut changes = self.policies.changes();
-        let mut list_state = self.policies.list_state();
         loop {
             let is_synced = self.policies.is_synced();
             if self.has_policies() {
@@ -158,17 +157,12 @@ impl PolicyEnforcer {
                 }
             }
             self.waiting.drain(..).for_each(|request| request.answer(None));
-            // A forbidden list counts as empty, because masters of release 0.2.0 let no node list policies.
-            let may_start_pods = match &*list_state.borrow_and_update() {
-                ListState::Failed(error) if error.reason == Reason::Forbidden => true,
-                _ => self.policies.is_synced(),
-            };
             tokio::select! {
                 _ = changes.recv() => {}
-                Ok(()) = list_state.changed() => {}
+                true = self.policies.synced(), if !is_synced => {}
                 Ok(()) = self.cluster.changed() => {}
-                Some(request) = self.requests.recv(), if may_start_pods => self.waiting.push(request),
-                () = tokio::time::sleep(RETRY_INTERVAL), if self.policies.is_synced() && !self.are_tables_removed => {}
+                Some(request) = self.requests.recv(), if is_synced => self.waiting.push(request),
+                () = tokio::time::sleep(RETRY_INTERVAL), if is_synced && !self.are_tables_removed => {}
             }
         }
     }

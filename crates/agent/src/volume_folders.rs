@@ -288,11 +288,7 @@ impl VolumeFolders {
             self.client.list(VOLUMES, "", &ListParams { label_selector, ..ListParams::default() }).await
         };
         let labeled = list(self.label_selector.clone()).await?.items;
-        let copies = match list(copy_selector(&self.node_name)).await {
-            // A master of an earlier release, so the cluster has no replicated volume.
-            Err(error) if error.reason == Reason::Forbidden => Vec::new(),
-            listed => listed?.items,
-        };
+        let copies = list(copy_selector(&self.node_name)).await?.items;
         Ok(self.read_volumes(&labeled, &copies))
     }
 

@@ -34,7 +34,7 @@ pub(crate) struct GatewayWatch {
 impl GatewayWatch {
     /// Starts the watches, and waits for their first lists, at most for [`FIRST_LISTS`].
     pub(crate) async fn start(group: &CacheGroup, client: Client, inputs: LeaderInputs) -> Self {
-        inputs.answered().await;
+        inputs.synced().await;
         let mut watch = Self {
             client,
             inputs,

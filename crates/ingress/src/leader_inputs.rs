@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState, Reason};
+use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
 use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::access::CredentialCopies;
 use xebec_ingress_routes::acme::CHALLENGES;
@@ -30,10 +30,11 @@ impl LeaderInputs {
         }
     }
 
-    /// Waits for the first lists, or for their refusal: Ingresses must be served under masters of release 0.2.0.
-    pub(crate) async fn answered(&self) {
-        wait_for_answer(&self.config_maps).await;
-        wait_for_answer(&self.credentials).await;
+    /// Waits for the first lists, also while a master refuses them; the caches log why. Without the owners of hosts,
+    /// the ingress could serve a host for the wrong namespace.
+    pub(crate) async fn synced(&self) {
+        self.config_maps.synced().await;
+        self.credentials.synced().await;
     }
 
     /// The ConfigMaps with the ports of Gateways, and with the copies of their CAs.
@@ -66,12 +67,26 @@ fn selection(resource: impl Into<ResourceName>) -> CacheSelection {
     CacheSelection { namespace, label_selector, ..CacheSelection::all(resource) }
 }
 
-async fn wait_for_answer<T: PartialEq + Send + Sync + 'static>(cache: &Cache<T>) {
-    let is_refused =
-        |state: &ListState| matches!(state, ListState::Failed(error) if error.reason == Reason::Forbidden);
-    let mut state = cache.list_state();
-    tokio::select! {
-        _ = cache.synced() => {}
-        _ = state.wait_for(is_refused) => {}
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tokio::time::timeout;
+    use xebec_client::fake::{FakeMaster, Fault, client_for};
+    use xebec_client::{ApiError, ListState, Reason};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_refused_list_does_not_count_as_empty() {
+        let master = FakeMaster::start().await;
+        for _ in 0..1000 {
+            master.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not for the ingress")));
+        }
+        let inputs = LeaderInputs::start(&CacheGroup::default(), &client_for(&[&master]));
+        for mut state in [inputs.config_maps.list_state(), inputs.credentials.list_state()] {
+            state.wait_for(|state| matches!(state, ListState::Failed(_))).await.expect("it runs");
+        }
+        timeout(Duration::ZERO, inputs.synced()).await.expect_err("it still waits");
     }
 }

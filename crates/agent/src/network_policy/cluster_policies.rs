@@ -19,7 +19,7 @@ pub(super) enum ClusterPolicies {
     Unknown,
     /// The cluster lacks their CustomResourceDefinition, or that serves no version.
     NotInstalled,
-    /// The first list fails, for example in a conversion webhook. The text says why.
+    /// The first list fails, for example in a conversion webhook, or the node may not see their definition. The text says why.
     Unlistable(String),
     Listed {
         policies: Vec<Arc<NetworkPolicy>>,
@@ -34,8 +34,8 @@ impl ClusterPolicies {
 
     /// Why there may be policies that the node does not know.
     pub(super) fn failure(&self) -> Option<String> {
-        let Self::Unlistable(error) = self else { return None };
-        Some(format!("cannot list the ClusterNetworkPolicies: {error}; correct or delete their definition"))
+        let Self::Unlistable(cause) = self else { return None };
+        Some(format!("cannot list the ClusterNetworkPolicies: {cause}"))
     }
 
     pub(super) fn policies(&self) -> &[Arc<NetworkPolicy>] {
@@ -64,12 +64,19 @@ async fn follow_definition(client: &Client, known: &watch::Sender<ClusterPolicie
         CacheSelection { field_selector: format!("{}={resource}.{group}", metadata::NAME), ..selection };
     let (definitions, mut changes) =
         Cache::start_with(client.clone(), selection, |it| condition::is_true(&it, "Established"));
-    // A forbidden list counts as empty, because masters of release 0.2.0 let no node list definitions.
-    let has_answer = |state: &ListState| {
-        matches!(state, ListState::Failed(error) if error.reason == Reason::Forbidden)
-            || *state == ListState::Listed
-    };
-    drop(definitions.list_state().wait_for(has_answer).await);
+    let mut list_state = definitions.list_state();
+    loop {
+        let state = list_state.borrow_and_update().clone();
+        match state {
+            ListState::Listed => break,
+            ListState::Failed(error) if error.reason == Reason::Forbidden => {
+                known.send_replace(ClusterPolicies::Unlistable(error.to_string()));
+            }
+            // A master that is away is no failure, because static pods start without one.
+            ListState::Pending | ListState::Failed(_) => {}
+        }
+        list_state.changed().await.expect("a cache's task runs until the cache is dropped");
+    }
     let mut wait_until = async |is_installed: bool| {
         while definitions.list().iter().any(|is_established| **is_established) != is_installed {
             let _ = changes.recv().await;
@@ -100,7 +107,8 @@ async fn follow_policies(client: &Client, known: &watch::Sender<ClusterPolicies>
                 known.send_replace(ClusterPolicies::NotInstalled);
             }
             ListState::Failed(error) => {
-                known.send_replace(ClusterPolicies::Unlistable(error.to_string()));
+                let cause = format!("{error}; correct or delete their definition");
+                known.send_replace(ClusterPolicies::Unlistable(cause));
             }
         }
         list_state.changed().await.expect("a cache's task runs until the cache is dropped");

@@ -3,7 +3,8 @@
 //! Pods and policies arrive by two watches, so a pod can overtake a policy that was created before it. A pod's first
 //! start therefore asks a master which policies the node must have.
 //!
-//! A static pod must start without a master too. It then gets the rules that the node knows.
+//! A static pod must start without a master too. It then gets the rules that the node knows. While a master refuses
+//! the node its policies, no pod starts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use futures::future::try_join;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheSelection, Client, ListParams, Reason};
+use xebec_client::{Cache, CacheSelection, Client, ListParams, ListState, Reason};
 use xebec_model::object::metadata;
 use xebec_model::{ResourceName, network_policy};
 use xebec_network_policy::{CLUSTER_POLICIES, NetworkPolicy, PodIdentity};
@@ -95,12 +96,12 @@ impl StartGate {
         is_first_start: bool,
     ) -> Result<(), RulesNotReady> {
         let wait = async {
-            self.check_cluster_policies()?;
+            self.check_first_lists()?;
             if is_static_uid(pod.uid()) {
                 let listed = timeout(STATIC_POD_TIMEOUT, self.wait_for_policies(pod.namespace())).await;
                 let knows_policies = matches!(listed, Ok(Ok(()))) || self.policies.is_synced();
                 if !knows_policies && !run_blocking(table::exists).await {
-                    return Ok(());
+                    return self.check_first_lists();
                 }
             } else if is_first_start {
                 self.wait_for_policies(pod.namespace()).await?;
@@ -117,15 +118,23 @@ impl StartGate {
             answered
                 .await
                 .map_err(|_| RulesNotReady("the node has not written them; see its log".to_owned()))??;
-            // Their first list may have failed meanwhile.
-            self.check_cluster_policies()
+            // A first list may have failed meanwhile.
+            self.check_first_lists()
         };
         let late =
             || RulesNotReady("no master has sent the node all policies, pods and namespaces".to_owned());
         timeout(WAIT_TIMEOUT, wait).await.map_err(|_| late())?
     }
 
-    fn check_cluster_policies(&self) -> Result<(), RulesNotReady> {
+    /// Fails if a master has answered a first list of policies with an error that waiting does not cure.
+    fn check_first_lists(&self) -> Result<(), RulesNotReady> {
+        let state = self.policies.list_state().borrow().clone();
+        if let ListState::Failed(error) = state
+            && error.reason == Reason::Forbidden
+            && !self.policies.is_synced()
+        {
+            return Err(RulesNotReady(format!("cannot list the NetworkPolicies: {error}")));
+        }
         self.cluster.borrow().failure().map_or(Ok(()), |cause| Err(RulesNotReady(cause)))
     }
 
@@ -162,10 +171,36 @@ impl StartGate {
                     policy.resource_version().parse().is_ok_and(|listed: u64| known.revision >= listed)
                 })
             })),
-            // There is nothing to wait for: the kind is not installed, or the master is of release 0.2.0, which lets no
-            // node list policies.
-            Err(error) if matches!(error.reason, Reason::Forbidden | Reason::NotFound) => Ok(true),
+            // The kind is not installed, so there is nothing to wait for.
+            Err(error) if error.reason == Reason::NotFound => Ok(true),
             Err(error) => Err(RulesNotReady(error.to_string())),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use xebec_client::ApiError;
+    use xebec_client::fake::{FakeMaster, Fault, client_for};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_refused_list_lets_no_pod_start_and_says_why() {
+        let master = FakeMaster::start().await;
+        for _ in 0..1000 {
+            master.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "not for nodes")));
+        }
+        let (gate, mut enforcer) = StartGate::new(&client_for(&[&master]));
+        gate.policies.list_state().wait_for(|state| *state != ListState::Pending).await.expect("it runs");
+        enforcer.cluster.wait_for(ClusterPolicies::is_known).await.expect("it runs");
+
+        for is_first_start in [true, false] {
+            let waited = gate.wait_for_rules(&Object::default(), is_first_start).await;
+            assert_eq!(waited.expect_err("refused").0, "cannot list the NetworkPolicies: not for nodes");
+        }
+        let failure = enforcer.cluster.borrow().failure();
+        assert_eq!(failure.as_deref(), Some("cannot list the ClusterNetworkPolicies: not for nodes"));
+        assert_eq!(gate.has_all_policies("shop").await.expect_err("refused").0, "not for nodes");
     }
 }
