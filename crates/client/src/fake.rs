@@ -4,6 +4,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "only tests use this")]
 
+mod nodes;
 mod service;
 mod store;
 
@@ -17,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server as TonicServer;
 use tonic::transport::server::TcpIncoming;
 use xebec_api::error::ApiError;
+use xebec_rpc::v1::nodes_server::NodesServer;
 use xebec_rpc::v1::resources_server::ResourcesServer;
 
 use crate::client::Client;
@@ -77,7 +79,9 @@ impl FakeMaster {
         // While the kernel holds back a small answer, the paused clock of a test would run on.
         let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
         let task = tokio::spawn(async move {
-            let server = TonicServer::builder().add_service(ResourcesServer::new(service));
+            let server = TonicServer::builder()
+                .add_service(NodesServer::new(service.clone()))
+                .add_service(ResourcesServer::new(service));
             // A test whose server is gone fails anyway.
             let _ = server.serve_with_incoming_shutdown(incoming, stop).await;
         });

@@ -8,7 +8,6 @@ use hyper::header::AUTHORIZATION;
 use hyper::{HeaderMap, StatusCode};
 use lru::LruCache;
 use tokio::time::Instant;
-use tonic::Code;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Client};
@@ -107,14 +106,11 @@ impl AccessReviewer {
         self.cached(question.as_bytes(), review.grant_lifetime, ask).await
     }
 
-    /// The user of a certificate, unless it is revoked. A master that does not know the question has revoked none.
+    /// The user of a certificate, if a master confirms that it is not revoked.
     async fn review_certificate(&self, der: &[u8]) -> Result<Option<UserInfo>, Refusal> {
         let accepted = self.client.call_service(true, |channel| async move {
             let request = ReviewCertificateRequest { certificate: der.to_vec().into() };
-            match NodesClient::new(channel).review_certificate(request).await {
-                Err(status) if status.code() == Code::Unimplemented => Ok(true),
-                answer => Ok(answer?.into_inner().accepted),
-            }
+            Ok(NodesClient::new(channel).review_certificate(request).await?.into_inner().accepted)
         });
         let accepted = accepted.await.map_err(|error| review_failure("review of the certificate", &error))?;
         Ok(if accepted { certificate_user(der) } else { None })

@@ -131,6 +131,22 @@ async fn only_client_certificates_of_the_cluster_name_a_user() {
 }
 
 #[tokio::test]
+async fn a_certificate_that_no_master_reviews_is_refused() {
+    let port = TestPort::start().await;
+    let key = KeyPair::generate().expect("a key");
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, "metrics");
+    let chain = vec![params.signed_by(&key, &port.ca).expect("signed").into()];
+    let key = key.serialize_der().try_into().expect("a key");
+    let tls = BundleVerifier::insecure().into_config().with_client_auth_cert(chain, key).expect("a pair");
+    for _ in 0..100 {
+        port.api.fail_next(Fault::Refuse(ApiError::new(Reason::NotImplemented, "no such method")));
+    }
+    let text = port.send(tls, "/metrics", "").await.expect("answered");
+    assert!(text.starts_with("503") && text.contains("the review of the certificate failed"), "{text}");
+}
+
+#[tokio::test]
 async fn pages_show_running_containers() {
     let port = TestPort::start().await;
     port.cluster.runtime.add_image("nginx", Behavior::Run);

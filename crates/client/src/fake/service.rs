@@ -21,13 +21,14 @@ use xebec_rpc::v1::{self, Encoding, ObjectResponse, Target, WatchEvent};
 use super::store::LoggedEvent;
 use super::{FakeState, Fault, Store};
 
+#[derive(Clone)]
 pub(super) struct FakeResources {
     pub(super) store: Arc<Store>,
     pub(super) shared: Arc<FakeState>,
     pub(super) cancel: CancellationToken,
 }
 
-type RpcResult<T> = Result<Response<T>, Status>;
+pub(super) type RpcResult<T> = Result<Response<T>, Status>;
 
 fn storage_name(target: &Target) -> String {
     if target.group.is_empty() {
@@ -44,7 +45,7 @@ fn object(object: &Object) -> Response<ObjectResponse> {
 impl FakeResources {
     /// Records the request and applies the next fault. Returns the error to send after executing
     /// the request, if any.
-    async fn record_call(&self, verb: &str, target: &Target) -> Result<Option<Status>, Status> {
+    pub(super) async fn record_call(&self, verb: &str, target: &Target) -> Result<Option<Status>, Status> {
         let slash = if target.subresource.is_empty() { "" } else { "/" };
         let call = format!(
             "{verb} {}{slash}{} {}/{}",
