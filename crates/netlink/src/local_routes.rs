@@ -102,7 +102,8 @@ pub fn remove_routes(services: IpNet) -> Result<(), NetlinkError> {
     outcome
 }
 
-/// Removes the rule and the table of releases up to 0.3.0, if they exist.
+/// Removes the rule and the table of releases up to 0.3.0, which a host keeps until it reboots. Where marks take part in
+/// the reverse path filter, that rule makes the kernel drop the proxy's packets.
 ///
 /// # Errors
 /// The kernel refused a request.

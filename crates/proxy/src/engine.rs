@@ -44,6 +44,11 @@ pub enum EngineError {
     /// A transparent socket did not open.
     #[error("cannot open the transparent listener (is CAP_NET_ADMIN missing?): {0}")]
     Listener(#[from] io::Error),
+    /// A raw socket did not open, so the engine could not ask for the verdict of NetworkPolicies.
+    #[error(
+        "cannot open the raw socket by which NetworkPolicies apply to Services (is CAP_NET_RAW missing?): {0}"
+    )]
+    RawSocket(#[source] io::Error),
     /// A network of the node lies inside the Service network.
     #[error(
         "network {network} of interface {interface} is inside the Service network {services} and would become \
@@ -87,6 +92,11 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
+    /// Checks that an engine could enforce policies. A successor does so before it takes any connection.
+    pub(crate) fn check_capabilities(family: IpFamily) -> Result<(), EngineError> {
+        RawSender::open(family, family).map(drop).map_err(EngineError::RawSocket)
+    }
+
     /// Opens the sockets, installs the routes and starts the workers. The nftables table of an
     /// earlier proxy stays in place until the first [`Engine::apply`]. There may be as many UDP flows
     /// as connections.
@@ -121,7 +131,7 @@ impl Engine {
         let announcer = AddressAnnouncer::resume(take(&mut state.leases));
         let family = IpFamily::of(services.addr());
         let endpoint_family = IpFamily::of(pods.addr());
-        let raw_sender = open_raw_sender(family, endpoint_family);
+        let raw_sender = Arc::new(RawSender::open(family, endpoint_family).map_err(EngineError::RawSocket)?);
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone(), shares, counts));
         routes.update_backends();
         forwarder.set_routes(Arc::new(routes));
@@ -134,11 +144,10 @@ impl Engine {
         let workers =
             tokio::task::spawn_blocking(move || Workers::start(listeners, for_workers, connections))
                 .await??;
-        state.syn_log =
-            if raw_sender.is_some() { state.syn_log.or_else(|| open_syn_log(family)) } else { None };
-        if let Some((log, sender)) = state.syn_log.as_ref().zip(raw_sender) {
+        state.syn_log = state.syn_log.or_else(|| open_syn_log(family));
+        if let Some(log) = &state.syn_log {
             let _on_worker = workers.enter_first();
-            tokio::spawn(handshake::run(PacketLog::new(log.try_clone()?)?, sender, forwarder.clone()));
+            tokio::spawn(handshake::run(PacketLog::new(log.try_clone()?)?, raw_sender, forwarder.clone()));
         }
         let settings = nft::TableSettings {
             listener: state.address,
@@ -246,14 +255,12 @@ impl Engine {
                 }
                 None => {}
             }
-            // In this order, the connections of release 0.3.0 always have a way to their sockets.
             local_routes::install_routes(settings.services)?;
             let table = nft::install_table(&settings, &new)?;
             local_routes::remove_mark_routing(settings.family())?;
             Ok(Some(table))
         })
         .await?;
-        self.udp_worker.release();
         self.elements = Some(new_elements);
         let served = ports.iter().filter(|port| !port.outside_endpoints.is_empty() || port.is_dormant);
         self.announcer
@@ -345,14 +352,6 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, NetlinkError> + Send + 'static,
 ) -> Result<T, EngineError> {
     Ok(tokio::task::spawn_blocking(work).await??)
-}
-
-/// Masters of release 0.2.0 do not grant the capability, and Services must work during their upgrade.
-fn open_raw_sender(clients: IpFamily, endpoints: IpFamily) -> Option<Arc<RawSender>> {
-    let opened = RawSender::open(clients, endpoints).inspect_err(|error| {
-        tracing::error!(%error, "without CAP_NET_RAW, NetworkPolicies miss some connections to Services");
-    });
-    opened.ok().map(Arc::new)
 }
 
 fn open_syn_log(family: IpFamily) -> Option<OwnedFd> {

@@ -73,7 +73,7 @@ pub(crate) struct Forwarder {
     pub(crate) shares: ConnectionShares,
     counts: ConnectionCounts,
     pub(crate) handshakes: HeldHandshakes,
-    raw_sender: Option<Arc<RawSender>>,
+    raw_sender: Arc<RawSender>,
     /// How often the policy table was missing. After each time, all connections and flows are judged again.
     policy_lapses: AtomicU64,
     pipes: PipePool,
@@ -83,7 +83,7 @@ pub(crate) struct Forwarder {
 impl Forwarder {
     pub(crate) fn new(
         pods: IpNet,
-        raw_sender: Option<Arc<RawSender>>,
+        raw_sender: Arc<RawSender>,
         shares: ConnectionShares,
         counts: ConnectionCounts,
     ) -> Self {
@@ -331,7 +331,7 @@ impl Forwarder {
         client == endpoint.ip()
             || client.is_loopback()
             || (endpoint.port() == 53 && endpoint.ip().is_loopback())
-            || self.raw_sender.as_ref().is_none_or(|sender| sender.is_allowed(protocol, client, endpoint))
+            || self.raw_sender.is_allowed(protocol, client, endpoint)
     }
 
     /// Classifies a client. The node connects to its own addresses from the same address.
@@ -379,9 +379,7 @@ impl Forwarder {
 
     /// Tells a UDP client that nobody listens.
     pub(crate) fn refuse_datagram(&self, client: SocketAddr, destination: SocketAddr) {
-        if let Some(Err(error)) =
-            self.raw_sender.as_ref().map(|sender| sender.refuse_datagram(client, destination))
-        {
+        if let Err(error) = self.raw_sender.refuse_datagram(client, destination) {
             tracing::debug!(%error, %client, "cannot pass on a refusal");
         }
     }

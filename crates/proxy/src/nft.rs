@@ -47,7 +47,7 @@ pub(crate) struct TableSettings {
     pub(crate) listener: SocketAddr,
     /// The Service network. Packets to an address in it that is in no set are rejected.
     pub(crate) services: IpNet,
-    /// The pod network. Packets that leave it are masqueraded.
+    /// The pod network.
     pub(crate) pods: IpNet,
     /// Whether somebody reads [`log_group`].
     pub(crate) holds_handshakes: bool,

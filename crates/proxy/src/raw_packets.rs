@@ -59,6 +59,13 @@ impl RawSender {
         })
     }
 
+    /// Needs no privilege, and fails to send any packet.
+    #[cfg(test)]
+    pub(crate) fn disconnected() -> Self {
+        let open = || Socket::new(socket2::Domain::UNIX, Type::DGRAM, None).expect("a socket");
+        Self { to_host: open(), to_clients: open(), to_policies: open() }
+    }
+
     /// Hands a SYN to the proxy's listener.
     pub(crate) fn pass_on(&self, syn: &SynPacket) -> io::Result<()> {
         let packet = tcp_packet(syn.client, syn.destination, syn.header.clone());

@@ -87,6 +87,7 @@ async fn serve(
     config: &ProxyConfig,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
+    Engine::check_capabilities(IpFamily::of(config.service_cidr.primary().addr()))?;
     // Change nothing before the inputs are complete: the rules of an earlier proxy may still serve.
     if !source.group.synced(cancel).await {
         return Ok(());

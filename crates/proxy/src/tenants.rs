@@ -34,7 +34,8 @@ enum ClientKind {
 pub(crate) struct TenantDirectory(watch::Sender<NamespacesByAddress>);
 
 impl TenantDirectory {
-    /// Nothing waits for the list: masters of release 0.3.0 refuse it.
+    /// Nothing waits for the list, because Services must work while no master answers. Until it arrives, each pod is
+    /// limited to one share as a tenant of its own.
     pub(crate) async fn follow_pods(&self, client: Client, node_name: &str) -> Infallible {
         let selection = CacheSelection {
             field_selector: format!("{}={node_name}", pod::spec::NODE_NAME),

@@ -12,12 +12,10 @@ mod event_loop;
 mod flow_table;
 mod sockets;
 
-use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, RecvError};
 use std::thread::JoinHandle;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
@@ -31,8 +29,6 @@ pub(crate) use sockets::listener;
 /// The running thread.
 pub(crate) struct UdpWorker {
     signals: Arc<WorkerSignals>,
-    /// The thread waits until this is dropped.
-    hold: Option<mpsc::Sender<Infallible>>,
     thread: JoinHandle<Vec<DetachedFlow>>,
 }
 
@@ -51,7 +47,7 @@ struct WorkerSignals {
 }
 
 impl UdpWorker {
-    /// Starts the thread with at most `limit` flows. It waits for [`UdpWorker::release`].
+    /// Starts the thread with at most `limit` flows.
     ///
     /// # Errors
     /// The kernel refuses an epoll instance, an eventfd or a thread.
@@ -65,18 +61,9 @@ impl UdpWorker {
         let signals = Arc::new(WorkerSignals { wake, stop: AtomicBool::new(false) });
         let mut event_loop = EventLoop::new(listener, forwarder, Arc::clone(&signals), limit)?;
         flows.into_iter().for_each(|flow| event_loop.attach(flow));
-        let thread = std::thread::Builder::new().name("datagrams".to_owned());
-        let (hold, released) = mpsc::channel();
-        let thread = thread.spawn(move || {
-            let Err(RecvError) = released.recv();
-            event_loop.run()
-        })?;
-        Ok(Self { signals, hold: Some(hold), thread })
-    }
-
-    /// Lets the thread begin. Its replies need the table of this release, which a predecessor may not have.
-    pub(crate) fn release(&mut self) {
-        self.hold = None;
+        let thread =
+            std::thread::Builder::new().name("datagrams".to_owned()).spawn(move || event_loop.run())?;
+        Ok(Self { signals, thread })
     }
 
     /// Makes the thread load the current routes.
@@ -87,9 +74,8 @@ impl UdpWorker {
     }
 
     /// Joins the thread, which takes at most one batch.
-    pub(crate) fn stop(mut self) -> Vec<DetachedFlow> {
+    pub(crate) fn stop(self) -> Vec<DetachedFlow> {
         self.signals.stop.store(true, Ordering::Relaxed);
-        self.release();
         self.wake();
         self.thread.join().inspect_err(|_| tracing::error!("the UDP thread panicked")).unwrap_or_default()
     }

@@ -295,11 +295,13 @@ mod tests {
     use tokio::io::AsyncReadExt as _;
 
     use super::*;
+    use crate::raw_packets::RawSender;
     use crate::tenants::ConnectionShares;
 
     fn forwarder() -> Arc<Forwarder> {
         let shares = ConnectionShares::new(9, Default::default());
-        Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None, shares, Default::default()))
+        let pods = "10.42.0.0/16".parse().expect("a network");
+        Arc::new(Forwarder::new(pods, Arc::new(RawSender::disconnected()), shares, Default::default()))
     }
 
     fn connections(shared: &WorkerContext) -> Vec<usize> {

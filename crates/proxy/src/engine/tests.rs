@@ -178,7 +178,7 @@ fn a_dead_endpoint_is_skipped() {
     drop(local_pod);
 }
 
-/// Covers an open connection whose Service is deleted, the masquerade, and the cleanup at the end.
+/// Covers an open connection whose Service is deleted, a pod's egress, and the cleanup at the end.
 #[test]
 fn open_connections_continue_and_the_cleanup_is_complete() {
     let Some(net) = TestNetwork::new() else { return };
@@ -319,6 +319,17 @@ fn net_admin_suffices_to_enable_port_reuse() {
         assert_eq!(read_sysctl().trim(), "1");
         drop(time_wait_reuse);
         assert_eq!(read_sysctl().trim(), "2");
+    });
+}
+
+#[test]
+fn a_proxy_that_cannot_ask_the_policies_does_not_start() {
+    let Some(net) = TestNetwork::new() else { return };
+    net.in_namespace("node", || {
+        Engine::check_capabilities(IpFamily::V4).expect("root has them");
+        caps::drop(None, caps::CapSet::Effective, caps::Capability::CAP_NET_RAW).expect("dropped");
+        let error = Engine::check_capabilities(IpFamily::V4).expect_err("it lacks one");
+        assert!(error.to_string().contains("is CAP_NET_RAW missing?"), "{error}");
     });
 }
 

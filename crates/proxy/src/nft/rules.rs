@@ -34,8 +34,6 @@
 //!   meta l4proto tcp reject with tcp reset }
 //! chain output { type filter hook output priority raw
 //!   socket transparent 1 notrack }
-//! chain postrouting { type nat hook postrouting priority srcnat
-//!   ip saddr PODS ip daddr != PODS masquerade }
 //! ```
 //!
 //! Why the rules are as they are:
@@ -56,18 +54,17 @@
 //!   If the proxy accepted the connection first, the health check of a load balancer would keep the
 //!   node in rotation. Open connections are not affected, as the rule on transparent sockets comes
 //!   first.
-//! - **Connection tracking** is active because of the masquerade. The proxy's connections are
+//! - **Connection tracking** is active because of the agent's masquerade. The proxy's connections are
 //!   exempt and take no space in its table, except those of clients on the node itself: their
 //!   packets reach these chains only after they have left the socket. Those to endpoints outside the
 //!   pod network are tracked too.
-//! - **The masquerade** is also in the agent's table, but an agent of version 0.1.0 has none.
 
 use ipnet::IpNet;
 use xebec_netlink::nftables::PacketField::{Destination, Source};
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    RTN_LOCAL, TCP, UDP, destination, has_host_socket, has_proxy_socket, leaves_network, outside,
-    packet_too_big, pod_tunnel_packet, policy_query, source, tcp_syn, to_local_address, transport,
+    RTN_LOCAL, TCP, UDP, destination, has_host_socket, has_proxy_socket, outside, packet_too_big,
+    pod_tunnel_packet, policy_query, source, tcp_syn, to_local_address, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet, PACKET_MARK};
 
@@ -79,7 +76,6 @@ use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, 
 
 pub(super) const SELECT: &str = "select";
 pub(super) const OUTPUT: &str = "output";
-const POSTROUTING: &str = "postrouting";
 const DROP_QUERY: &str = "drop-query";
 const SELECT_REPLY: &str = "select-reply";
 const REFUSE: &str = "refuse";
@@ -91,10 +87,8 @@ pub(super) const CHAINS: [&str; 5] = [SELECT, DROP_QUERY, SELECT_REPLY, REFUSE, 
 /// The priority before connection tracking, and just before the table `raw` of iptables.
 pub(super) const RAW: i32 = -340;
 
-pub(super) const BASE_CHAINS: [Chain; 2] = [
-    Chain { name: OUTPUT, kind: "filter", hook: Hook::Output, priority: RAW },
-    Chain { name: POSTROUTING, kind: "nat", hook: Hook::Postrouting, priority: 100 },
-];
+pub(super) const BASE_CHAINS: [Chain; 1] =
+    [Chain { name: OUTPUT, kind: "filter", hook: Hook::Output, priority: RAW }];
 
 /// Every rule with its chain, in order.
 pub(super) fn rules(settings: &TableSettings) -> Vec<ChainRule> {
@@ -155,7 +149,6 @@ pub(super) fn rules(settings: &TableSettings) -> Vec<ChainRule> {
         (REFUSE, Expressions::default().jump(LOG_REFUSED)),
         (REFUSE, transport(family, TCP).reject_with_reset()),
         (OUTPUT, has_proxy_socket(Expressions::for_family(family)).notrack()),
-        (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()),
     ]
 }
 

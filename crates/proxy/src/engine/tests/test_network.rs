@@ -234,18 +234,29 @@ impl TestNetwork {
         }
     }
 
+    /// Masquerades what leaves the pod network, as the agent's table does.
+    fn masquerade_pods(&self, family: IpFamily) {
+        let ip = family.pick("ip", "ip6");
+        let pods = pod_network(family);
+        self.shell(&format!(
+            "nft 'table {ip} agent {{ chain postrouting {{ type nat hook postrouting priority 100; \
+             {ip} saddr {pods} {ip} daddr != {pods} masquerade; }}; }}'"
+        ));
+    }
+
     /// Starts the proxy's engine on the node.
     pub(super) fn engine(&self) -> EngineHandle {
         self.engine_for(IpFamily::V4)
     }
 
     pub(super) fn engine_for(&self, family: IpFamily) -> EngineHandle {
+        self.masquerade_pods(family);
         let (commands, mut inbox) = tokio::sync::mpsc::channel::<EngineCommand>(1);
         let (done, completions) = mpsc::channel();
         let thread = self.start_on_node(move || async move {
             let network = |text: &str| text.parse().expect("a network");
             let services = network(family.pick("10.43.0.0/16", "fd43::/112"));
-            let pods = network(family.pick("10.42.0.0/16", "fd42::/96"));
+            let pods = network(pod_network(family));
             let start = Engine::start(services, pods, super::shares(), Default::default());
             let mut engine = start.await.expect("started");
             done.send(()).expect("the test is waiting");
@@ -280,6 +291,10 @@ impl Drop for TestNetwork {
             let _ = Command::new("ip").args(["netns", "del", &self.name(host)]).status();
         }
     }
+}
+
+fn pod_network(family: IpFamily) -> &'static str {
+    family.pick("10.42.0.0/16", "fd42::/96")
 }
 
 fn connect_here(to: &str) -> io::Result<TcpStream> {
