@@ -45,7 +45,7 @@ pub(crate) fn watch_own_node(client: &Client, name: &str) -> Arc<Cache> {
     Cache::start(client.clone(), CacheSelection { field_selector, ..CacheSelection::all(node::KIND) }).0
 }
 
-/// Masters of earlier releases send whole objects.
+/// Keeps only the name and these fields, so that a change of anything else wakes nobody.
 fn summary(mut object: Object, fields: &[Field<Object, Json>]) -> Object {
     let mut summary = Object::default();
     for field in [metadata::NAMESPACE.untyped(), metadata::NAME.untyped()].iter().chain(fields) {

@@ -84,9 +84,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let limits = check_host(&config)?;
     join::join(&config, &pki, clock.now()).await?;
     let client = connect(&config, &pki)?;
-    let notice =
-        RestartNotice { node_name: config.name.clone(), client: client.clone(), clock: clock.clone() };
-    let runtime = notice.give_if_slow(open_runtime(&config, limits)).await?;
+    let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
     let (policy_gate, gate_requests) = StartGate::new(&client);
@@ -204,6 +202,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         metrics_ports: kubelet_port.into_iter().chain([xebec_metrics::PROXY_PORT]).collect(),
     };
     let announced_ca = session.ca_certificate.subscribe();
+    let notice =
+        RestartNotice { node_name: config.name.clone(), client: client.clone(), clock: clock.clone() };
     tasks.spawn(until_stopped(&stop, notice.clone().withdraw(session.opened(), health.own_node.clone())));
     tasks.spawn(notice.give_at_upgrade(stop.clone(), health.drain_orders.clone()));
     tasks.spawn(session.run());

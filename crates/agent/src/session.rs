@@ -144,9 +144,7 @@ impl MasterSession {
                     tracing::warn!(%error, "failed to record the cluster's domain");
                 }
                 self.encrypts_all.send_replace(masters.encrypt_pod_traffic);
-                if !masters.pod_cidr.is_empty() {
-                    self.cluster_cidr.send_replace(masters.pod_cidr);
-                }
+                self.cluster_cidr.send_replace(masters.pod_cidr);
                 if self.ca_certificate.borrow().as_ref() != Some(&masters.ca_certificate) {
                     self.ca_certificate.send_replace(Some(masters.ca_certificate));
                 }

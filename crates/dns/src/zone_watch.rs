@@ -117,8 +117,8 @@ impl ZoneWatcher {
         self.caches.stop().await;
     }
 
-    /// Gives the resolver the current table and forwarders. Invalid settings, which only an older master accepts,
-    /// count as none.
+    /// Gives the resolver the current table and forwarders. Invalid settings, which an earlier release may have
+    /// stored, count as none.
     pub(crate) fn publish(&mut self, resolver: &Resolver) {
         let own =
             self.watches.iter().find_map(|watch| match &watch.cache.get("kube-system", "kube-dns")?.part {

@@ -14,8 +14,8 @@ pub const SHARED_GATEWAY: &str = "ingress.xebec.io/gateway";
 /// What an Ingress or a Gateway reports while the ingress is switched off.
 pub const DISABLED_MESSAGE: &str = "the built-in ingress is switched off: use another class, or remove it from cluster.disable and run `xctl annotate -n kube-system service ingress ingress.xebec.io/disabled-`";
 
-/// A table with the settings and no rules. An invalid list of proxies, which only an older master accepts, trusts
-/// nobody.
+/// A table with the settings and no rules. An invalid list of proxies, which an earlier release may have stored,
+/// trusts nobody.
 pub(crate) fn configured_table(services: &ServiceCatalog) -> IngressTable {
     let service = services.service(SERVICE_NAMESPACE, SERVICE_NAME);
     let setting = |key| service?.annotation(key);

@@ -36,7 +36,7 @@ pub fn serve(take_counts: impl Fn() -> ServerCounts + Send + Sync + 'static) -> 
 /// Takes the counts of a server. `socket` is of its network namespace, and `server_user` is the user that it runs as.
 ///
 /// # Errors
-/// Nobody listens, as with a server of an earlier release; another user listens; or the answer is late or invalid.
+/// Nobody listens, another user listens, or the answer is late or invalid.
 pub async fn take(socket: UnixSocket, server_user: u32) -> io::Result<ServerCounts> {
     timeout(TRANSFER_TIMEOUT, ask(socket, SOCKET_NAME, server_user)).await?
 }

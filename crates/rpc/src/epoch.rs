@@ -6,7 +6,7 @@
 /// The gRPC header in which a master sends its cluster's epoch, and a client the newest that it has seen.
 pub const EPOCH_HEADER: &str = "xebec-epoch";
 
-/// The epoch in these headers. Earlier releases, and clusters that were never restored, send none.
+/// The epoch in these headers. A cluster that was never restored sends none.
 #[must_use]
 pub fn epoch_in(headers: &tonic::codegen::http::HeaderMap) -> u64 {
     headers.get(EPOCH_HEADER).and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(0)

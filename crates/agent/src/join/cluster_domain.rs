@@ -9,9 +9,9 @@ use crate::error::AgentError;
 
 const DOMAIN_FILE: &str = "cluster-domain";
 
-/// Takes the domain that a master has sent. One of an earlier release sends none.
+/// Takes the domain that a master has sent.
 pub(crate) fn record(pki: &NodePki, domain: &str) -> Result<(), AgentError> {
-    if domain.is_empty() || domain == read_file(&pki.path(DOMAIN_FILE)) {
+    if domain == read_file(&pki.path(DOMAIN_FILE)) {
         return Ok(());
     }
     pki.write(DOMAIN_FILE, domain.as_bytes())

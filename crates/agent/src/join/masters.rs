@@ -27,7 +27,7 @@ pub(super) fn forget_epoch(pki: &NodePki) -> Result<(), AgentError> {
 }
 
 /// The configured masters, then the remembered ones. After a restore, those that are only configured come last:
-/// they may be replaced masters of an earlier release, which know no epochs.
+/// they may have been replaced, and a join carries no epoch by which they would notice that.
 pub(super) fn known_masters(config: &AgentConfig, pki: &NodePki) -> Vec<String> {
     let text = String::from_utf8(pki.read(MASTERS_FILE).unwrap_or_default()).unwrap_or_default();
     let remembered = text.lines().filter(|line| line.parse::<SocketAddr>().is_ok()).map(str::to_owned);

@@ -81,10 +81,6 @@ pub(super) fn store_ca(
     pki: &NodePki,
     announced: &str,
 ) -> Result<(), AgentError> {
-    // Masters of release 0.2.0 announce none.
-    if announced.is_empty() {
-        return Ok(());
-    }
     bar_retired_token(config, pki, announced)?;
     if pki.read("ca.crt").is_ok_and(|stored| stored == announced.as_bytes()) {
         return Ok(());

@@ -81,6 +81,7 @@ impl FakeNodesService {
         Ok(Response::new(v1::JoinNodeResponse {
             certificate: self.0.authority.sign(csr, VALID_YEARS),
             ca_certificate: self.0.authority.pem.clone(),
+            cluster_domain: xebec_model::well_known::DEFAULT_CLUSTER_DOMAIN.to_owned(),
             ..v1::JoinNodeResponse::default()
         }))
     }

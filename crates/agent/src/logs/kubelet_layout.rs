@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The files stay in the data folder, whose disk the node watches. A link from `/var/log` would lead nowhere in a
-//! shipper's container, so they are mounted there. The agent and the shims of every release use `logs/UID`.
+//! shipper's container, so they are mounted there. The agent and the shims use `logs/UID`.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -94,7 +94,7 @@ impl KubeletLogLayout {
             // Folder and link change places at once, so the shim's path always leads to the folder.
             renameat2(AT_FDCWD, &by_uid, AT_FDCWD, &by_name, RenameFlags::RENAME_EXCHANGE)?;
         }
-        // People delete below `/var/log` to make room, and older shims cannot create a folder through a link.
+        // People delete below `/var/log` to make room, which would leave the link by UID without its folder.
         fs::create_dir_all(&by_name)?;
         let links = self.create_folder(CONTAINERS)?;
         for run in runs {

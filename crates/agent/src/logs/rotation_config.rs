@@ -37,7 +37,7 @@ impl ContainerLogsConfig {
         Ok(())
     }
 
-    /// The setting for the runtime. `None` for the default, which shims of every version apply.
+    /// The setting for the runtime. `None` for the default.
     pub(crate) fn rotation(self) -> Option<LogRotation> {
         let max_file_bytes = u64::from(self.max_size_mib) << 20;
         (self != Self::default()).then_some(LogRotation { max_file_bytes, max_files: self.max_files })

@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 
-/// The annotation by which a Node tells the others its [`PodRouting`]. Agents of earlier versions
-/// do not set it, and route directly.
+/// The annotation by which a Node tells the others its [`PodRouting`]. A Node without it is
+/// reached directly.
 pub(crate) const ROUTING_ANNOTATION: &str = "xebec.io/pod-routing";
 
 /// How a node uses the host's network.

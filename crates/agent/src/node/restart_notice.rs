@@ -7,10 +7,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::AbortOnDropHandle;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Cache, Client, Patch};
-use xebec_files::boot_id;
 use xebec_json::json;
 use xebec_model::node;
 use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
@@ -18,8 +16,6 @@ use xebec_model::well_known::{AGENT_RESTART_TIME, AGENT_RESTARTS_UNTIL};
 use super::drain_order::DrainOrder;
 use crate::clock::Clock;
 
-/// A start that is faster needs no notice.
-const SLOW_START: Duration = Duration::from_secs(2);
 /// How long the first heartbeat may take to reach the leader.
 const HEARTBEAT_DELAY: Duration = Duration::from_secs(5);
 
@@ -31,7 +27,7 @@ pub(crate) struct RestartNotice {
 }
 
 impl RestartNotice {
-    /// For an agent that stops. Without a new binary, nothing says that it will return.
+    /// Gives the notice when the agent stops. Without a new binary, nothing says that it will return.
     pub(crate) async fn give_at_upgrade(
         self,
         stop: CancellationToken,
@@ -43,20 +39,6 @@ impl RestartNotice {
         if has_pods && std::env::current_exe().is_ok_and(|path| !path.exists()) {
             self.give().await;
         }
-    }
-
-    /// For an agent that starts, since one of 0.2.0 or earlier stops without notice.
-    pub(crate) async fn give_if_slow<T>(&self, start: impl Future<Output = T>) -> T {
-        let notice = self.clone();
-        let _timer = AbortOnDropHandle::new(tokio::spawn(async move {
-            sleep(SLOW_START).await;
-            // No pod has outlived a reboot.
-            let stored = notice.client.get(node::KIND, "", &notice.node_name).await;
-            if stored.is_ok_and(|stored| node::status::node_info::BOOT_ID.get(&stored) == boot_id()) {
-                notice.give().await;
-            }
-        }));
-        start.await
     }
 
     /// Withdraws the notice once the leader hears this agent.

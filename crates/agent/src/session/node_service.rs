@@ -71,7 +71,7 @@ impl NodeService {
 struct PodRef<'a> {
     namespace: &'a str,
     name: &'a str,
-    /// Distinguishes pods of the same name. Empty when the master runs an older version.
+    /// Distinguishes pods of the same name.
     uid: &'a str,
 }
 
@@ -79,7 +79,7 @@ impl PodRef<'_> {
     fn matches(&self, sandbox: &Sandbox, pods: Option<&Cache>) -> bool {
         sandbox.namespace == self.namespace
             && sandbox.name == self.name
-            && api_uid(sandbox, pods).is_some_and(|uid| self.uid.is_empty() || uid == self.uid)
+            && api_uid(sandbox, pods).is_some_and(|uid| uid == self.uid)
     }
 }
 

@@ -5,7 +5,6 @@ use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{Cache, CacheSelection};
 use xebec_json::json;
 use xebec_model::condition;
-use xebec_model::well_known::AGENT_RESTARTS_UNTIL;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
@@ -167,23 +166,5 @@ async fn agent_keeps_no_annotations_of_services() {
     cluster.until("the Service", |cluster| !cluster.services.list().is_empty()).await;
     let kept = json!({"metadata": {"name": "big", "namespace": "shop"}, "spec": {"clusterIP": "None"}});
     assert_eq!(json!(cluster.services.list()[0].as_map()), kept);
-    cluster.stop().await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn only_a_slow_start_without_a_reboot_is_announced() {
-    let cluster = TestCluster::start().await;
-    let this_boot = xebec_files::boot_id();
-    for (seconds, boot_id, expected) in
-        [(1, &*this_boot, false), (9, "earlier", false), (9, &this_boot, true)]
-    {
-        let status = json!({"nodeInfo": {"bootID": boot_id}});
-        cluster
-            .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}, "status": status}));
-        cluster.restart_notice().give_if_slow(cluster.advance_seconds(seconds)).await;
-        cluster.advance_seconds(9).await;
-        let node = cluster.api.store.get("nodes", "", "n1").expect("a node");
-        assert_eq!(node.annotation(AGENT_RESTARTS_UNTIL).is_some(), expected, "{seconds} s, boot {boot_id}");
-    }
     cluster.stop().await;
 }

@@ -28,12 +28,14 @@ async fn node(cluster: &TestCluster) -> NodeClient<Channel> {
     NodeClient::new(Endpoint::from_shared(address).expect("an address").connect_lazy())
 }
 
-fn exec(pod: &str, container: &str, words: &[&str]) -> v1::ExecRequest {
+fn exec(pod: &str, uid: &str, container: &str, words: &[&str]) -> v1::ExecRequest {
     let command = words.iter().map(|word| (*word).to_owned()).collect();
     let namespace = "default".into();
     let pod = pod.into();
     let container = container.into();
-    let start = exec_request::Start { namespace, pod, container, command, ..exec_request::Start::default() };
+    let pod_uid = uid.into();
+    let start =
+        exec_request::Start { namespace, pod, pod_uid, container, command, ..exec_request::Start::default() };
     v1::ExecRequest { message: Some(exec_request::Message::Start(start)) }
 }
 
@@ -48,14 +50,14 @@ async fn exec_runs_in_the_requested_container() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("web", Behavior::Run);
     cluster.runtime.on_exec("ls /", 2, "bin\n");
-    cluster.bind("a", single_container("web", "Always"));
+    let uid = cluster.bind("a", single_container("web", "Always"));
     let node = node(&cluster).await;
-    let early = outputs(node.clone(), exec("b", "", &["ls", "/"])).await;
+    let early = outputs(node.clone(), exec("b", &uid, "", &["ls", "/"])).await;
     assert_eq!(early, Err("pod \"b\" has not started on this node yet".into()));
     cluster.until_running("a").await;
-    let found = outputs(node.clone(), exec("a", "", &["ls", "/"])).await;
+    let found = outputs(node.clone(), exec("a", &uid, "", &["ls", "/"])).await;
     assert_eq!(found, Ok(vec![Output::Stdout("bin\n".into()), Output::ExitCode(2)]));
-    let other = outputs(node.clone(), exec("a", "x", &["ls", "/"])).await;
+    let other = outputs(node.clone(), exec("a", &uid, "x", &["ls", "/"])).await;
     assert_eq!(other, Err("container \"x\" has not started: the pod has [\"web\"]".into()));
     cluster.stop().await;
 }
@@ -69,16 +71,11 @@ async fn pods_of_the_same_name_are_distinguished() {
     let uid = cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
     let node = node(&cluster).await;
-    let exec_in = |uid: &str| {
-        let mut request = exec("a", "", &["ls", "/"]);
-        if let Some(exec_request::Message::Start(start)) = &mut request.message {
-            uid.clone_into(&mut start.pod_uid);
-        }
-        request
-    };
+    let exec_in = |uid: &str| exec("a", uid, "", &["ls", "/"]);
     assert!(outputs(node.clone(), exec_in(&uid)).await.is_ok());
     let not_started = "pod \"a\" has not started on this node yet".to_owned();
     assert_eq!(outputs(node.clone(), exec_in("another")).await, Err(not_started.clone()));
+    assert_eq!(outputs(node.clone(), exec_in("")).await, Err(not_started.clone()));
     let namespace = "default".to_owned();
     let pod = "a".to_owned();
     let pod_uid = "another".to_owned();
@@ -109,7 +106,9 @@ async fn attach_connects_to_the_container_process() {
     cluster.runtime.take_calls();
     let namespace = "default".into();
     let pod = "a".into();
-    let start = attach_request::Start { namespace, pod, stdin: true, ..attach_request::Start::default() };
+    let pod_uid = uid.clone();
+    let start =
+        attach_request::Start { namespace, pod, pod_uid, stdin: true, ..attach_request::Start::default() };
     let messages = [
         attach_request::Message::Start(start),
         attach_request::Message::Stdin("hello".into()),
@@ -135,7 +134,8 @@ async fn followed_log_ends_with_its_run() {
     std::fs::write(folder.join("0.log"), "2026-01-01T00:00:01.0Z stdout F one\n").expect("written");
     let namespace = "default".into();
     let pod = "a".into();
-    let request = v1::LogsRequest { namespace, pod, follow: true, ..v1::LogsRequest::default() };
+    let request =
+        v1::LogsRequest { namespace, pod, pod_uid: uid, follow: true, ..v1::LogsRequest::default() };
     let mut chunks = node(&cluster).await.logs(request).await.expect("a log").into_inner();
     assert_eq!(chunks.message().await.expect("no error").expect("a piece").data, "one\n");
     assert_eq!(chunks.message().await.expect("no error"), None, "the container has ended");
@@ -147,7 +147,7 @@ async fn followed_log_ends_with_its_run() {
 async fn forwarded_connection_closes_each_direction_separately() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("web", Behavior::Run);
-    cluster.bind("a", single_container("web", "Always"));
+    let uid = cluster.bind("a", single_container("web", "Always"));
     cluster.until_running("a").await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = u32::from(listener.local_addr().expect("bound").port());
@@ -159,6 +159,7 @@ async fn forwarded_connection_closes_each_direction_separately() {
     let start = |port| port_forward_request::Start {
         namespace: "default".into(),
         pod: "a".into(),
+        pod_uid: uid.clone(),
         port,
         ..port_forward_request::Start::default()
     };

@@ -23,7 +23,6 @@ use crate::node::drain_order::ShutdownWindow;
 use crate::node::eviction_signal::EvictionSignal;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::{HostMonitor, HostResources, ResourceLevel};
-use crate::node::restart_notice::RestartNotice;
 use crate::run::{self, PodTasks};
 use crate::session::node_service::NodeService;
 
@@ -145,14 +144,6 @@ impl TestCluster {
         let health = self.pod_tasks.health.clone();
         let reporter = run::node_reporter(&self.config, &self.client, &self.clock, &self.host, health, None);
         tokio::spawn(run::until_stopped(&self.stop, reporter.run()))
-    }
-
-    pub(super) fn restart_notice(&self) -> RestartNotice {
-        RestartNotice {
-            node_name: self.config.name.clone(),
-            client: self.client.clone(),
-            clock: self.clock.clone(),
-        }
     }
 
     /// Makes the next node reporter depend on one more list.
