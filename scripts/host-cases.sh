@@ -22,15 +22,10 @@ HOST_CASES=(
     removal_keeps_only_the_data
     node_joins_again_after_a_restore_of_old_keys
     purge_leaves_nothing
-    archive_upgrades_release_0_1
-    stored_workloads_come_to_life
-    archive_purge_leaves_nothing
-    archive_upgrades_release_0_2
-    old_pod_restarts_its_container
-    archive_purge_leaves_nothing
-    archive_upgrades_release_0_3
-    old_pod_restarts_its_container
+    "${ROLLING_UPGRADE_CASES[@]}"
+    "${JUMP_CASES[@]}"
     one_command_installs_an_archive
+    archive_purge_leaves_nothing
 )
 
 serves_port_80() { [ "$(curl -sS --max-time 10 "http://10.0.2.1$1")" = welcome ]; }
@@ -78,8 +73,11 @@ EOF
 
 assert_no_files() { on "$1" '! find /etc /usr /var/lib -name "*xebec*" -o -name "*xctl*" | grep . >&2'; }
 
-package_serves_a_web_page_in_five_commands() {
-    on 1 apt-get install ./xebec.deb
+package_serves_a_web_page_in_five_commands() { serve_a_web_page xebec.deb; }
+
+# serve_a_web_page DEB
+serve_a_web_page() {
+    on 1 apt-get install "./$1"
     on 1 xebec check
     on 1 systemctl enable --now xebec
     on 1 xctl create deployment nginx --image=nginx
@@ -216,12 +214,20 @@ reboot_stops_pods_gracefully_and_brings_them_back() {
     await_all_answers
 }
 
-second_master_joins_and_leaves() {
+add_second_master() {
     on 2 "$(on 1 xctl token create --master --print-join-command) --name m2"
     await "both masters vote" on 2 "xctl cluster status -o json | jq -e '[.masters[].voter] == [true, true]'"
-    on 2 'systemctl start xebec-backup; ls /var/lib/xebec/backups/*'
+}
+
+remove_second_master() {
     on 1 xctl cluster remove-master m2
     on 2 systemctl disable --now xebec-master
+}
+
+second_master_joins_and_leaves() {
+    add_second_master
+    on 2 'systemctl start xebec-backup; ls /var/lib/xebec/backups/*'
+    remove_second_master
     await_all_answers
 }
 
@@ -255,91 +261,6 @@ purge_leaves_nothing() {
         assert_nothing_runs $guest
         assert_no_files $guest
     done
-}
-
-# Release 0.1.0 stores these without acting on them. It refuses the mount of a claim template.
-stored_workloads() {
-    local container='name: app, image: nginx, imagePullPolicy: Never'
-    local job="{template: {spec: {restartPolicy: Never, containers: [{$container, command: [sh, -c, exit]}]}}}"
-    cat <<EOF
-{apiVersion: batch/v1, kind: Job, metadata: {name: once}, spec: $job}
----
-{apiVersion: batch/v1, kind: CronJob, metadata: {name: often}, spec: {schedule: "* * * * *", jobTemplate: {spec: $job}}}
----
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: db}
-spec:
-  selector: {matchLabels: {app: db}}
-  template:
-    metadata: {labels: {app: db}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers: [{$container, command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}]
-      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: data}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
-EOF
-}
-
-RELEASE_0_1=2ec7fc9 RELEASE_0_2=2b98a48 RELEASE_0_3=e7593f2
-OLD_XCTL='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
-
-# start_release COMMIT: runs its binary on guest 2, with a Deployment.
-start_release() {
-    on 2 install /dev/stdin /usr/local/bin/xebec <"$("$ROOT/scripts/released-binary.sh" "$1")"
-    on 2 install -D nginx.tar images/nginx.tar
-    on 2 'cat >/etc/systemd/system/xebec.service; iptables -P FORWARD ACCEPT; systemctl daemon-reload; systemctl start xebec' \
-        <<<$'[Service]\nExecStart=/usr/local/bin/xebec up --images /root/images'
-    await "the release answers" on 2 "$OLD_XCTL create deployment nginx --image=nginx"
-    await "its pod runs" on 2 "$OLD_XCTL rollout status deployment/nginx"
-}
-
-upgrade_keeps_the_pod() {
-    local before
-    before=$(web_server_pids 2)
-    on 2 'rm /etc/systemd/system/xebec.service; archive/install.sh; systemctl enable xebec'
-    on 2 xctl expose deployment nginx --port=80 --type=LoadBalancer
-    await "port 80 answers" serves_port_80 2
-    await "the old pod reaches its Service" on 2 xctl exec deployment/nginx -- wget -qO- nginx
-    on 2 'cat /var/log/containers/nginx-*_default_nginx-*.log'
-    [ "$(web_server_pids 2)" = "$before" ] || die "the container was restarted"
-}
-
-archive_upgrades_release_0_1() {
-    start_release $RELEASE_0_1
-    stored_workloads | on 2 "$OLD_XCTL apply -f -"
-    upgrade_keeps_the_pod
-}
-
-archive_upgrades_release_0_2() {
-    start_release $RELEASE_0_2
-    upgrade_keeps_the_pod
-}
-
-archive_upgrades_release_0_3() {
-    start_release $RELEASE_0_3
-    upgrade_keeps_the_pod
-}
-
-# The new agent has the release's shim start a container.
-old_pod_restarts_its_container() {
-    on 2 "kill $(web_server_pids 2)"
-    await "the container runs again" on 2 \
-        "xctl get pods -l app=nginx -o json | jq -e '.items[0].status.containerStatuses[0] | .restartCount == 1 and .ready'"
-    await "port 80 answers" serves_port_80 2
-}
-
-stored_workloads_come_to_life() {
-    await "the Job completes" on 2 "xctl get job once -o json | jq -e '.status.succeeded == 1'"
-    await "the StatefulSet has its volume" on 2 xctl exec db-0 -- mkdir -p /data/folder
-    await "the CronJob runs" on 2 "xctl get cronjob often -o json | jq -e .status.lastSuccessfulTime"
-    # A purge would keep the files of the claim.
-    on 2 'xctl delete statefulset db; xctl delete pvc data'
-    await "the volume is gone" on 2 "xctl get pv -o json | jq -e '.items | length == 0'"
 }
 
 archive_purge_leaves_nothing() {

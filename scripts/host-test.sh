@@ -4,7 +4,8 @@
 #
 #   host-test.sh DEB ARCHIVE [FIRST_DEB]
 #
-# DEB and ARCHIVE are for amd64. The first guest gets FIRST_DEB instead, which may be for arm64.
+# DEB and ARCHIVE are for amd64. The first guest gets FIRST_DEB instead, which may be for arm64. With arm64, the
+# rolling upgrade is left out.
 # XEBEC_GUEST_SUITES names the guests' releases of Debian: by default "bookworm trixie".
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
@@ -17,13 +18,17 @@ source "$ROOT/scripts/host-pod-cases.sh"
 source "$ROOT/scripts/host-network-cases.sh"
 # shellcheck source=scripts/host-upgrade-cases.sh
 source "$ROOT/scripts/host-upgrade-cases.sh"
-# shellcheck source=scripts/host-cases.sh
-source "$ROOT/scripts/host-cases.sh"
+# shellcheck source=scripts/host-release-cases.sh
+source "$ROOT/scripts/host-release-cases.sh"
 
 [[ $# = [23] ]] || { usage && exit 2; }
 DEBS=([1]=${3:-$1} [2]=$1) ARCHIVE=$2
 read -r first second <<<"${XEBEC_GUEST_SUITES:-bookworm trixie}"
 GUEST_SYSTEMS=([1]=$first-$(dpkg-deb --field "${DEBS[1]}" Architecture) [2]=${second:-$first}-amd64)
+# The binaries of earlier releases are for amd64.
+[[ ${GUEST_SYSTEMS[1]} = *-amd64 ]] || ROLLING_UPGRADE_CASES=()
+# shellcheck source=scripts/host-cases.sh
+source "$ROOT/scripts/host-cases.sh"
 need_root
 TAILSCALE=$("$ROOT/scripts/kubernetes-programs.sh" tailscale)/tailscale
 
@@ -33,7 +38,7 @@ if [ $$ != 1 ]; then
     install_packages zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
     make_guest_images
     # A build needs the network.
-    for commit in $RELEASE_0_1 $RELEASE_0_2 $RELEASE_0_3; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
+    for commit in $FIRST_RELEASE $PREVIOUS_RELEASE; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
     exec unshare --net --pid --kill-child "$0" "$@"
 fi
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
@@ -74,7 +79,12 @@ EOF
     docker-registry serve "$WORK/registry$1.yml" >"$WORK/registry$1.log" 2>&1 &
     await "the registry has the image" skopeo --insecure-policy copy --dest-tls-verify=false \
         "oci-archive:$WORK/nginx$1.tar" "docker://$address/library/nginx"
-    on "$1" 'mkdir /etc/xebec; cat >/etc/xebec/registries.yaml' <<<"mirrors: {docker.io: {endpoint: ['http://$address']}}"
+    use_registry "$1"
+}
+
+# use_registry GUEST: a purge undoes this.
+use_registry() {
+    on "$1" 'mkdir -p /etc/xebec; cat >/etc/xebec/registries.yaml' <<<"mirrors: {docker.io: {endpoint: ['http://10.0.2.1:500$1']}}"
 }
 
 prepare_guests() {

@@ -104,7 +104,7 @@ impl FaultSchedule {
     }
 }
 
-/// The first seeds have the pairs that release 0.3.0 does not survive. The next ones have each event of volumes.
+/// The first seeds have the pairs that are known to be hard. The next ones have each event of volumes.
 fn known_pair(seed: u64) -> Option<[ClusterEvent; 2]> {
     let deaf_follower = vec![OneWayLink { from: HostRole::Leader, to: HostRole::Follower(0) }];
     let proxy = VictimProcess::Container(ObservedWorkload::Proxy, HostRole::DatabaseNode);
@@ -159,8 +159,8 @@ fn draw_pair(random: &mut StdRng) -> [ClusterEvent; 2] {
 
 fn suits_volumes(event: &ClusterEvent, other: &ClusterEvent) -> bool {
     match other {
-        // The last release has no backups, and with them a deleted claim would be filled with fewer rows.
-        ClusterEvent::Upgrade | ClusterEvent::Restore { deletes_claim: true } => !event.concerns_volumes(),
+        // With backups, a deleted claim would be filled with fewer rows.
+        ClusterEvent::Restore { deletes_claim: true } => !event.concerns_volumes(),
         // Going back to before a move or a restore brings the earlier data back, as the manual says.
         ClusterEvent::Restore { .. } | ClusterEvent::Recover { .. } => {
             !matches!(event, ClusterEvent::VolumeMoves | ClusterEvent::VolumeRestores)

@@ -69,7 +69,7 @@ fn seed() -> u64 {
     env::var("XEBEC_FAULTS_SEED").map_or(SEED, |text| text.parse().expect("the seed is a number"))
 }
 
-/// Every fault once. The upgrade comes first, because the last release does not survive all others.
+/// Every fault once. The upgrade comes first, so that all others meet the binary under test.
 fn schedule(random: &mut StdRng) -> [Fault; Fault::ALL.len()] {
     let mut faults = Fault::ALL;
     faults.shuffle(random);
