@@ -1,22 +1,25 @@
 //! `cargo xtask release-check`: the checks that need the release binary or take too long for CI. It
-//! continues after a failed part, so that one run shows every problem. The next run with the same binary
-//! repeats only what has not passed.
+//! continues after a failed part, so that one run shows every problem. The next run repeats only what has not
+//! passed, and the parts whose sources have changed.
 
+mod part_sources;
 mod released_data;
+mod source_key;
 
-use std::fs;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
 
 pub(crate) use self::released_data::previous_release;
+use self::source_key::{SourceSnapshot, describe_build, has_release_tag};
 use crate::architecture::Architecture;
 use crate::checklist::Checklist;
 use crate::commands::{WorkspaceDirs, cargo_command, named_binary, run_checked};
 use crate::conformance::ConformanceArgs;
 use crate::faults::FaultSubject;
-use crate::result_journal::ResultJournal;
+use crate::result_journal::{ResultJournal, sha256};
 use crate::suites::TestSuite;
 use crate::{conformance, faults, package, training};
 
@@ -25,10 +28,10 @@ use crate::{conformance, faults, package, training};
 pub(crate) struct ReleaseCheckArgs {
     /// The parts to run. By default, all.
     parts: Vec<CheckPart>,
-    /// A binary to use instead of that of packages, with `guestbook` beside it.
+    /// A binary to use instead of that of packages, with `guestbook` beside it. Results are kept under its hash.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
-    /// Repeat also what has passed with this binary, as after a change to a check or to packaging/.
+    /// Repeat also what has passed.
     #[arg(long)]
     again: bool,
 }
@@ -43,8 +46,10 @@ enum CheckPart {
     Compatibility,
     /// Run many rounds of power losses, the whole model check of replicated volumes, and some seeds of `faults`.
     Faults,
-    /// Take replicated volumes through all operations and 200 seeded faults, on virtual hosts with two kernels.
+    /// Take replicated volumes through all operations and their manual, on virtual hosts.
     Replicated,
+    /// Take replicated volumes through 200 seeded faults, on virtual hosts with two kernels.
+    ReplicatedFaults,
     /// Follow the tutorial, and restore many backups of busy databases.
     UserData,
     /// Run Kubernetes' conformance suite.
@@ -57,27 +62,77 @@ enum CheckPart {
     HostTest,
 }
 
+/// What the results of a run are kept under.
+enum ResultKey {
+    /// The binary's hash. All parts must pass with this very file.
+    Binary(String),
+    /// For each part, the hash of the sources that it exercises. They describe only a binary that was built from them.
+    Sources { snapshot: SourceSnapshot, build_settings: String },
+}
+
+impl ResultKey {
+    fn from_binary(binary: &Path) -> Result<Self> {
+        Ok(Self::Binary(sha256(File::open(binary)?)?))
+    }
+
+    fn journal_name(&self, part: CheckPart) -> Result<String> {
+        match self {
+            Self::Binary(hash) => Ok(hash.clone()),
+            Self::Sources { snapshot, build_settings } => {
+                Ok(format!("{}-{}", part.name(), snapshot.key(&part.sources(), build_settings)?))
+            }
+        }
+    }
+}
+
+impl CheckPart {
+    fn name(self) -> String {
+        self.to_possible_value().expect("no part is hidden").get_name().to_owned()
+    }
+}
+
 /// Builds the binary of packages and runs the parts with it.
 ///
 /// # Errors
 /// Names the parts that failed.
 pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
-    let binary = match &args.binary {
-        Some(named) => named_binary(named)?,
-        None => build_with_guestbook(&dirs)?,
-    };
-    let mut journal = ResultJournal::open(&dirs.target.join("release-check"), &binary)?;
-    if args.again {
-        journal.ignore_earlier_runs();
-    }
+    let (binary, key) = prepare_binary(args.binary.as_deref(), &dirs)?;
     let mut checklist = Checklist::new("release-check");
     for part in if args.parts.is_empty() { CheckPart::value_variants() } else { &args.parts } {
-        let value = part.to_possible_value().expect("no part is hidden");
-        let name = value.get_name();
-        checklist.run(name, || journal.resume(name, || run_part(*part, &dirs, &binary, &journal)));
+        let name = part.name();
+        checklist.run(&name, || {
+            let mut journal =
+                ResultJournal::open(&dirs.target.join("release-check"), &key.journal_name(*part)?)?;
+            if args.again {
+                journal.ignore_earlier_runs();
+            }
+            journal.resume(&name, || run_part(*part, &dirs, &binary, &journal))
+        });
     }
     checklist.finish()
+}
+
+/// Returns the binary to check, which it builds unless one is named, and the key of its results.
+fn prepare_binary(named: Option<&Path>, dirs: &WorkspaceDirs) -> Result<(PathBuf, ResultKey)> {
+    let binary = match named {
+        Some(named) => named_binary(named)?,
+        None if has_release_tag(&dirs.root)? => build_with_guestbook(dirs)?,
+        None => return build_from_snapshot(dirs),
+    };
+    let key = ResultKey::from_binary(&binary)?;
+    Ok((binary, key))
+}
+
+fn build_from_snapshot(dirs: &WorkspaceDirs) -> Result<(PathBuf, ResultKey)> {
+    let snapshot = SourceSnapshot::read(&dirs.root)?;
+    let binary = build_with_guestbook(dirs)?;
+    ensure!(
+        SourceSnapshot::read(&dirs.root)? == snapshot,
+        "files have changed during the build, so the sources of the binary are unknown: run the check again"
+    );
+    let build_settings = describe_build(&binary)?;
+    Ok((binary, ResultKey::Sources { snapshot, build_settings }))
 }
 
 /// Builds the binary of packages, and puts the demo's application beside it.
@@ -98,6 +153,9 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
         CheckPart::ReleasedData => released_data::check(dirs, binary),
         CheckPart::Compatibility => test_in_turns("compatibility", dirs, binary),
         CheckPart::Replicated => test_replicated_volumes(dirs, binary, journal),
+        CheckPart::ReplicatedFaults => {
+            faults::run_schedules(dirs, binary, FaultSubject::Volumes, &Vec::from_iter(0..10), journal)
+        }
         CheckPart::UserData => test_in_turns("user_data", dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
@@ -138,8 +196,7 @@ fn test_replicated_volumes(dirs: &WorkspaceDirs, binary: &Path, journal: &Result
         run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_PART", "scenarios"))
     });
     let hosts = journal.resume("replicated hosts", || package::test_replication_on_hosts(dirs, binary));
-    let seeds = faults::run_schedules(dirs, binary, FaultSubject::Volumes, &Vec::from_iter(0..10), journal);
-    scenarios.and(hosts).and(seeds)
+    scenarios.and(hosts)
 }
 
 fn check_replication_model() -> Result<()> {

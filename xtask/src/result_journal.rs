@@ -1,6 +1,6 @@
-//! The results of the release check for one binary, so that an interrupted or failed run resumes.
+//! The results of the release check under one key, so that an interrupted or failed run resumes.
 //!
-//! The file is named after the binary's SHA-256. It has a line for each result, and the last one of a check counts.
+//! The file is named after the key, a hash of a binary or of sources. It has a line for each result, and the last one of a check counts.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -23,10 +23,8 @@ pub(crate) struct ResultJournal {
 }
 
 impl ResultJournal {
-    pub(crate) fn open(folder: &Path, binary: &Path) -> Result<Self> {
-        let output = read_output(Command::new("sha256sum").stdin(File::open(binary)?))?;
-        let (hash, _) = output.split_once(' ').context("sha256sum has printed no hash")?;
-        let path = folder.join(hash);
+    pub(crate) fn open(folder: &Path, key: &str) -> Result<Self> {
+        let path = folder.join(key);
         fs::create_dir_all(folder)?;
         let file = File::options().create(true).append(true).open(&path)?;
         println!("results are recorded in {}", path.display());
@@ -62,13 +60,19 @@ impl ResultJournal {
     /// Runs a check and records its result, unless it has passed in an earlier run.
     pub(crate) fn resume(&self, check: &str, run: impl FnOnce() -> Result<()>) -> Result<()> {
         if self.has_passed(check) {
-            println!("{check}: has passed before with this binary");
+            println!("{check}: has passed before");
             return Ok(());
         }
         let outcome = run();
         self.record(check, outcome.is_ok())?;
         outcome
     }
+}
+
+pub(crate) fn sha256(file: File) -> Result<String> {
+    let output = read_output(Command::new("sha256sum").stdin(file))?;
+    let (hash, _) = output.split_once(' ').context("sha256sum has printed no hash")?;
+    Ok(hash.to_owned())
 }
 
 #[cfg(test)]
@@ -78,13 +82,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_last_pass_with_the_same_binary_is_skipped() {
+    fn only_a_last_pass_under_the_same_key_is_skipped() {
         let folder = tempfile::tempdir().expect("a folder");
-        let open = |content: &str| {
-            let binary = folder.path().join("xebec");
-            fs::write(&binary, content).expect("written");
-            ResultJournal::open(folder.path(), &binary).expect("opened")
-        };
+        let open = |key: &str| ResultJournal::open(folder.path(), key).expect("opened");
         let run_failing = |journal: &ResultJournal| journal.resume("seed 1", || bail!("it ran"));
 
         open("one").resume("seed 1", || Ok(())).expect("it passes");
