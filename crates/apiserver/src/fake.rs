@@ -116,7 +116,7 @@ impl MemoryStore {
 impl MemoryStoreState {
     fn apply(&mut self, transaction: &Transaction) -> TransactionReply {
         let change = AppliedChange::new(&self.latest, transaction);
-        let reply = self.latest.apply(transaction, self.term).expect("the transaction has no state hash");
+        let reply = self.latest.apply(transaction, self.term);
         if let (TransactionReply::Applied { .. }, Some(record)) =
             (&reply, AppliedChange::into_records(change).next())
         {

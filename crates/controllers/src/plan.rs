@@ -70,8 +70,6 @@ pub enum Action {
     },
     /// Records an Event. A repeated event increases its count.
     Record(EventRecord),
-    /// Has the masters agree on the feature level of replicated volumes, unless they have.
-    EnableReplication,
 }
 
 /// An Event to record.

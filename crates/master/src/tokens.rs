@@ -225,7 +225,7 @@ mod tests {
     }
 
     fn apply(state: &mut State, operations: Vec<Operation>) {
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
     }
 
     /// A state with one token, which expires at 100.
@@ -256,7 +256,7 @@ mod tests {
         let (token, mut state) = state_with_token(TokenUse::Node, Some(2));
         let mut joins = |holder: &str| match token.count_use(TokenUse::Node, holder, &state, at(1)) {
             Ok(Some(transaction)) => {
-                let reply = state.apply(&transaction, 1).expect("applies");
+                let reply = state.apply(&transaction, 1);
                 assert_matches!(reply, xebec_state::TransactionReply::Applied { .. }, "{reply:?}");
                 "counted".to_owned()
             }
@@ -278,11 +278,8 @@ mod tests {
         let [one, other] = ["n1", "n2"].map(|holder| {
             token.count_use(TokenUse::Node, holder, &state, at(1)).expect("valid").expect("counted")
         });
-        assert_matches!(
-            state.apply(&one, 1).expect("applies"),
-            xebec_state::TransactionReply::Applied { .. }
-        );
-        assert_matches!(state.apply(&other, 1).expect("applies"), xebec_state::TransactionReply::Refused(_));
+        assert_matches!(state.apply(&one, 1), xebec_state::TransactionReply::Applied { .. });
+        assert_matches!(state.apply(&other, 1), xebec_state::TransactionReply::Refused(_));
     }
 
     #[test]

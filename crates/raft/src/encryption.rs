@@ -116,18 +116,6 @@ impl EncryptionPlan {
         self.target.cipher.clone()
     }
 
-    /// Whether the folder is encrypted afterwards.
-    #[must_use]
-    pub fn is_encrypted(&self) -> bool {
-        self.target.wrapped.is_some()
-    }
-
-    /// Whether the plan encrypts a plain folder, which needs a feature level.
-    #[must_use]
-    pub fn encrypts_plain_folder(&self) -> bool {
-        self.is_encrypted() && self.source.as_ref().is_some_and(|source| source.fingerprint().is_none())
-    }
-
     /// The cipher that the folder has now. `None` for a folder that belongs to no cluster yet.
     #[must_use]
     pub fn present_cipher(&self) -> Option<&RecordCipher> {

@@ -21,7 +21,7 @@ pub(crate) struct RotateKeysArgs {
     /// After a rotation, let the masters present certificates of the new CA.
     #[arg(long, conflicts_with = "overlap")]
     retire_old_ca: bool,
-    /// Go on although some nodes or pods may lose their access.
+    /// Retire the old CA although some nodes or pods may lose their access.
     #[arg(long)]
     force: bool,
 }
@@ -33,8 +33,7 @@ pub(crate) async fn run(args: RotateKeysArgs, stop: CancellationToken) -> Result
         println!("The masters present certificates of the new CA. Join tokens have ended: create new ones.");
         return Ok(());
     }
-    let rotation =
-        xebec_master::rotate_keys(&config, args.overlap, args.force, |progress| println!("{progress}"));
+    let rotation = xebec_master::rotate_keys(&config, args.overlap, |progress| println!("{progress}"));
     let outcome = stop.run_until_cancelled(rotation).await;
     let advice = outcome.context("interrupted: the masters go on with a rotation that has begun")??;
     println!("The cluster has a new CA and a new key for tokens.\n{}", advice.join("\n"));

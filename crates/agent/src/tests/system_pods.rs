@@ -85,7 +85,7 @@ async fn deleted_proxy_waits_for_its_successor() {
     run_system_pod(&cluster, "b", "kube-proxy", Behavior::Run).await;
     assert_eq!(calls_within(&cluster, 10).await, [""; 0]);
     assert_eq!(calls_within(&cluster, 20).await, ["a.0 15"]);
-    // The grace period of the template of 0.2.0.
+    // A short grace period does not wait.
     delete("b", 5);
     assert_eq!(calls_within(&cluster, 14).await, [""; 0]);
     assert_eq!(calls_within(&cluster, 20).await, ["b.0 15"]);

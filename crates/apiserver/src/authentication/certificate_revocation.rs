@@ -167,7 +167,7 @@ mod tests {
         let mut state = State::default();
         let mut accepted_after = |key: Key, value: xebec_json::Value| {
             let operations = vec![Operation::Put(key, value.to_string().into())];
-            state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applied");
+            state.apply(&Transaction { operations, ..Transaction::default() }, 1);
             [&node, &admin].map(|user| check(der, user, &state).is_ok())
         };
         let issuer = replaced_ca_key(X509Certificate::from_der(der).expect("parses").1.issuer().as_raw());

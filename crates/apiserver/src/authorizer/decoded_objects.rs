@@ -103,7 +103,7 @@ mod tests {
                 None => Operation::Delete(key),
             };
             let transaction = Transaction { operations: vec![operation], ..Transaction::default() };
-            state.apply(&transaction, 1).expect("the transaction has no state hash");
+            state.apply(&transaction, 1);
             state.clone()
         };
         write("a", Some("a1"));

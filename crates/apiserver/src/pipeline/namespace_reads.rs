@@ -41,7 +41,7 @@ mod tests {
         let put = |name| Operation::Put(Key::new("pods", "full", name), half.clone().into());
         let mut state = State::default();
         let transaction = Transaction { operations: ["a", "b"].map(put).into(), ..Transaction::default() };
-        state.apply(&transaction, 1).expect("applies");
+        state.apply(&transaction, 1);
         let pods = resource_table::find("", "pods").expect("a kind");
         let large = [("full", "eviction"), ("full", ""), ("other", "eviction")].map(|(namespace, part)| {
             are_large(&state, &Target::object(pods, namespace, "a").subresource(part))

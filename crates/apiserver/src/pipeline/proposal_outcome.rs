@@ -60,9 +60,9 @@ mod tests {
     /// The outcome of the proposal with id 7 after these transactions.
     fn outcome(operations: Vec<Operation>, happened: &[Transaction]) -> ProposalOutcome {
         let mut state = State::default();
-        state.apply(&transaction(vec![put("there")], Some(1)), 1).expect("applies");
+        state.apply(&transaction(vec![put("there")], Some(1)), 1);
         for transaction in happened {
-            state.apply(transaction, 1).expect("applies");
+            state.apply(transaction, 1);
         }
         find_outcome(&state, &transaction(operations, Some(7)), ProposalId::from_random(7), 1)
     }

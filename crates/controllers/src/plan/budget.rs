@@ -28,7 +28,7 @@ impl PlanBudget {
     pub(super) fn admit(&mut self, action: &Action) -> bool {
         let (used_bytes, object) = match action {
             _ if self.is_cut_off => return false,
-            Action::Delete { .. } | Action::Scale { .. } | Action::EnableReplication => return true,
+            Action::Delete { .. } | Action::Scale { .. } => return true,
             Action::Record(_) => {
                 self.events += 1;
                 return self.events <= MAX_EVENTS_PER_PLAN;

@@ -132,7 +132,7 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
     }
     if is_replicated(&volume)
         && let Some(primary) = &stored
-        && let Err(lack) = replicated::give_copies(view, &mut volume, primary, class, plan)
+        && let Err(lack) = replicated::give_copies(view, &mut volume, primary, class)
     {
         // Only a change of the claim's own node brings a new plan.
         plan.requeue(replicated::RETRY_INTERVAL);

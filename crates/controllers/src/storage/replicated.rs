@@ -25,7 +25,7 @@ use super::{claim_of_volume, object_keys, pods_of_volume};
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::node_health::{is_lost, is_shutting_down, time_since_heartbeat};
 use crate::object_link::ObjectLink;
-use crate::plan::{Action, Plan};
+use crate::plan::Plan;
 use crate::pods;
 use crate::resources::{NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
 use crate::view::ClusterView;
@@ -96,17 +96,15 @@ impl Controller for ReplicatedVolumes {
     }
 }
 
-/// Describes the copies in a new volume, and has the plan prepare the masters for it.
+/// Describes the copies in a new volume.
 pub(super) fn give_copies(
     view: &dyn ClusterView,
     volume: &mut Object,
     primary: &Object,
     class: &Object,
-    plan: &mut Plan,
 ) -> Result<(), PlacementError> {
     let peer = choose_peer(view, volume, primary, Some(class))?;
     ReplicatedVolume::new(CopyMember::from_node(primary), peer).set(volume);
-    plan.push(Action::EnableReplication);
     Ok(())
 }
 

@@ -204,7 +204,7 @@ mod tests {
                 .push(Operation::Put(Key::new(CLAIMS.plural, "shop", claim.name()), claim.to_json().into()));
         }
         let mut state = State::default();
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
         let describe = |now: &str| {
             let overview = overview(&state, time(now));
             let of_claims =

@@ -71,7 +71,7 @@ async fn install_archive(
     set_cluster_id(&mut state, &identity.cluster_id, epoch);
     distrust_replicated_volumes(&mut state);
     // The feature level stays that of the backup. If its upgrade is unfinished, the way back is open for a new week.
-    state.apply(&Countdown::cancellation(), 0).expect("no hash is compared");
+    state.apply(&Countdown::cancellation(), 0);
     state = state.renumbered_after(epoch);
     assert!(state.revision() >= epoch, "a master below its own epoch would refuse its own nodes");
     let dir = &config.data_dir;
@@ -103,7 +103,7 @@ fn distrust_replicated_volumes(state: &mut State) {
         }
     }
     if !operations.is_empty() {
-        state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("no hash is compared");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 0);
     }
 }
 

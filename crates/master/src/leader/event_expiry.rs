@@ -156,7 +156,7 @@ mod tests {
         let operations =
             [("e", warning), ("d", normal), ("c", warning), ("b", normal), ("a", expired)].map(put).into();
         let mut state = State::default();
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
         for (limit, expected) in [(5, "a"), (4, "a"), (3, "ad"), (1, "adbe")] {
             let surplus = find_surplus(&state, Timestamp::now(), limit).await;
             assert_eq!(surplus.iter().map(|(key, _)| &*key.name).collect::<String>(), expected);
@@ -168,7 +168,7 @@ mod tests {
         let put = |(namespace, name)| Operation::Put(Key::new(EVENTS, namespace, name), "{}".into());
         let operations = [("quiet", "a"), ("loud", "b"), ("loud", "c"), ("loud", "d")].map(put).into();
         let mut state = State::default();
-        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1);
         let surplus = find_surplus(&state, Timestamp::now(), 2).await;
         assert_eq!(surplus.iter().map(|(key, _)| &*key.name).collect::<String>(), "bc");
     }

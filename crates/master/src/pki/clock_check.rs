@@ -5,8 +5,8 @@ use jiff::Timestamp;
 
 use crate::error::MasterError;
 
-/// 2026-12-31, the day of the newest release. The time of the build itself would make no two builds alike.
-const SOURCE_DATE: Timestamp = Timestamp::constant(1_798_675_200, 0);
+/// 2027-01-09, the day of the newest release. The time of the build itself would make no two builds alike.
+const SOURCE_DATE: Timestamp = Timestamp::constant(1_799_452_800, 0);
 
 pub(crate) fn check_clock(now: Timestamp) -> Result<(), MasterError> {
     if now < SOURCE_DATE {

@@ -244,7 +244,7 @@ pub(crate) fn set_cluster_id(state: &mut State, cluster_id: &str, epoch: u64) {
     record.insert("id".to_owned(), cluster_id.into());
     record.insert("epoch".to_owned(), epoch.into());
     let operations = vec![put_json(cluster_record_key(), &record)];
-    state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("no hash is compared");
+    state.apply(&Transaction { operations, ..Transaction::default() }, 0);
 }
 
 fn cluster_record_key() -> Key {

@@ -157,7 +157,7 @@ mod tests {
     const SEALING_KEY: [u8; 32] = [7; 32];
 
     fn apply(state: &mut State, transaction: &Transaction) -> bool {
-        matches!(state.apply(transaction, 1), Ok(TransactionReply::Applied { .. }))
+        matches!(state.apply(transaction, 1), TransactionReply::Applied { .. })
     }
 
     /// Which CAs have which part, by their names.

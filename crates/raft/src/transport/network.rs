@@ -347,7 +347,7 @@ fn append_result(response: &v1::AppendEntriesResponse) -> Result<AppendResult<Ty
     use v1::append_entries_response::Outcome;
     let log_id = response.log_id.as_ref().map(types::log_id_from_wire);
     match response.outcome() {
-        Outcome::Success | Outcome::Partial => Ok(Ok(log_id)),
+        Outcome::Success => Ok(Ok(log_id)),
         Outcome::Conflict => {
             let log_id = log_id.ok_or_else(|| invalid_response(types::MissingField("conflicting log id")))?;
             Ok(Err(AppendError::Conflict { log_id, hint: None }))

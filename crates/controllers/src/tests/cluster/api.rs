@@ -52,7 +52,6 @@ impl TestCluster {
                     let finalizer = foreground.then_some("foregroundDeletion");
                     self.delete_with_policy(resource, namespace, name, *grace_seconds, finalizer);
                 }
-                Action::EnableReplication => self.log.push("enable replication".to_owned()),
                 Action::Record(event) => {
                     let kind = event.kind.as_str();
                     let line =

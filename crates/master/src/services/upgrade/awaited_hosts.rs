@@ -124,7 +124,7 @@ mod tests {
             operations.push(put_json(Key::new("nodes", "", &format!("n{number}")), &node));
         }
         let mut state = State::default();
-        state.apply(&Transaction { operations, ..Transaction::default() }, 0).expect("applied");
+        state.apply(&Transaction { operations, ..Transaction::default() }, 0);
         let answers = (1..).zip(masters).map(|(raft_id, version)| {
             let member = Member { name: format!("m{raft_id}"), ..Member::default() };
             let report = HealthReport { version: (*version).to_owned(), ..HealthReport::default() };

@@ -135,7 +135,7 @@ mod tests {
     fn only_the_record_of_this_release_counts() {
         let mut state = State::default();
         let mut read_after = |transaction: Transaction| {
-            state.apply(&transaction, 0).expect("applied");
+            state.apply(&transaction, 0);
             Countdown::read(&state)
         };
         let own = Countdown::new(NOW);
