@@ -39,14 +39,6 @@ pub enum TextFileError {
     },
 }
 
-/// A file for a certificate or a key is not a text file. Most such files are in DER.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "expected PEM, but {0}; to convert a DER file, run `openssl x509 -inform der -in FILE -out FILE.pem`, with \
-     `pkey` instead of `x509` for a key"
-)]
-pub struct PemFileError(TextFileError);
-
 /// The end-of-file mark of DOS editors.
 const END_OF_FILE: char = '\u{1a}';
 
@@ -63,10 +55,12 @@ pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
 
 /// Converts a file with certificates or keys to UTF-8 without a byte-order mark, and keeps its line endings.
 ///
-/// # Errors
-/// It is not a text file.
-pub fn to_utf8(bytes: Vec<u8>) -> Result<Vec<u8>, PemFileError> {
-    decode_characters(&bytes).map(String::into_bytes).map_err(PemFileError)
+/// An invalid byte is replaced. That is harmless in the comments between blocks, where tools write names in any
+/// encoding, and the PEM parser refuses it within a block.
+#[must_use]
+pub fn to_utf8(bytes: &[u8]) -> Vec<u8> {
+    let (text, ..) = UTF_8.decode(bytes);
+    text.into_owned().into_bytes()
 }
 
 fn decode_characters(bytes: &[u8]) -> Result<String, TextFileError> {
@@ -199,15 +193,11 @@ mod tests {
     #[test]
     fn to_utf8_keeps_the_bytes_of_certificates() {
         let pem = b"-----BEGIN X-----\r\nAA==\r\n-----END X-----\r\n";
-        assert_eq!(to_utf8(pem.to_vec()), Ok(pem.to_vec()));
-        assert_eq!(to_utf8([b"\xef\xbb\xbf", pem.as_slice()].concat()), Ok(pem.to_vec()));
+        assert_eq!(to_utf8(pem), pem);
+        assert_eq!(to_utf8(&[b"\xef\xbb\xbf", pem.as_slice()].concat()), pem);
         let text = std::str::from_utf8(pem).expect("ASCII");
-        assert_eq!(to_utf8(utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)), Ok(pem.to_vec()));
-        let error = to_utf8(b"\x30\x82\x01\x0a\x02".to_vec()).expect_err("DER").to_string();
-        assert!(
-            error.contains("line 1 is not UTF-8") && error.contains("openssl x509 -inform der"),
-            "{error}"
-        );
+        assert_eq!(to_utf8(&utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)), pem);
+        assert!(to_utf8(&[b"friendlyName: M\xfcller\n", pem.as_slice()].concat()).ends_with(pem));
     }
 
     #[test]

@@ -274,7 +274,6 @@ fn pem(field: &str, data: Option<&str>, path: Option<&str>) -> Result<Option<Vec
     let Some(path) = path.filter(|path| !path.is_empty()) else {
         return Ok(None);
     };
-    let file_error = |error: &dyn std::error::Error| format!("{field}: {path}: {error}");
-    let bytes = fs::read(path).map_err(|error| file_error(&error))?;
-    text_file::to_utf8(bytes).map(Some).map_err(|error| file_error(&error))
+    let bytes = fs::read(path).map_err(|error| format!("{field}: {path}: {error}"))?;
+    Ok(Some(text_file::to_utf8(&bytes)))
 }

@@ -100,9 +100,8 @@ fn set_file(map: &mut Mapping, key: &str, path: &Path, is_embedded: bool) -> Res
     let data = format!("{key}-data");
     if is_embedded {
         let bytes = std::fs::read(path).with_context(|| format!("--{key} {}", path.display()))?;
-        let bytes = text_file::to_utf8(bytes).with_context(|| format!("--{key} {}", path.display()))?;
         map.remove(key);
-        map.insert(data, STANDARD.encode(bytes).into());
+        map.insert(data, STANDARD.encode(text_file::to_utf8(&bytes)).into());
     } else {
         let path = std::path::absolute(path).with_context(|| format!("--{key} {}", path.display()))?;
         map.remove(data.as_str());

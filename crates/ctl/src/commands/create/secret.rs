@@ -110,7 +110,7 @@ fn read_pem_file(flag: &str, path: &Path) -> Result<Vec<u8>> {
     let bytes =
         std::fs::read(path).with_context(|| format!("{flag} {}: cannot read the file", path.display()))?;
     // Servers do not find a PEM block behind a byte-order mark or in UTF-16.
-    text_file::to_utf8(bytes).with_context(|| format!("{flag} {}", path.display()))
+    Ok(text_file::to_utf8(&bytes))
 }
 
 fn parse_chain(bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>> {

@@ -1,7 +1,7 @@
 //! The TLS settings of a registry: the host's roots, an own CA, and a client certificate.
 
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
 use rustls::ClientConfig;
 use rustls::pki_types::PrivateKeyDer;
@@ -40,7 +40,7 @@ pub(super) fn client_config(config: &TlsConfig) -> Result<ClientConfig, String> 
 
 /// Returns at least one item.
 fn read_pem<T: PemObject>(field: &str, path: &Path) -> Result<Vec<T>, String> {
-    let text = fs::read(path).and_then(|bytes| text_file::to_utf8(bytes).map_err(io::Error::other));
+    let text = fs::read(path).map(|bytes| text_file::to_utf8(&bytes));
     let text = text.map_err(|error| format!("reading tls.{field} {}: {error}", path.display()))?;
     match T::pem_slice_iter(&text).collect::<Result<Vec<T>, _>>() {
         Ok(items) if !items.is_empty() => Ok(items),
