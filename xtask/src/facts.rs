@@ -22,7 +22,7 @@ use self::openapi::TypeSchema;
 
 /// Minor and patch version. Kubernetes has the major version 1, its libraries have 0.
 const RELEASE: &str = "37.3";
-const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/schema/src/schema_table/table.txt");
+const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/base/schema/src/schema_table/table.txt");
 
 /// The libraries that define the API types.
 const LIBRARIES: &[&str] =

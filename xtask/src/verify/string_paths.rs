@@ -8,7 +8,7 @@ use super::fail_if_any;
 use super::source_files::{self, SourceFile};
 
 /// The crates below the model, which handle JSON of any shape.
-const EXEMPT_CRATES: [&str; 2] = ["crates/api/", "crates/schema/"];
+const EXEMPT_CRATES: [&str; 2] = ["crates/base/api/", "crates/base/schema/"];
 /// How a file says that it handles JSON outside the schema.
 const EXEMPTION: &str = "#![allow(clippy::disallowed_methods,";
 
@@ -53,9 +53,9 @@ mod tests {
         let found =
             |path: &str| find_violations(&SourceFile { path: path.to_owned(), text: text.to_owned() });
         assert_eq!(
-            found("crates/dns/src/a.rs"),
-            ["crates/dns/src/a.rs:2: use a field of `xebec_model`, not a string"]
+            found("crates/network/dns/src/a.rs"),
+            ["crates/network/dns/src/a.rs:2: use a field of `xebec_model`, not a string"]
         );
-        assert_eq!(found("crates/dns/src/a/tests.rs"), [""; 0]);
+        assert_eq!(found("crates/network/dns/src/a/tests.rs"), [""; 0]);
     }
 }

@@ -12,7 +12,7 @@ use super::literal::{LiteralKey, LiteralValue, ObjectMember};
 
 /// The tables from which `xebec_model` is generated.
 const MODEL_TABLES: [&str; 2] =
-    ["crates/schema/src/schema_table/table.txt", "crates/model/build/other_types.txt"];
+    ["crates/base/schema/src/schema_table/table.txt", "crates/base/model/build/other_types.txt"];
 const WRITTEN_TYPES: &str = include_str!("written_types.txt");
 
 /// The shape of a value that may be of any type. Its keys must still fit one.
