@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, ListParams};
 use xebec_kinds::resource_table;
 use xebec_model::taint::taints;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use tokio::task::JoinSet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, Reason};
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;

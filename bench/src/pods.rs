@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, DeleteParams, Event, WatchParams};
 use xebec_json::json;
 use xebec_kinds::resource_table;

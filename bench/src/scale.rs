@@ -10,7 +10,7 @@ use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use nix::sys::signal::Signal;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, ListParams, Patch};
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;

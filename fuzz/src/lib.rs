@@ -4,7 +4,7 @@
 use std::fs;
 use std::sync::LazyLock;
 
-use xebec_api::json_path::{JsonPath, JsonPathTemplate};
+use xebec_apimachinery::json_path::{JsonPath, JsonPathTemplate};
 pub use xebec_apiserver::rest::check_spdy;
 use xebec_cel::{Activation, CostBudget, Environment, Type};
 pub use xebec_dns::check_dns;

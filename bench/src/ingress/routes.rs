@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, Event, ListParams, Patch, Reason, WatchParams};
 use xebec_json::json;
 use xebec_model::object::metadata::DELETION_TIMESTAMP;

@@ -1,7 +1,7 @@
 //! The proxy under test: a real master, a Service with its endpoint, and `xebec proxy` on the node.
 
 use anyhow::{Result, ensure};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_network_policy::{NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use xebec_api::ip::{IpFamily, is_special};
+use xebec_apimachinery::ip::{IpFamily, is_special};
 use xebec_netlink::{InterfaceAddress, NetworkWatch, list_host_addresses};
 use xebec_runtime::is_cluster_interface;
 

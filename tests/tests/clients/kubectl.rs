@@ -1,6 +1,6 @@
 //! kubectl of the served version and of the one before, with one command for each protocol that it speaks.
 
-use xebec_api::release;
+use xebec_apimachinery::release;
 use xebec_tests::demo::Demo;
 use xebec_tests::go;
 use xebec_tests::kubectl::Kubectl;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::{Client, Event, WatchParams};
 
 use crate::operation::ObjectVersion;

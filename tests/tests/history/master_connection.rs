@@ -9,7 +9,7 @@ use http_body_util::{BodyExt as _, Full};
 use tokio::time::timeout;
 use tonic::{ConnectError, Status, body::Body};
 use tower::ServiceExt as _;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::{Channel, Client, ClientSettings, Kubeconfig};
 use xebec_json::Value;
 use xebec_rpc::error::{STATUS_TRAILER, from_status};

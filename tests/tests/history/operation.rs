@@ -1,7 +1,7 @@
 //! One operation of a history: the request, its result, and their times.
 
 use serde::Serialize;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::{Value, json};
 
 use crate::master_connection::RequestError;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use xebec_api::time;
+use xebec_apimachinery::time;
 use xebec_json::{Value, json};
 use xebec_tests::masters::Masters;
 use xebec_tests::objects::items;

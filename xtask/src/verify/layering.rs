@@ -7,13 +7,13 @@ use cargo_metadata::{Dependency, DependencyKind, Metadata};
 use super::fail_if_any;
 
 /// The libraries that all others may depend on. Names omit the prefix `xebec-`.
-const BASE_CRATES: &[&str] = &["files", "json", "api", "model"];
+const BASE_CRATES: &[&str] = &["files", "json", "apimachinery", "model"];
 
 /// Each library, and the other libraries that it may depend on.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("files", &[]),
     ("json", &[]),
-    ("api", &[]),
+    ("apimachinery", &[]),
     ("model", &[]),
     ("schema", &[]),
     ("cel", &[]),
@@ -29,8 +29,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("traffic", &["service-routes"]),
     ("ingress-routes", &["service-routes", "traffic"]),
     ("network-policy", &["service-routes"]),
-    ("tls", &[]),
-    ("controllers", &["ingress-routes", "kinds", "replication", "schema", "service-routes", "tls"]),
+    ("user-certificates", &[]),
+    (
+        "controllers",
+        &["ingress-routes", "kinds", "replication", "schema", "service-routes", "user-certificates"],
+    ),
     (
         "why",
         &[
@@ -41,11 +44,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "replication",
             "scheduler",
             "service-routes",
-            "tls",
+            "user-certificates",
             "traffic",
         ],
     ),
-    ("rpc", &["tls"]),
+    ("rpc", &["user-certificates"]),
     ("client", &["kinds", "rpc", "schema"]),
     ("datagram", &[]),
     ("metrics", &["traffic"]),
@@ -55,9 +58,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("shares", &[]),
     ("announcer", &["netlink"]),
     ("web-client", &["rpc"]),
-    ("backup", &["history", "rpc", "state", "web-client"]),
+    ("cluster-backup", &["history", "rpc", "state", "web-client"]),
     ("file-tree", &["rpc"]),
-    ("volume-backup", &["backup", "file-tree", "rpc"]),
+    ("volume-backup", &["cluster-backup", "file-tree", "rpc"]),
     ("package", &["rpc"]),
     ("raft", &["history", "rpc", "schema", "state", "wakeups"]),
     ("runtime", &["netlink", "rpc", "schema", "shares"]),
@@ -87,7 +90,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "announcer",
             "apiserver",
-            "backup",
+            "cluster-backup",
             "controllers",
             "history",
             "ingress-routes",
@@ -144,15 +147,24 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     (
         "ingress",
-        &["client", "ingress-routes", "metrics", "rpc", "service-routes", "shares", "tls", "traffic"],
+        &[
+            "client",
+            "ingress-routes",
+            "metrics",
+            "rpc",
+            "service-routes",
+            "shares",
+            "user-certificates",
+            "traffic",
+        ],
     ),
     ("dns", &["client", "datagram", "metrics", "service-routes", "shares", "traffic", "wakeups"]),
-    ("session", &["client", "history", "kinds", "replication", "rpc", "schema", "traffic", "why"]),
-    ("page", &["client", "history", "kinds", "replication", "rpc", "session", "traffic", "why"]),
+    ("ctl-core", &["client", "history", "kinds", "replication", "rpc", "schema", "traffic", "why"]),
+    ("page", &["client", "history", "kinds", "replication", "rpc", "ctl-core", "traffic", "why"]),
     (
         "ctl",
         &[
-            "backup",
+            "cluster-backup",
             "client",
             "history",
             "kinds",
@@ -161,7 +173,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "replication",
             "rpc",
             "schema",
-            "session",
+            "ctl-core",
             "traffic",
             "web-client",
             "why",
@@ -171,7 +183,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.
 const PURE_CRATES: &[&str] = &[
-    "api",
+    "apimachinery",
     "model",
     "schema",
     "cel",
@@ -187,7 +199,7 @@ const PURE_CRATES: &[&str] = &[
     "ingress-routes",
     "network-policy",
     "replication",
-    "tls",
+    "user-certificates",
     "traffic",
     "why",
 ];

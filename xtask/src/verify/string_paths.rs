@@ -8,7 +8,7 @@ use super::fail_if_any;
 use super::source_files::{self, SourceFile};
 
 /// The crates below the model, which handle JSON of any shape.
-const EXEMPT_CRATES: [&str; 2] = ["crates/base/api/", "crates/base/schema/"];
+const EXEMPT_CRATES: [&str; 2] = ["crates/base/apimachinery/", "crates/base/schema/"];
 /// How a file says that it handles JSON outside the schema.
 const EXEMPTION: &str = "#![allow(clippy::disallowed_methods,";
 

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_client::{ApiError, Cache, CacheSelection, Client, DeleteParams, Reason};
 use xebec_json::{Value, json};
 use xebec_model::{PodPhase, config_map, container, event, pod, service_account, volume, volume_mount};

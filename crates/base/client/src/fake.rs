@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server as TonicServer;
 use tonic::transport::server::TcpIncoming;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_rpc::v1::nodes_server::NodesServer;
 use xebec_rpc::v1::resources_server::ResourcesServer;
 

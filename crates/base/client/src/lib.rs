@@ -39,5 +39,5 @@ pub use server::{Server, ServerError};
 pub use verbs::read::{ListParams, ObjectList};
 pub use verbs::watch::{Event, WatchParams, WatchStream};
 pub use verbs::write::{DeleteParams, Patch, Propagation};
-pub use xebec_api::error::{ApiError, Reason};
+pub use xebec_apimachinery::error::{ApiError, Reason};
 pub use xebec_model::ResourceName;

@@ -6,8 +6,8 @@ mod failover;
 mod lost_responses;
 mod tls;
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use xebec_api::name::RuleResult;
+use xebec_apimachinery::name::RuleResult;
 
 /// Any IP address.
 ///

@@ -4,8 +4,8 @@ mod index_set;
 mod schedule;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::{condition, cron_job, job, object};
 
 pub use index_set::IndexSet;

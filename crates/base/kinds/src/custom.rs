@@ -16,7 +16,7 @@ mod version_schema;
 
 use std::sync::{Arc, OnceLock};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::{
     CustomResourceDefinitionNames, CustomResourceDefinitionVersion, ResourceScope,

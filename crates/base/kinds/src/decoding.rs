@@ -1,8 +1,8 @@
 //! Decodes a client's object as its kind, before defaulting and validation. Errors never quote the
 //! values of a Secret.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object;
 use xebec_schema::{schema_table, strict_decoding};

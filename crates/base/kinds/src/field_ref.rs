@@ -7,12 +7,12 @@ mod path_text;
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
-use xebec_api::error::FieldError;
-use xebec_api::excerpt::shorten;
-use xebec_api::json_size;
-use xebec_api::name::RuleResult;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::json_size;
+use xebec_apimachinery::name::RuleResult;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::field::{self, Choice, Field, FieldType, HasZero, Json, List, Map, Part};
 
@@ -297,7 +297,9 @@ impl<'a, T> FieldRef<'a, T> {
     /// Rejects a number that is not a valid port.
     pub(crate) fn validate_port(&self, errors: &mut Vec<FieldError>) {
         if let Some(number) = self.int() {
-            errors.extend(xebec_api::name::port_number(number).err().map(|detail| self.invalid(&detail)));
+            errors.extend(
+                xebec_apimachinery::name::port_number(number).err().map(|detail| self.invalid(&detail)),
+            );
         }
     }
 
@@ -310,7 +312,7 @@ impl<'a, T> FieldRef<'a, T> {
     pub(crate) fn validate_port_or_name(&self, errors: &mut Vec<FieldError>) {
         self.require_value(errors);
         self.validate_port(errors);
-        self.validate_unless_empty(xebec_api::name::port_name, errors);
+        self.validate_unless_empty(xebec_apimachinery::name::port_name, errors);
     }
 
     /// Requires the same value as in the `old` version of the object.

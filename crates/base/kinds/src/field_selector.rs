@@ -1,7 +1,7 @@
 //! Field selectors, such as `metadata.name=web,status.phase!=Running`.
 
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Field;
 
 use crate::resource::Resource;

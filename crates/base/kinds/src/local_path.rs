@@ -1,6 +1,6 @@
 //! What the built-in provisioners cannot give. Their volumes are folders or disk images, for pods on one node.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::makes_local_disks;
 use xebec_model::replicated::{REBUILD_AFTER, REPLICATED_PROVISIONER};
 use xebec_model::volume_restore::source_backup;

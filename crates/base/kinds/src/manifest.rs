@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::{list, object};
 use xebec_schema::schema_table;

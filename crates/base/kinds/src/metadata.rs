@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::{MAX_ANNOTATIONS_BYTES, Object};
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::{MAX_ANNOTATIONS_BYTES, Object};
 use xebec_json::{Value, json};
 use xebec_model::field::{Map, Text};
 use xebec_model::{ObjectMeta, OwnerReference, object, object_meta as meta, owner_reference};

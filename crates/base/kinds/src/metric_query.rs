@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::{container_metrics, list, metric_value, object, pod_metrics};
 
@@ -137,7 +137,7 @@ fn millis(quantity: Quantity) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::time;
+    use xebec_apimachinery::time;
     use xebec_json::json;
 
     use super::*;

@@ -1,7 +1,7 @@
 //! Paths without positions, such as `spec.containers.image`. They pass through all items of a list, and `*` stands for
 //! all keys of a map.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 
 const ANY_KEY: &str = "*";

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Serialize;
-use xebec_api::release;
+use xebec_apimachinery::release;
 use xebec_json::{Map, Value, json};
 
 use crate::registry::KindRegistry;

@@ -6,9 +6,9 @@
 use std::sync::OnceLock;
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object::METADATA;
 use xebec_model::{HasResourceName, ResourceName, workload};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 use xebec_model::cluster_role::RULES;
 use xebec_model::cluster_role::aggregation_rule::CLUSTER_ROLE_SELECTORS;

@@ -1,8 +1,8 @@
 //! The `autoscaling/v1` Scale of an object: for every kind with `spec.replicas`, and for custom kinds
 //! whose definition names the fields.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 use xebec_model::object::metadata;
 use xebec_model::{object, replication_controller, scale, workload};

@@ -1,8 +1,8 @@
 //! Prints objects as table rows, as `kubectl get` does.
 
-use xebec_api::json_path::scalar;
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::json_path::scalar;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::object;
 
 use crate::custom::{CustomVersion, PrinterColumn};

@@ -19,8 +19,8 @@ mod struct_walk;
 #[cfg(test)]
 mod tests;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object::STATUS;
 use xebec_schema::field_path::{FieldPath, PathSegment};

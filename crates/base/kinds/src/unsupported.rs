@@ -14,7 +14,7 @@ mod storage_fields;
 #[cfg(test)]
 mod tests;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_schema::schema_table;
 

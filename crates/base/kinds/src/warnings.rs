@@ -16,8 +16,8 @@ mod service_warnings;
 mod tests;
 mod volume_paths;
 
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ObjectMeta, PodSpec, object, pod, pod_template_spec};
 
 use crate::field_ref::FieldRef;

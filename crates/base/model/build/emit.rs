@@ -16,8 +16,10 @@ pub(crate) fn source(table: &Table) -> String {
     for (name, entry) in &table.types {
         let (parent, kind) = match entry.role {
             TypeRole::Scalar => continue,
-            TypeRole::Kind(kind) => ("xebec_api::object::Object".to_owned(), kind_constant(name, kind)),
-            TypeRole::KindGroup => ("xebec_api::object::Object".to_owned(), String::new()),
+            TypeRole::Kind(kind) => {
+                ("xebec_apimachinery::object::Object".to_owned(), kind_constant(name, kind))
+            }
+            TypeRole::KindGroup => ("xebec_apimachinery::object::Object".to_owned(), String::new()),
             TypeRole::Part => {
                 tags += &format!("pub enum {name} {{}}\n");
                 out += &format!("pub type {name} = crate::field::Part<tags::{name}>;\n");
@@ -79,7 +81,7 @@ fn field_type(table: &Table, field: &FieldEntry) -> String {
         (_, "bytes") => scalar("Bytes"),
         (_, "IntOrString") => scalar("IntOrText"),
         (_, name @ ("Time" | "MicroTime")) => scalar(name),
-        (_, "Quantity") => "xebec_api::quantity::Quantity".to_owned(),
+        (_, "Quantity") => "xebec_apimachinery::quantity::Quantity".to_owned(),
         (_, "any" | "double") => scalar("Json"),
         (_, name) if table.types[name].role == TypeRole::Scalar => scalar("Json"),
         (_, name) => format!("crate::generated::{name}"),

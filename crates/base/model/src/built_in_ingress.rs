@@ -1,7 +1,7 @@
 //! What other components know of the built-in ingress: its Service, the annotations of that Service that switch
 //! its features with `true` or `false`, and the objects that the leader writes for it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::trusted_proxies::TRUSTED_PROXIES;
 

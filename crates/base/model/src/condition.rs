@@ -1,6 +1,6 @@
 //! The entries of `status.conditions`, which have the same form in all kinds.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 pub use crate::generated::condition::*;
 use crate::{Condition, ConditionStatus, object};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use xebec_api::name::dns_subdomain_with_underscore;
+use xebec_apimachinery::name::dns_subdomain_with_underscore;
 
 /// Names with their addresses, or with the name that they stand for. `*.ZONE` is every other name below a zone.
 pub const NAMES: &str = "dns.xebec.io/names";

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::taint::{UNREACHABLE, taints};
 use crate::{object, owner_reference, pod};

@@ -1,6 +1,6 @@
 //! Host ports: ports that a pod binds on the addresses of its node.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::{Protocol, container, container_port, pod};
 

@@ -3,7 +3,7 @@
 //!
 //! `xctl` creates the record before it sends anything, and adds the images' names when it has finished.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 
 use crate::config_map;

@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 pub use crate::generated::ingress_class::*;
 use crate::managed_fields_entry::{FIELDS_V1, MANAGER};

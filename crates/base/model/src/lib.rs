@@ -5,7 +5,7 @@
 //!
 //! ```
 //! use xebec_model::{PodPhase, container, pod};
-//! # let mut object = xebec_api::object::Object::default();
+//! # let mut object = xebec_apimachinery::object::Object::default();
 //!
 //! pod::status::PHASE.set(&mut object, PodPhase::Running);
 //! assert_eq!(pod::spec::NODE_NAME.get(&object), "");

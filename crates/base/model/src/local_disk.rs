@@ -4,8 +4,8 @@
 //! any other such folder.
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 
 use crate::replicated::{COPY_LABEL_PREFIX, REPLICATED_PROVISIONER, is_replicated};
 use crate::storage::{

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::pod::spec::affinity::node_affinity::{
     PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as PREFERRED,

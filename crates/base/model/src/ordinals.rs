@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::field::{Field, Integer};
 use crate::stateful_set::spec;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::field::{Field, List};
 pub use crate::generated::pod::*;

@@ -1,7 +1,7 @@
 //! The pod of the Service proxy, which a node must never be without. A deleted one gets its successor at once, and runs until that has
 //! taken its sockets. One that crashes starts again without the usual pauses.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::object::metadata;
 

@@ -3,7 +3,7 @@
 //! The volume's node affinity and its node label name the node of the *primary* copy, and follow each failover. So pods,
 //! backups and exports find it like any other local disk. The crate `xebec-replication` has the record of the copies.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::storage::{PROVISIONED_BY, local_path_node_label};
 

@@ -1,6 +1,6 @@
 //! Parses the label selectors in specs.
 
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::selector::LabelSelector;
 
 use crate::LabelSelectorSpec;
 

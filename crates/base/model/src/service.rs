@@ -1,6 +1,6 @@
 //! Services.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 pub use crate::generated::service::*;
 

@@ -13,7 +13,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::{Condition, ConditionStatus, condition, object};
 

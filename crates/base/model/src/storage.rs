@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use sha2::{Digest as _, Sha256};
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 
 use crate::field::Entries;
 use crate::{

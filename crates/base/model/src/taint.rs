@@ -1,7 +1,7 @@
 //! Node taints and pod tolerations, with the rules of
 //! <https://kubernetes.io/docs/concepts/scheduling-eviction/taint-and-toleration/>.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::resources::qos_class;
 use crate::{QosClass, TaintEffect, TaintSpec, node, pod, taint_spec, toleration_spec};

@@ -1,12 +1,12 @@
 //! Reads the certificate chain and key of a Secret of type `kubernetes.io/tls`.
 //!
-//! It checks only the form. `xebec-tls` checks that the key is usable and matches the certificate.
+//! It checks only the form. `xebec-user-certificates` checks that the key is usable and matches the certificate.
 //! Errors never contain data of the Secret.
 
 use std::collections::BTreeSet;
 
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::pem::{self, PemError};
 
 use crate::{ingress, ingress_tls, secret};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::object::metadata::ANNOTATIONS;
 use crate::storage::is_ephemeral_claim;

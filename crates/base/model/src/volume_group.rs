@@ -1,6 +1,6 @@
 //! The built-in volumes that move and are backed up together, because pods connect them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::local_disk::{disk_bytes, has_disk_on, room_bytes};
 use crate::node_affinity::NodeAffinity;

@@ -9,7 +9,7 @@
 //! if the volume has not changed since it was closed to pods.
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 
 use crate::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};

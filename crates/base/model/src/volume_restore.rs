@@ -11,7 +11,7 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::object::metadata::ANNOTATIONS;
 use crate::persistent_volume_claim::spec::data_source_ref;

@@ -7,7 +7,7 @@ use rustls::client::{WantsClientCert, verify_server_cert_signed_by_trust_anchor,
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, ConfigBuilder, Error, OtherError, RootCertStore};
-use xebec_tls::CertificateDefect;
+use xebec_user_certificates::CertificateDefect;
 
 /// Verifies as rustls does, but like Go also accepts a certificate that is itself in the bundle.
 /// Most guides create one with `openssl req -x509`, which marks it as a CA, and rustls refuses a CA
@@ -39,7 +39,7 @@ impl BundleVerifier {
     /// Starts a configuration for TLS 1.2 and 1.3 with this verifier.
     #[must_use]
     pub fn into_config(self) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-        ClientConfig::builder_with_provider(Arc::new(xebec_tls::client_provider()))
+        ClientConfig::builder_with_provider(Arc::new(xebec_user_certificates::client_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
             .dangerous()
@@ -57,7 +57,7 @@ impl BundleVerifier {
         now: UnixTime,
     ) -> Result<(), Error> {
         let parsed = ParsedCertificate::try_from(server)?;
-        let algorithms = xebec_tls::signature_algorithms().all;
+        let algorithms = xebec_user_certificates::signature_algorithms().all;
         match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)
         {
             // The validity period is checked first, and has its own errors.

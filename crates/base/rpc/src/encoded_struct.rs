@@ -57,7 +57,7 @@ impl Message for EncodedStruct {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_json::json;
 
     use super::*;

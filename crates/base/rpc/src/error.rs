@@ -3,7 +3,7 @@
 
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 use tonic::{Code, Status};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 
 /// The trailer that carries the Kubernetes `Status` object as JSON.
 pub const STATUS_TRAILER: &str = "xebec-status-bin";
@@ -124,7 +124,7 @@ pub fn from_status(status: &Status) -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use xebec_api::error::FieldError;
+    use xebec_apimachinery::error::FieldError;
 
     #[test]
     fn every_reason_round_trips() {

@@ -3,7 +3,7 @@
 use std::io;
 
 use rustls::{AlertDescription, CertificateError, Error};
-use xebec_tls::CertificateDefect;
+use xebec_user_certificates::CertificateDefect;
 
 const KEY_TYPES: &str = "an RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key";
 

@@ -2,8 +2,8 @@
 //! that is integral and within 2^53 becomes an integer.
 
 use prost_types::{ListValue, Struct, Value as ProtoValue, value::Kind};
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Number, Value};
 
 use crate::encoded_struct::EncodedStruct;

@@ -10,19 +10,19 @@ use rustls::sign::SingleCertAndKey;
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
-use xebec_tls::KeyPairError;
-pub use xebec_tls::signature_algorithms;
+use xebec_user_certificates::KeyPairError;
+pub use xebec_user_certificates::signature_algorithms;
 
 /// Installs the process's provider. Later calls change nothing.
 pub fn install_provider() {
     // An error means that a provider is already installed.
-    let _ = CryptoProvider::install_default(xebec_tls::provider());
+    let _ = CryptoProvider::install_default(xebec_user_certificates::provider());
 }
 
 /// The provider for every TLS configuration of this process.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(xebec_tls::provider())
+    Arc::new(xebec_user_certificates::provider())
 }
 
 /// Implements the methods with which a `ServerCertVerifier` or a `ClientCertVerifier` checks that the peer has
@@ -61,7 +61,7 @@ pub fn client_identity(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<Arc<SingleCertAndKey>, KeyPairError> {
-    Ok(Arc::new(xebec_tls::key_pair(chain, key)?.into()))
+    Ok(Arc::new(xebec_user_certificates::key_pair(chain, key)?.into()))
 }
 
 /// Connects gRPC channels with a rustls configuration. Unlike with tonic's own TLS, the client

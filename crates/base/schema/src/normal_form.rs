@@ -5,8 +5,8 @@
 
 use std::borrow::Cow;
 
-use xebec_api::quantity::Quantity;
-use xebec_api::time;
+use xebec_apimachinery::quantity::Quantity;
+use xebec_apimachinery::time;
 use xebec_json::{Map, Value};
 
 use crate::equality::{is_same_field, is_zero};

@@ -329,7 +329,7 @@ mod tests {
     #[test]
     fn table_is_of_the_served_release() {
         let title = include_str!("schema_table/table.txt").lines().next().expect("a line");
-        assert!(title.contains(&format!("Kubernetes 1.{}.", xebec_api::release::MINOR)), "{title}");
+        assert!(title.contains(&format!("Kubernetes 1.{}.", xebec_apimachinery::release::MINOR)), "{title}");
     }
 
     #[test]

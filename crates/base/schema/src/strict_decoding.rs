@@ -7,7 +7,7 @@
 mod bytes;
 mod leaf_values;
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_json::{Map, Value};
 
 pub use self::leaf_values::NOT_BASE64;

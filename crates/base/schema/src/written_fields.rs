@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 
 use crate::schema_table::{

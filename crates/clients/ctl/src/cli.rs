@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-pub(crate) use xebec_session::durations;
+pub(crate) use xebec_ctl_core::durations;
 
 use crate::commands::*;
 use crate::session::container_process::ProcessArgs;

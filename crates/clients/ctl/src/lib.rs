@@ -24,7 +24,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
-pub use xebec_session::durations::parse as parse_duration;
+pub use xebec_ctl_core::durations::parse as parse_duration;
 
 use cli::{Cli, Command, bool_flags, help, usage_errors};
 pub use commands::cluster::backup::{BackupArgs, save_backup};

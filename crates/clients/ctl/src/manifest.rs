@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::documents::resolve_document;
 use xebec_files::text_file;
 pub(crate) use xebec_kinds::manifest::parse_value;
 use xebec_kinds::manifest::{DocumentPosition, ParsedManifest, is_manifest};
 use xebec_kinds::resource::Resource;
-use xebec_session::documents::resolve_document;
 
 use self::download::{Downloader, is_url};
 use crate::output::warning;

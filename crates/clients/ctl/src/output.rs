@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use owo_colors::{OwoColorize as _, Style};
-pub(crate) use xebec_session::{error_hints, printable};
+pub(crate) use xebec_ctl_core::{error_hints, printable};
 
 use self::printable::printable;
 

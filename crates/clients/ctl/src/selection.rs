@@ -3,4 +3,4 @@
 pub(crate) mod object_selector;
 pub(crate) mod pod_lookup;
 
-pub(crate) use xebec_session::resource_arg;
+pub(crate) use xebec_ctl_core::resource_arg;

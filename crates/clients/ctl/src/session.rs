@@ -6,4 +6,4 @@ pub(crate) mod container_process;
 mod server_warnings;
 pub(crate) mod update;
 
-pub(crate) use xebec_session::{Session, reference, with_kind, without_managed_fields};
+pub(crate) use xebec_ctl_core::{Session, reference, with_kind, without_managed_fields};

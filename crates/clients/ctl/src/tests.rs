@@ -19,7 +19,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use expect_test::Expect;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_client::fake::{FakeMaster, client_for};
 use xebec_json::Value;
@@ -86,7 +86,7 @@ fn test_session(client: Client, namespace: Option<String>) -> Session {
         custom_kinds: Default::default(),
         time_zone: || jiff::tz::TimeZone::UTC,
         // Five seconds after the time in the fixture of the fake API server.
-        now: || xebec_api::time::parse("2026-11-24T10:00:05Z").map_or(0, |time| time.as_second()),
+        now: || xebec_apimachinery::time::parse("2026-11-24T10:00:05Z").map_or(0, |time| time.as_second()),
     }
 }
 

@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::Deserialize;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{DeleteParams, Reason};
+use xebec_ctl_core::error_hints::format_error;
+use xebec_ctl_core::printable::printable_yaml;
+use xebec_ctl_core::{Session, drain, undo, without_managed_fields, workloads};
 use xebec_history::answers::UndoPlan;
 use xebec_json::Value;
 use xebec_kinds::manifest;
 use xebec_model::object::metadata::{GENERATION, RESOURCE_VERSION};
 use xebec_model::pod;
 use xebec_rpc::v1::HistoryRequest;
-use xebec_session::error_hints::format_error;
-use xebec_session::printable::printable_yaml;
-use xebec_session::{Session, drain, undo, without_managed_fields, workloads};
 
 pub(super) use self::creation::PendingCreation;
 pub(super) use self::node_drain::PendingDrain;

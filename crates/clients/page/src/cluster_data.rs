@@ -10,11 +10,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheSelection, ListState};
+use xebec_ctl_core::error_hints::{format_api_error, format_error};
+use xebec_ctl_core::{Session, without_managed_fields};
 use xebec_kinds::resource::Resource;
-use xebec_session::error_hints::{format_api_error, format_error};
-use xebec_session::{Session, without_managed_fields};
 
 /// How long a watch or a poll lasts after a view has last asked for it.
 const IDLE_TIME: Duration = Duration::from_secs(120);

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::ZonedDateTime;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::resource_arg::{first_versions, resolve_among};
+use xebec_ctl_core::reviews::create_review;
+use xebec_ctl_core::{Session, without_managed_fields};
 use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::{BuiltInKind, pod, self_subject_review, subject_access_review};
 use xebec_rpc::v1::DiscoverResponse;
-use xebec_session::resource_arg::{first_versions, resolve_among};
-use xebec_session::reviews::create_review;
-use xebec_session::{Session, without_managed_fields};
 
 use super::cluster_data::{ClusterData, CollectionKey, Loaded, Objects, Unavailable};
 use super::route::Route;

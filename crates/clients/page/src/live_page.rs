@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use axum::extract::ws::{Message, WebSocket};
 use tokio::time::{Instant, sleep_until};
-use xebec_api::object::Object;
-use xebec_session::error_hints::format_error;
-use xebec_session::printable::printable;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::error_hints::format_error;
+use xebec_ctl_core::printable::printable;
 
 use super::actions::{self, PendingWrite};
 use super::cluster_data::ClusterData;

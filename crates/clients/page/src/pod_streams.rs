@@ -13,12 +13,12 @@ use serde::Deserialize;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tonic::{Status, Streaming};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, call_error};
+use xebec_ctl_core::Session;
+use xebec_ctl_core::containers::{ProcessInput, default_container, exec, request_logs, to_request};
 use xebec_model::pod;
 use xebec_rpc::v1::{ExecRequest, LogsRequest, LogsResponse, TerminalSize, exec_request, exec_response};
-use xebec_session::Session;
-use xebec_session::containers::{ProcessInput, default_container, exec, request_logs, to_request};
 
 use super::route::Route;
 

@@ -8,11 +8,11 @@ use anyhow::Result;
 use futures::future::join_all;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::Session;
+use xebec_ctl_core::why::{STORAGE_KINDS, add_changes, explain_object, explain_with_logs};
 use xebec_history::answers::ObjectChange;
 use xebec_model::pod;
-use xebec_session::Session;
-use xebec_session::why::{STORAGE_KINDS, add_changes, explain_object, explain_with_logs};
 use xebec_traffic::TrafficReport;
 use xebec_why::{ClusterFacts, Explanation, HOST_OWNERS};
 

@@ -21,7 +21,7 @@ use serde::Deserialize;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
-use xebec_session::Session;
+use xebec_ctl_core::Session;
 
 use super::access::{PageAccess, has_own_origin};
 use super::cluster_data::ClusterData;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use xebec_ctl_core::why::recent_traffic;
 use xebec_rpc::v1::TrafficRequest;
-use xebec_session::why::recent_traffic;
 use xebec_traffic::TrafficReport;
 
 use super::cluster_data::Loaded;

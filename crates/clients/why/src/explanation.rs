@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use crate::evidence::cluster_facts::LogKey;

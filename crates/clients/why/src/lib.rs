@@ -22,7 +22,7 @@ mod similar;
 mod tests;
 mod wording;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 pub use xebec_ingress_routes::HOST_OWNERS;
 use xebec_model::ServiceType;
 use xebec_model::service::spec;

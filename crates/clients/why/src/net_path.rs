@@ -3,8 +3,8 @@
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::well_known::SERVICE_PROXY_NAME;
 use xebec_model::{condition, container, container_port, pod, service, service_port};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::well_known::{CONTROLLER_REVISION_HASH, POD_TEMPLATE_HASH};
 use xebec_service_routes::Protocol;

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
-use xebec_api::time::human_duration;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::human_duration;
 use xebec_json::{Value, json};
 use xebec_model::service::is_headless;
 use xebec_model::service::spec;

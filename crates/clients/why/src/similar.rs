@@ -1,6 +1,6 @@
 //! Finds the name or labels that are most similar to the given ones, for suggestions.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::wording::label_pairs;
 

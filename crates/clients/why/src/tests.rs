@@ -24,7 +24,7 @@ mod workloads;
 use std::sync::Arc;
 
 use expect_test::Expect;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_history::answers::{FieldChange, ObjectChange, ObjectDiff, ObjectName, WriteAction};
 use xebec_json::{Value, json};
 use xebec_traffic::TrafficReport;
@@ -97,7 +97,7 @@ impl Situation {
     }
 
     fn explain(&self, kind: &str, name: &str) -> super::Explanation {
-        let now = xebec_api::time::parse(NOW).expect("valid timestamp").as_second();
+        let now = xebec_apimachinery::time::parse(NOW).expect("valid timestamp").as_second();
         let mut facts = ClusterFacts::new(now, Some("default".to_owned()));
         for kind in KINDS {
             let objects = self.objects.iter().filter(|object| object.kind() == *kind).cloned();

@@ -1,7 +1,7 @@
 //! Formats lists, counts, quantities and durations for sentences.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 
 /// The maximum number of names in a list.
 const MAX_LISTED: usize = 4;

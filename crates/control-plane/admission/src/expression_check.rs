@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_cel::Type;
 use xebec_json::{Value, json};
 use xebec_schema::{openapi_schemas, schema_table};

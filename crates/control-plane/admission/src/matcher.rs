@@ -1,7 +1,7 @@
 //! Decides which requests a webhook, policy or binding applies to, by its rules and label selectors.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::{
     MatchPolicy, MatchResources, RuleWithOperations, Webhook, match_resources, object, rule_with_operations,
     webhook,

@@ -6,7 +6,7 @@ pub(crate) mod mutation;
 mod validation;
 pub(crate) mod verdict;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_cel::{Activation, Environment, Type};
 use xebec_model::admission_policy::spec;
 use xebec_model::field::{Field, FieldType, List};

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_apimachinery::error::{ApiError, FieldError, Reason};
 use xebec_json::{Value, json};
 use xebec_model::admission_review::{self, request, response};
 use xebec_model::{AdmissionReview, Status, status, status_cause, status_details};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_cel::Type;
 use xebec_json::Value;
 use xebec_model::{FailurePolicy, ReinvocationPolicy, webhook, webhook_configuration};

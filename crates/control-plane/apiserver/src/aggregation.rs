@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use futures::future::join_all;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_state::State;
 
 pub use front_proxy::FrontProxy;

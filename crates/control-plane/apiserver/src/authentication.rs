@@ -21,7 +21,7 @@ use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
 
 use x509_parser::prelude::{FromDer, X509Certificate};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_json::Value;
 use xebec_state::State;
 

@@ -20,7 +20,7 @@ mod rbac;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 

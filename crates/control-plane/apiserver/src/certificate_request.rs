@@ -9,7 +9,7 @@ use rustls::pki_types::pem::PemObject as _;
 use x509_parser::prelude::{
     AttributeTypeAndValue, FromDer as _, GeneralName, ParsedExtension, X509CertificationRequest,
 };
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::certificate_signing_request::spec;
 use xebec_model::field::{Bytes, Field};
 

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use rand::RngExt as _;
-pub use xebec_api::time::{rfc3339, rfc3339_micro};
+pub use xebec_apimachinery::time::{rfc3339, rfc3339_micro};
 use xebec_state::ProposalId;
 
 /// A source of the current time.

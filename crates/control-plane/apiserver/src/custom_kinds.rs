@@ -13,7 +13,7 @@ pub(crate) mod schema_rules;
 
 use std::sync::Arc;
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_kinds::custom::{CustomKind, DEFINITIONS, SchemaSource};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;

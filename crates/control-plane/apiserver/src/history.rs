@@ -13,7 +13,7 @@ mod undo_plan;
 use std::pin::pin;
 
 use serde::Serialize;
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::HistoryRequest;
 
 use self::reader::HistoryReader;

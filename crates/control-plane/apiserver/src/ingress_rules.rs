@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_model::ingress_class::IngressDialect;
 use xebec_state::State;
 

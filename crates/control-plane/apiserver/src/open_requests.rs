@@ -13,7 +13,7 @@ use axum::body::{Body, HttpBody as _};
 use axum::response::Response;
 use futures::FutureExt as _;
 use http_body_util::BodyExt as _;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_shares::{ShareExceeded, SharePermit, SharedLimit, TenantShare};
 
 use self::counted_body::{CountedBody, StreamMeter};

@@ -21,7 +21,7 @@ use http::Response;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use tonic::transport::Channel;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_rpc::node::v1::node_client::NodeClient;
 
 pub(crate) use client_tls::{ClientCredentials, ServerTrust};

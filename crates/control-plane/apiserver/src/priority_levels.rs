@@ -13,8 +13,8 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use http::{HeaderName, HeaderValue};
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::flow_schema::spec::priority_level_configuration;
 use xebec_state::State;

@@ -35,7 +35,7 @@ impl Default for PrometheusMetrics {
     fn default() -> Self {
         let mut registry = Registry::default();
         let build = Family::<_, Gauge>::default();
-        build.get_or_create(&xebec_api::release::build_labels()).set(1);
+        build.get_or_create(&xebec_apimachinery::release::build_labels()).set(1);
         registry.register("kubernetes_build_info", "The release", build);
         Self { requests: RequestMetrics::new(&mut registry), registry: Mutex::new(registry) }
     }

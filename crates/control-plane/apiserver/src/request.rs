@@ -7,8 +7,8 @@ pub(crate) mod target;
 use std::time::Duration;
 
 use bytes::Bytes;
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_state::ObjectEntry;
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, timeout};
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::{BuiltInKind, node, pod};

@@ -5,8 +5,8 @@ mod client_verdict;
 use std::collections::BTreeMap;
 
 use futures::future::{BoxFuture, join_all};
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_model::sleep::{MAX_REPORTED_USES, SLEEPERS, SleepState, sleep_after};
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_rpc::v1::report_uses_response::Outcome;

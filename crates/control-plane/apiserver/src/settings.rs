@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicU32;
 use ipnet::IpNet;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
-use xebec_api::ip::DualStackCidr;
+use xebec_apimachinery::ip::DualStackCidr;
 use xebec_model::well_known::{DEFAULT_POD_CIDR, DEFAULT_SERVICE_CIDR};
 
 use crate::PodSecurityDefaults;

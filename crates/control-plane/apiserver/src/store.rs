@@ -11,8 +11,8 @@ pub(crate) mod stored_json;
 use std::sync::Arc;
 
 use tokio::sync::watch;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_history::{HistoryPage, HistoryQuery};
 use xebec_state::{ObjectEntry, State, Transaction, TransactionReply};
 

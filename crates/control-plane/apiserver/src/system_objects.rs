@@ -7,8 +7,8 @@ mod reconciliation;
 mod role_rules;
 
 use futures::future::{BoxFuture, join_all};
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod::SYSTEM_PRIORITIES;
 

@@ -39,7 +39,7 @@ mod versions;
 mod volume_claims;
 mod warnings;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 

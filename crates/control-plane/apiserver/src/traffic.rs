@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_model::{node, pod};
 use xebec_rpc::v1::{TrafficRequest, TrafficResponse};
 use xebec_traffic::{KEPT_SECONDS, TrafficReport};

@@ -22,8 +22,8 @@ mod written_object;
 
 use std::sync::Arc;
 
-use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, NAMESPACE};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 

@@ -5,7 +5,7 @@
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_model::storage::folder_node;
 use xebec_model::{persistent_volume_claim, pod};
 use xebec_rpc::error::to_status;

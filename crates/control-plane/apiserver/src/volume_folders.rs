@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use tokio::time::timeout;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
 use xebec_model::storage::{capacity_bytes, local_path_node_label, node_label};
 use xebec_model::volume_backup::BackupStatus;

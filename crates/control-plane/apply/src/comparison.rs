@@ -1,7 +1,7 @@
 //! Finds the paths at which two objects differ. Equal parts are not split, so a small change to a
 //! large object is cheap. The order of list items with an identity is no difference.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 
 use crate::field_set::FieldSet;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_apimachinery::error::{ApiError, FieldError, Reason};
 
 use crate::field_set::FieldSet;
 use crate::managed_fields::ManagerId;

@@ -3,8 +3,8 @@
 mod last_applied;
 mod schemaless_entries;
 
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 

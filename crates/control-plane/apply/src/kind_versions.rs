@@ -5,8 +5,8 @@
 
 use std::pin::Pin;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 
 use crate::field_set::FieldSet;
 use crate::merge_schema::MergeSchema;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{SmolStr, Value, json};
 use xebec_model::ManagedFieldsEntry;
 use xebec_model::managed_fields_entry::{

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 
 use crate::field_set::{FieldSet, field_step};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use either::Either::{Left, Right};
 use serde::{Serialize, Serializer};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, SmolStr, Value};
 
 use crate::field_set::{FieldSet, field_step, json_step};

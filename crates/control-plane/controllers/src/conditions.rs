@@ -1,7 +1,7 @@
 //! Access to `status.conditions`. A controller changes only the conditions that it owns.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ConditionStatus, condition, object};
 
 use crate::message::shorten;

@@ -2,7 +2,7 @@
 //! reconcile one key.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::plan::Plan;
 use crate::view::ClusterView;

@@ -1,7 +1,7 @@
 //! Maintains objects that the cluster itself defines: creates missing ones and corrects changed
 //! fields. Fields that defaulting or other writers added are kept.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::{endpoints, service};
 

@@ -1,6 +1,6 @@
 //! Adds and removes finalizers. A controller changes only its own, and the others keep their order.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::FINALIZERS;
 
 /// Whether an object has this finalizer.

@@ -6,5 +6,5 @@ pub const MAX_MESSAGE_BYTES: usize = 4096;
 /// The message, without its middle if it is longer than [`MAX_MESSAGE_BYTES`].
 #[must_use]
 pub fn shorten(message: &str) -> String {
-    xebec_api::excerpt::shorten(message.to_owned(), MAX_MESSAGE_BYTES)
+    xebec_apimachinery::excerpt::shorten(message.to_owned(), MAX_MESSAGE_BYTES)
 }

@@ -2,9 +2,9 @@
 //! [`crate::storage::storage_link`] has those of volumes and claims.
 
 use ipnet::IpNet;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::host_port::host_ports;
 use xebec_model::pod::{device_claims, node_name};
 use xebec_model::replicated::is_replicated;

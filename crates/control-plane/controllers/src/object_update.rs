@@ -1,7 +1,7 @@
 //! An object before and after a change, so that a controller can skip changes of fields that it does not
 //! read. This only saves work: a plan never depends on the earlier version.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::view::ClusterView;
 

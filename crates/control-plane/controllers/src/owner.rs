@@ -1,7 +1,7 @@
 //! Ownership: owner references, and how owners adopt and release objects by their selector.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::{Value, json};
 use xebec_model::field::Items;
 use xebec_model::object::metadata;

@@ -5,7 +5,7 @@ mod budget;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::{event, object};
 

@@ -23,7 +23,7 @@ pub(crate) mod storage_link;
 mod tests;
 mod volume_phase;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::storage::claim_names;
 use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc, volume_attachment};

@@ -6,7 +6,7 @@ mod custom_kinds;
 mod event_cost;
 mod plan_size;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 
 pub(crate) use cluster::TestCluster;

@@ -15,7 +15,7 @@ pub(crate) mod stateful_set;
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::IntOrString;
 use xebec_model::workload;
 

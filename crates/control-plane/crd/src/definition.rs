@@ -5,7 +5,7 @@ mod expressions;
 mod list_types;
 mod structure;
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
 use xebec_json::Value;
 use xebec_model::JsonSchema;

@@ -1,7 +1,7 @@
 //! The implicit fields of an `x-kubernetes-embedded-resource`: `apiVersion`, `kind` and `metadata`.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
 use xebec_json::Value;
 use xebec_model::object::{API_VERSION, KIND, METADATA};
 use xebec_model::{ObjectMeta, object_meta};

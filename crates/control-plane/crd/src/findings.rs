@@ -1,6 +1,6 @@
 //! Field errors in the words of Kubernetes. Their number and their length are bounded.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;
 

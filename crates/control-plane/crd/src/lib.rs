@@ -17,7 +17,7 @@ mod schema_node;
 mod tests;
 mod validation;
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;
 

@@ -3,7 +3,7 @@
 mod definitions;
 mod objects;
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_json::{Value, json};
 
 fn yaml(text: &str) -> Value {

@@ -6,7 +6,7 @@ mod formats;
 mod openapi;
 pub(crate) mod rules;
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
 use xebec_json::Value;
 use xebec_schema::field_path::FieldPath;

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
-use xebec_api::ip::check_external_address;
+use xebec_apimachinery::ip::check_external_address;
 pub use xebec_apiserver::audit::AuditConfig;
 pub use xebec_apiserver::authentication::login::{OidcConfig, TokenWebhookConfig};
 use xebec_files::config_text;
@@ -78,7 +78,8 @@ impl MasterConfig {
     }
 
     fn check(&self) -> Result<(), String> {
-        xebec_api::name::dns_label(&self.name).map_err(|why| format!("name = {:?}: {why}", self.name))?;
+        xebec_apimachinery::name::dns_label(&self.name)
+            .map_err(|why| format!("name = {:?}: {why}", self.name))?;
         for (field, address) in
             [("client_address", &self.client_address), ("peer_address", &self.peer_address)]
         {

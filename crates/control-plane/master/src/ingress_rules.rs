@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_apiserver::DecodedObjects;
 use xebec_apiserver::ingress_rules::{GATEWAY_RESOURCES, IngressRules};
 use xebec_ingress_routes::gateway::{GatewayObjects, GatewayResource, ReferenceLookup};

@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use tokio::time::Instant;
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};

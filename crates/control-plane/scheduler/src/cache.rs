@@ -10,7 +10,7 @@ mod zone_counts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::resource_claim;
 

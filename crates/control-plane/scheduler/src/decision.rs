@@ -1,6 +1,6 @@
 //! The result of a scheduling pass.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::{ClusterEvent, NamespacedName, PodInfo};
 

@@ -14,7 +14,7 @@ mod resource_slice;
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::AllocationResult;
 use xebec_model::node_affinity::NodeAffinity;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod_disruption_budget::{spec, status};
 
 use crate::PodInfo;

@@ -1,7 +1,7 @@
 //! The resources that a pod takes from its node, also in the middle of a resize.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::Entries;
 use xebec_model::pod::status;
 use xebec_model::resources::{Resources, overhead, requests, sum_containers};

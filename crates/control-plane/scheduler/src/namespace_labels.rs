@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 
 /// The labels of every namespace, by its name.
 #[derive(Clone, Debug, Default)]

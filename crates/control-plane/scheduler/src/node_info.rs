@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::host_port::HostPort;
 use xebec_model::replicated::ReplicationSupport;
 use xebec_model::resources::Resources;

@@ -2,8 +2,8 @@
 //!
 //! A pod beyond a limit is unschedulable. If it is on a node already, its rules do not bind other pods.
 
-use xebec_api::json_size::has_more_values;
-use xebec_api::object::Object;
+use xebec_apimachinery::json_size::has_more_values;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::pod::spec;
 

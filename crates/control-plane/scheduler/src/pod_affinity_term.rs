@@ -1,8 +1,8 @@
 //! One term of a pod's affinity or anti-affinity. The rules are those of
 //! <https://kubernetes.io/docs/concepts/scheduling-eviction/assign-pod-node/>.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::field::{Field, List};
 use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
 use xebec_model::weighted_pod_affinity_term::{POD_AFFINITY_TERM, WEIGHT};

@@ -1,6 +1,6 @@
 //! A pod as the scheduler sees it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::pod::spec::affinity::node_affinity;

@@ -1,7 +1,7 @@
 //! A label selector whose cost does not depend on how many labels a pod has.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::json;
 use xebec_model::label_selector_spec::{MATCH_EXPRESSIONS, MATCH_LABELS};
 use xebec_model::{LabelSelectorSpec, label_selector_requirement, object};

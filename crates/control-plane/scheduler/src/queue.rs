@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use self::ready_pods::ReadyPods;
 use crate::{ClusterEvent, NamespacedName, PodInfo, PodReference, SchedulingDecision, is_pending};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::cluster_event::{awaited_events, helpful_events};
 use crate::disruption_budgets::DisruptionBudgets;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::taint::{Toleration, placement_tolerations};
 use xebec_model::topology_spread_constraint::{

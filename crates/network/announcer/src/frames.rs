@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use etherparse::{NetSlice, PacketBuilder, SlicedPacket, TransportSlice};
-use xebec_api::ip::from_octets;
+use xebec_apimachinery::ip::from_octets;
 
 use crate::election::Broadcast;
 

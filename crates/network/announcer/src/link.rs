@@ -12,7 +12,7 @@ use socket2::{Domain, SockAddr, SockAddrStorage, SockFilter, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::conflict_check::ConflictCheck;

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use xebec_api::ip::{DualStackCidr, address_at};
+use xebec_apimachinery::ip::{DualStackCidr, address_at};
 use xebec_client::{InClusterConfig, InClusterError};
 use xebec_service_routes::dns::{Name, ZoneSettings};
 

@@ -65,7 +65,7 @@ impl TenantDirectory {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_client::fake::{FakeMaster, client_for};
     use xebec_json::json;
 

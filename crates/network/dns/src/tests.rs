@@ -12,7 +12,7 @@ use std::sync::{Arc, LazyLock};
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name, RecordType};
 use ipnet::IpNet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_service_routes::dns::{self, ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
 

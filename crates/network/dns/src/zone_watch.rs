@@ -7,7 +7,7 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Change, Client};
 use xebec_model::dns_settings::{
     DnsEntryError, FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names,

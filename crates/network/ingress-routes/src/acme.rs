@@ -8,7 +8,7 @@ mod host_claims;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ingress, ingress_rule, ingress_tls, object};
 
 use self::host_claims::{ClaimError, HostClaims, covering_wildcard, is_wildcard};

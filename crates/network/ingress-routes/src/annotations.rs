@@ -4,7 +4,7 @@
 //! would open to everybody what its author meant to protect. [`RESTRICTIONS`] is the one table of these.
 //! Those of ingress-nginx that are implemented count only while one of them is invalid.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ingress_class::IngressDialect;
 use xebec_service_routes::trimming::is_traefik_setting;
 

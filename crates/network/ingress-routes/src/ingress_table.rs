@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use http::StatusCode;
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_model::trusted_proxies::TrustedProxies;
 
 use crate::access::CredentialCopies;

@@ -7,7 +7,7 @@ mod reader;
 use std::num::NonZeroU32;
 
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ingress_class::IngressDialect;
 
 pub use self::access_rules::access_policy;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 const MAX_QUOTED_BYTES: usize = 128;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use xebec_api::ip::IpFamily;
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_model::built_in_ingress::{AUTH_NAMESPACES, EXTERNAL_NAMES};
 use xebec_model::field::IntOrString;
 use xebec_model::ingress_class::IngressDialect;

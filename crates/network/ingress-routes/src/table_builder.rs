@@ -13,7 +13,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_model::ingress::spec;
 use xebec_model::ingress_class::{IngressDialect, served_dialect};
 use xebec_model::well_known::INGRESS_CLASS;

@@ -9,7 +9,7 @@ mod restrictions;
 mod sizes;
 
 use expect_test::expect;
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_json::{Value, json};
 use xebec_model::ingress_class::{CONTROLLER, is_served};
 use xebec_service_routes::ServiceCatalog;

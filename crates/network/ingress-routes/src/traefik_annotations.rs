@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::TRAEFIK_SERVICE_PREFIX;
 use xebec_service_routes::trimming::is_traefik_setting;
 use xxhash_rust::xxh3::xxh3_64;

@@ -1,6 +1,6 @@
 //! Removes from an Ingress what routing does not read, before the ingress caches it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ingress, object_meta};
 use xebec_service_routes::trimming::replace_metadata;
 

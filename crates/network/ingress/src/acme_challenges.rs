@@ -9,7 +9,7 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::server::ClientHello;
 use rustls::sign::CertifiedKey;
 use xebec_ingress_routes::acme::AcmeChallenge;
-use xebec_tls::key_pair;
+use xebec_user_certificates::key_pair;
 
 pub(crate) const ACME_PROTOCOL: &[u8] = b"acme-tls/1";
 

@@ -11,12 +11,12 @@ use rustls::client::verify_server_name;
 use rustls::pki_types::{PrivateKeyDer, ServerName};
 use rustls::server::{ClientHello, ParsedCertificate};
 use rustls::sign::CertifiedKey;
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_ingress_routes::IngressTable;
 use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::secret;
-use xebec_tls::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
+use xebec_user_certificates::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 
 /// The host name in the default certificate.
 const DEFAULT_HOST: &str = "ingress.xebec.invalid";

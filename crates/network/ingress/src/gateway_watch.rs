@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState};
 use xebec_ingress_routes::gateway::{GatewayKind, GatewayResource, PORTS_CONFIG_MAP, RESOURCES_KEY};
 use xebec_model::namespace;
@@ -125,7 +125,7 @@ fn keep_labels(namespace: Object) -> Object {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::error::{ApiError, Reason};
+    use xebec_apimachinery::error::{ApiError, Reason};
     use xebec_client::fake::{FakeMaster, Fault, client_for};
 
     use super::*;

@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
 use xebec_metrics::MetricsPage;
@@ -183,7 +183,7 @@ impl IngressServer {
     pub(crate) fn set_table(
         &mut self,
         table: IngressTable,
-        secret: impl Fn(&NamespacedName) -> Option<Arc<xebec_api::object::Object>>,
+        secret: impl Fn(&NamespacedName) -> Option<Arc<xebec_apimachinery::object::Object>>,
     ) {
         self.context.handler.certificates.update(&table, &mut self.certificate_cache, secret);
         self.previous_table = Some(self.context.handler.table.swap(Arc::new(table)));

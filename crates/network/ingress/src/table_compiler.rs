@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
 use xebec_ingress_routes::gateway::{
     BUNDLE_KEY, PodPorts, ReferenceLookup, RouteContext, ServedRoutes, bundle_copy_name,

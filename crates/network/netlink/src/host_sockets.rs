@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 
 use nix::libc::NETLINK_SOCK_DIAG;
-use xebec_api::ip::{IpFamily, from_octets};
+use xebec_apimachinery::ip::{IpFamily, from_octets};
 
 use crate::message::{Attributes, MessageBatch, NetlinkError, family_number};
 use crate::nftables::matches::TCP;

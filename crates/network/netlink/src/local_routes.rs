@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use nix::libc::NETLINK_ROUTE;
-use xebec_api::ip::{IpFamily, from_octets, octets};
+use xebec_apimachinery::ip::{IpFamily, from_octets, octets};
 
 use crate::message::{
     Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError, family_number,

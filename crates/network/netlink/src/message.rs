@@ -6,7 +6,7 @@
 
 use netlink_sys::{Socket, SocketAddr};
 use nix::sys::socket::{setsockopt, sockopt};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 const NLM_F_REQUEST: u16 = 0x01;
 const NLM_F_ACK: u16 = 0x04;

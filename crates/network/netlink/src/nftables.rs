@@ -8,7 +8,7 @@ mod transaction;
 pub mod expression;
 pub mod matches;
 
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 pub use listing::{
     ListedChain, ListedRule, ListedTable, TableVersion, find_table, list_base_chains, list_rules,

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 
 use ipnet::IpNet;
 use nix::libc::NETLINK_GENERIC;
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 
 use crate::message::{Attributes, MessageBatch, NetlinkError, family_number};
 

@@ -5,8 +5,8 @@
 
 use ipnet::IpNet;
 use serde::Deserialize;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 
 use crate::identity::PortName;

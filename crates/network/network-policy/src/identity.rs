@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::object::metadata;
 use xebec_model::{container, container_port, pod};
 use xebec_service_routes::NodeNetwork;

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use serde::Deserialize;
-use xebec_api::ip::{IpFamily, to_bits};
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::{IpFamily, to_bits};
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{IntOrString, Items};
 use xebec_model::network_policy::spec;
 use xebec_model::{

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::selector::LabelSelector;
 
 use crate::identity::{LabelSet, PodIdentity, PortName};
 

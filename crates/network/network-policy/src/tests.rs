@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use proptest::prelude::*;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::*;

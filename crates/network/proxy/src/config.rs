@@ -1,7 +1,7 @@
 //! The proxy's configuration, read from its pod's environment and ServiceAccount files.
 
 use ipnet::IpNet;
-use xebec_api::ip::DualStackCidr;
+use xebec_apimachinery::ip::DualStackCidr;
 use xebec_client::{InClusterConfig, InClusterError};
 
 /// The proxy's configuration.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use ipnet::IpNet;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_announcer::AddressAnnouncer;
-use xebec_api::ip::{DualStackCidr, IpFamily};
+use xebec_apimachinery::ip::{DualStackCidr, IpFamily};
 use xebec_client::Client;
 use xebec_netlink::nftables::{ListedTable, find_table, policy_table, proxy_table};
 use xebec_netlink::{NetlinkError, PacketLog, local_routes};

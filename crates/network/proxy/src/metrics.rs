@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use http::{Response, StatusCode};
 use tokio_util::task::AbortOnDropHandle;
-use xebec_api::ip::DualStackCidr;
+use xebec_apimachinery::ip::DualStackCidr;
 use xebec_client::Cache;
 use xebec_json::json;
 use xebec_metrics::{Counter, Gauge, Labels, LatencyHistogram, MetricsPage, PROXY_PORT, server};

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort, Source, TransportProtocol};
 use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::matches::{TCP, UDP};

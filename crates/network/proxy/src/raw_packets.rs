@@ -9,7 +9,7 @@ use etherparse::{
     Icmpv4Type, Icmpv6Type, IpHeaders, IpNumber, IpSlice, PacketBuilder, PacketBuilderStep, TcpHeader,
 };
 use socket2::{Socket, Type};
-use xebec_api::ip::{IpFamily, to_bits};
+use xebec_apimachinery::ip::{IpFamily, to_bits};
 use xebec_netlink::nftables::PACKET_MARK;
 use xebec_service_routes::Protocol;
 

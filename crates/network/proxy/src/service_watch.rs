@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_client::{Cache, CacheGroup, Client, InClusterError};
 use xebec_metrics::count_socket;
 use xebec_netlink::NetworkWatch;

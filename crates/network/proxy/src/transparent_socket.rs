@@ -3,7 +3,7 @@
 use std::io;
 
 use socket2::{Domain, Protocol, Socket, Type};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 /// A socket that never blocks. A raw one sends whole IP packets.
 pub(crate) fn open_socket(family: IpFamily, kind: Type, is_transparent: bool) -> io::Result<Socket> {

@@ -19,7 +19,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use xebec_api::ip::is_special;
+use xebec_apimachinery::ip::is_special;
 
 use crate::endpoints::Protocol;
 use crate::host_resolver::relay_address;

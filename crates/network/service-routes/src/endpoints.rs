@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::endpoint_conditions::{READY, SERVING, TERMINATING};
 use xebec_model::field::IntOrString;
 use xebec_model::sleep::SLEEPERS;

@@ -8,7 +8,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::is_ingress_service;
 use xebec_model::service::spec;
 use xebec_model::service::status::load_balancer;

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::is_headless;
 use xebec_model::service::{spec, status};
 use xebec_model::{endpoint, endpoint_slice};

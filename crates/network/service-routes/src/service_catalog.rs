@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use xebec_api::ip::IpFamily;
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_model::endpoint_slice;
 
 use crate::endpoints::service_name;

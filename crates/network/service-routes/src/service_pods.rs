@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Endpoint, endpoint, endpoint_slice, for_node, for_zone};
 
 use crate::endpoints::is_ready;

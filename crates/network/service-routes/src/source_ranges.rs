@@ -1,8 +1,8 @@
 //! The clients that may use the load balancer of a Service. A list that cannot be read allows nobody.
 
 use ipnet::IpNet;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::spec;
 use xebec_model::well_known::SOURCE_RANGES;
 

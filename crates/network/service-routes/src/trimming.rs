@@ -3,7 +3,7 @@
 //! Annotations, labels and field owners may be far larger than the rest. Without them, a change of
 //! one also rebuilds no table.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::built_in_ingress::{AUTH_NAMESPACES, TRAEFIK_SERVICE_PREFIX, is_ingress_service};
 use xebec_model::field::{Field, Map, Parent as _, Text};

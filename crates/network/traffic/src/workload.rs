@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{LABELS, OWNER_REFERENCES};
 use xebec_model::owner_reference;
 use xebec_model::well_known::POD_TEMPLATE_HASH;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_model::field::{Field, Json};
 use xebec_model::object::metadata;

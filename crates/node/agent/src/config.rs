@@ -8,8 +8,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use xebec_api::ip::check_external_address;
-use xebec_api::name;
+use xebec_apimachinery::ip::check_external_address;
+use xebec_apimachinery::name;
 use xebec_files::config_text;
 use xebec_runtime::image::RegistriesConfig;
 

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::{Container, container, container_extended_resource_request as mapping, pod};
 use xebec_runtime::{ContainerSpec, Runtime};

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, Client};
 use xebec_model::pod::{self, DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, is_terminal};
 use xebec_model::{

@@ -6,8 +6,8 @@ pub(crate) mod sender;
 
 use jiff::Timestamp;
 use tokio::sync::mpsc;
-use xebec_api::excerpt::shorten;
-use xebec_api::object::Object;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::Object;
 use xebec_model::container;
 use xebec_model::pod::spec::{CONTAINERS, EPHEMERAL_CONTAINERS, INIT_CONTAINERS};
 

@@ -113,7 +113,11 @@ impl NodeMetrics {
             "Ended runs",
             self.counters.terminations().clone(),
         );
-        page.numbers("kubernetes_build_info", "The release", [(xebec_api::release::build_labels(), 1.0)]);
+        page.numbers(
+            "kubernetes_build_info",
+            "The release",
+            [(xebec_apimachinery::release::build_labels(), 1.0)],
+        );
         for (side, file) in [("client", "node.crt"), ("server", "kubelet.crt")] {
             let pem = std::fs::read(self.data_dir.join("pki").join(file)).unwrap_or_default();
             if let Ok(validity) = CertificateValidity::from_pem(&pem) {

@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use tokio::sync::{mpsc, watch};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_model::{namespace, pod};
 use xebec_netlink::NetworkWatch;

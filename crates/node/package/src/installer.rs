@@ -12,7 +12,7 @@ use anyhow::{Result, bail, ensure};
 use futures::future::BoxFuture;
 use tempfile::TempDir;
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::release::ARCHITECTURE;
+use xebec_apimachinery::release::ARCHITECTURE;
 use xebec_rpc::node::v1::packages_server::Packages;
 use xebec_rpc::upload;
 use xebec_rpc::v1::{

@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::{broadcast, mpsc};
 use tokio::time::Instant;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use self::state::FakeState;
 use crate::image::{Credentials, PullError};

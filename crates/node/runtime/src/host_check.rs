@@ -8,7 +8,7 @@ use std::path::Path;
 
 use nix::sched::{CloneFlags, unshare};
 use rtnetlink::{LinkVeth, LinkVxlan};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::{Expressions, Header, R0};
 use xebec_netlink::nftables::{Chain, Family, Hook, NftTable, NftTransaction, matches};

@@ -37,7 +37,7 @@ use futures::{FutureExt as _, Stream, TryStreamExt as _};
 use ipnet::IpNet;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use self::addresses::PodAddresses;
 pub use self::firewall::remove_firewall_rules;

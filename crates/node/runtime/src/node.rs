@@ -29,7 +29,7 @@ use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_shares::SharedLimit;
 
 pub use purge::{kill_sandboxes, purge_sandboxes};

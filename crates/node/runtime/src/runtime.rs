@@ -10,7 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::net::{TcpSocket, TcpStream, UdpSocket, UnixSocket};
 use tokio::sync::{broadcast, mpsc};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use crate::image::{Credentials, PullError};
 use crate::{ContainerSpec, ImageInfo, PodPause, Resources, RuntimeError, Sandbox, SandboxSpec};

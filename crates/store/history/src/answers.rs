@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_state::{ChangeAuthor, Key};
 
 use crate::diff::compare;

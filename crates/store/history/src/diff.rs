@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::excerpt::shorten;
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_json::{Map, Value};
 use xebec_model::object::metadata::ANNOTATIONS;
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ServiceType, cluster_role, object, role_binding, service};
 
 /// Parts of the names of the annotations that restrict access to an Ingress.

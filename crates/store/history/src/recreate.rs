@@ -1,6 +1,6 @@
 //! Prepares a deleted object for being created again, and says what that does or does not bring back.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
 use xebec_model::storage::{EARLIER_CLAIM, SELECTED_NODE, is_ephemeral_claim};
 use xebec_model::volume_restore::source_backup;

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::object_reference::{API_VERSION, KIND, NAME, NAMESPACE, RESOURCE_VERSION, UID};

@@ -4,7 +4,7 @@
 //! kubectl and other tools copy the whole manifest into one.
 
 use bytes::Bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::field::{Field, FieldType, Map};
 use xebec_model::object::metadata::{ANNOTATIONS, LABELS};

@@ -1,7 +1,7 @@
 //! Removes the fields that only the server sets. `get` prints them, so manifests may contain them, but a
 //! create request must not.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::job::spec;
 use xebec_model::object::metadata;

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 use xebec_model::object::metadata::{
     CREATION_TIMESTAMP, FINALIZERS, GENERATION, MANAGED_FIELDS, OWNER_REFERENCES, RESOURCE_VERSION, UID,

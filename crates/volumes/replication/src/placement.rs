@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use sha2::{Digest as _, Sha256};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::{disk_bytes, has_disk_on, room_bytes};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata::LABELS;

@@ -6,7 +6,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, LABELS};
 use xebec_model::replicated::{COPY_LABEL_PREFIX, HAS_COPY, REPLICATED_PROVISIONER, copy_label};
 use xebec_model::storage::PROVISIONED_BY;

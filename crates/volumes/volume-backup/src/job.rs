@@ -131,7 +131,7 @@ impl RunningJob {
 #[cfg(test)]
 mod tests {
     use futures::stream;
-    use xebec_backup::BackupLocation;
+    use xebec_cluster_backup::BackupLocation;
     use xebec_rpc::node::v1::{FromWorker, WorkerJob};
 
     use super::*;

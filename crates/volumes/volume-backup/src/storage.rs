@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use ring::digest::{SHA256, digest};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use xebec_backup::BackupLocation;
+use xebec_cluster_backup::BackupLocation;
 use xebec_rpc::node::v1::storage_call::Action;
 use xebec_rpc::node::v1::{RepositoryFileKind as FileKind, StorageAnswer, StorageCall};
 

@@ -15,7 +15,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rustic_core::jiff::Timestamp;
 use tempfile::TempDir;
-use xebec_backup::BackupLocation;
+use xebec_cluster_backup::BackupLocation;
 use xebec_file_tree::TreeReceiver;
 use xebec_rpc::node::v1::storage_call::Action;
 use xebec_rpc::node::v1::worker_job::Task;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use xebec_agent::{AgentConfig, NodeMembership, check_membership};
-use xebec_api::ip::join_host_port;
+use xebec_apimachinery::ip::join_host_port;
 use xebec_master::MasterConfig;
 use xebec_package::SystemdService;
 

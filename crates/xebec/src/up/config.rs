@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use xebec_agent::{AgentConfig, CertificateFiles, EvictionConfig};
-use xebec_api::ip::check_external_address;
+use xebec_apimachinery::ip::check_external_address;
 use xebec_files::config_text;
 use xebec_master::MasterConfig;
 use xebec_master::config::{AuditConfig, ClusterConfig, OidcConfig, TokenWebhookConfig};

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use xebec_api::name::{self, RuleResult};
+use xebec_apimachinery::name::{self, RuleResult};
 
 use super::urls::UrlParts;
 use super::{CallResult, library};

@@ -11,7 +11,7 @@ use cel::common::ast::{CallExpr, Expr};
 use cel::objects::{Key, OptionalValue};
 use cel::{Context, ExecutionError, IdedExpr};
 use kube_cel::KubeCelExt;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 
 use super::conversions;
 use crate::checker::signatures;

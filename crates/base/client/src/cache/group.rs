@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::saved_copy::{CopyFolder, SavedCopy};
 use super::{Cache, CacheSelection, CacheTask};

@@ -57,7 +57,7 @@ impl InClusterConfig {
         let service_host = lookup("KUBERNETES_SERVICE_HOST").filter(|host| !host.is_empty());
         if let Some(host) = &service_host {
             let port = lookup("KUBERNETES_SERVICE_PORT").unwrap_or_else(|| "443".to_owned());
-            servers.push(xebec_api::ip::join_host_port(host, port));
+            servers.push(xebec_apimachinery::ip::join_host_port(host, port));
         }
         if servers.is_empty() {
             return Err(InClusterError::NoServers);

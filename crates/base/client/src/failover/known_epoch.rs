@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use tokio::sync::watch;
 use tonic::body::Body;
 use tower::{BoxError, Service};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_rpc::epoch::{EPOCH_HEADER, epoch_in};
 
 use crate::failover::master_link::PooledConnection;

@@ -4,7 +4,7 @@
 use std::error::Error;
 
 use tonic::{Code, ConnectError, Status};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_rpc::error::{STATUS_TRAILER, from_status};
 
 /// What is known about a failed request.

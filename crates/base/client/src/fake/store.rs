@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_rpc::v1::watch_event::Type;
 

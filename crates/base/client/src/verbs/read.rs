@@ -1,7 +1,7 @@
 //! Get and List. A list reads all pages, which show one revision whichever master serves them.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_rpc::v1::{Encoding, GetRequest, ListRequest, ListResponse};
 
 use crate::client::Client;

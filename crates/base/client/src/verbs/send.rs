@@ -4,7 +4,7 @@
 //! boxed futures: the gRPC client and the failover behind them are generated once, here.
 
 use futures::future::BoxFuture;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_rpc::v1;
 
 use crate::client::{Client, resources};

@@ -4,8 +4,8 @@
 
 use futures::future::BoxFuture;
 use tonic::{Request, Streaming};
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_rpc::v1::watch_event::Type;
 use xebec_rpc::v1::{Encoding, WatchEvent, WatchRequest};
 

@@ -4,8 +4,8 @@
 //! object it is for. Otherwise a repetition could overwrite a later change or delete a new object
 //! with the same name, so the caller gets an error that the outcome is unknown.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_rpc::v1::delete_request::Propagation as WirePropagation;

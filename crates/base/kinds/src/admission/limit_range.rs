@@ -3,8 +3,8 @@
 //!
 //! This module is pure. The messages are those of Kubernetes' LimitRanger.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::{Entries, Field, List};
 use xebec_model::messages::pod_rejection::USAGE_PER;
 use xebec_model::{

@@ -1,7 +1,7 @@
 //! The defaults of a pod's own `spec.resources`. They follow from its containers, so they are set only after webhooks
 //! and LimitRanges have changed those.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{container, pod};

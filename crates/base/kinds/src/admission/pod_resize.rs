@@ -3,7 +3,7 @@
 //! A bound pod holds its old size until its node has resized it. `status.resources` keeps the largest size
 //! until the node reports the actual one, and quotas and the scheduler count at least that.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, List};
 use xebec_model::resources::{Resources, requests};
 use xebec_model::{Container, PodSpec, container, node, pod, pod_spec, resource_requirements};

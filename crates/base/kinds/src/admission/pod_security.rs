@@ -5,7 +5,7 @@
 mod baseline;
 mod restricted;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::pod_rejection::POD_SECURITY;
 use xebec_model::{Container, SecurityContext, container, object, pod, pod_spec, pod_template_spec};
 

@@ -6,8 +6,8 @@ mod meter;
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::json;
 use xebec_model::messages::pod_rejection::MUST_SPECIFY;
 use xebec_model::pod::is_terminal;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::{Entries, Field, Map};
 use xebec_model::resources::{HUGE_PAGES_PREFIX, sum_containers};
 use xebec_model::{Container, ResourceRequirements, container, pod};

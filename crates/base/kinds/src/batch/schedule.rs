@@ -8,7 +8,7 @@ mod syntax;
 use croner::Cron;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::cron_job;
 
 use self::local_time::LocalTime;

@@ -2,7 +2,7 @@
 //!
 //! Of the metadata, a webhook can change only labels and annotations.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::{conversion_response as response, conversion_review as review, object, webhook_conversion};
 

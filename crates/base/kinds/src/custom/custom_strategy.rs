@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use xebec_api::error::FieldError;
-use xebec_api::json_path::scalar;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::json_path::scalar;
+use xebec_apimachinery::object::Object;
 
 use super::{CustomVersion, ScalePaths, VersionSchema, split_path};
 use crate::resource::{DefaultStrategy, Strategy};

@@ -1,8 +1,8 @@
 //! [`PrinterColumn`]: a column that a definition adds to the tables of its kind.
 
-use xebec_api::json_path::{JsonPath, scalar};
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::json_path::{JsonPath, scalar};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_json::{Value, json};
 use xebec_model::{
     CustomResourceColumnDefinition, CustomResourceDefinitionVersion,

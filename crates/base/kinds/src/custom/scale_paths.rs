@@ -1,7 +1,7 @@
 //! [`ScalePaths`]: the fields of a custom object that the subresource `scale` reads and writes.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{CustomResourceSubresourceScale, custom_resource_subresource_scale as scale};
 
 use crate::field_ref::FieldRef;

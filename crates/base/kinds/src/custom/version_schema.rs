@@ -7,8 +7,8 @@ use std::any::Any;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 
 use super::DerivedValues;

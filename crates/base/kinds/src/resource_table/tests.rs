@@ -4,7 +4,7 @@ mod known_fields;
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 
 use super::*;

@@ -6,8 +6,8 @@ mod policies;
 mod policy_bindings;
 mod webhooks;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     FailurePolicy, MatchPolicy, MatchResources, ReinvocationPolicy, RuleWithOperations, Webhook,
     admission_policy, admission_policy_binding, admission_policy_binding_spec, match_resources,

@@ -1,7 +1,7 @@
 //! Cell formats that the printer columns of several kinds share.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 use xebec_model::field::Field;
 use xebec_model::{condition, object};

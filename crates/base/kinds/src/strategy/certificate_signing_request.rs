@@ -1,9 +1,9 @@
 //! CertificateSigningRequests.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::RuleResult;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::{certificate_signing_request as csr, certificate_signing_request_spec as spec, condition};
 
 use crate::field_ref::FieldRef;
@@ -19,7 +19,7 @@ pub(crate) struct CertificateSigningRequest;
 
 impl Strategy for CertificateSigningRequest {
     fn validate_name(&self, name: &str) -> RuleResult {
-        xebec_api::name::path_segment(name)
+        xebec_apimachinery::name::path_segment(name)
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
@@ -57,7 +57,7 @@ fn signer_name(name: &str) -> RuleResult {
             Err(format!("the signers of kubernetes.io are {}", BUILT_IN.join(", ")))
         }
         Some((domain, path)) if domain.contains('.') && !path.is_empty() => {
-            xebec_api::name::dns_subdomain(domain)
+            xebec_apimachinery::name::dns_subdomain(domain)
         }
         _ => Err(SIGNER_FORM.into()),
     }

@@ -2,9 +2,9 @@
 //!
 //! The API server checks the certificates, so that this crate needs no X.509 parser.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::{cluster_trust_bundle, object};
 
 use super::cell_format::or_none;

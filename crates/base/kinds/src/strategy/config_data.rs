@@ -1,8 +1,8 @@
 //! Validation shared by ConfigMaps and Secrets: keys, the size limit and `immutable`.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::config_map;
 use xebec_model::field::{Entries, Field, FieldType as _, HasZero as _, Json, Map};
 

@@ -1,7 +1,7 @@
 //! ConfigMaps.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::config_map;
 
 use super::config_data::{DataField, count, decoded_len, validate, validate_update};

@@ -1,7 +1,7 @@
 //! ControllerRevisions.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{controller_revision, object, owner_reference};
 
 use super::cell_format::{cell, with_group};

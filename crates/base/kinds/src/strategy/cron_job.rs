@@ -1,9 +1,9 @@
 //! CronJobs.
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::cron_job::{spec, status};
 use xebec_model::{ConcurrencyPolicy, job, object};
 

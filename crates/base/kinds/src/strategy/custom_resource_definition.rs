@@ -5,8 +5,8 @@ mod defined_names;
 mod defined_versions;
 mod stored_versions;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::field::is_empty;
 use xebec_model::{

@@ -1,8 +1,8 @@
 //! DaemonSets.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::daemon_set::spec::{self, update_strategy};
 use xebec_model::daemon_set::status;
 use xebec_model::{DaemonSetUpdateType, RollingUpdateDaemonSet, rolling_update_daemon_set};

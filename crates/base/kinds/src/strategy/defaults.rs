@@ -1,6 +1,6 @@
 //! Defaults that several kinds share.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Integer, Parent};
 use xebec_model::object;
 

@@ -1,7 +1,7 @@
 //! Deployments.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::deployment::{spec, status};
 use xebec_model::{DeploymentStrategy, DeploymentUpdateType, deployment_strategy, rolling_update_deployment};
 

@@ -1,9 +1,9 @@
 //! DeviceTaintRules.
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::{name, time};
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::{name, time};
 use xebec_model::device_taint_rule::spec::taint;
 use xebec_model::{device_taint, device_taint_rule, object};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{Endpoint, Protocol, endpoint, endpoint_port, endpoint_slice, object};
 

@@ -1,8 +1,8 @@
 //! Endpoints, the predecessor of EndpointSlices.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     EndpointSubset, Protocol, endpoint_address, endpoint_port, endpoint_subset as subset, endpoints,
 };

@@ -1,9 +1,9 @@
 //! Events.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
-use xebec_api::object::Object;
-use xebec_api::{name, time};
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::RuleResult;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::{name, time};
 use xebec_model::event::involved_object;
 use xebec_model::field::{Field, Text};
 use xebec_model::{event, object};

@@ -1,8 +1,8 @@
 //! Events of `events.k8s.io`, which are stored as core Events. Some fields have other names.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::event_v1::regarding;
 use xebec_model::field::{Field, Json, Text};
 use xebec_model::{event, event_series, event_v1, object};

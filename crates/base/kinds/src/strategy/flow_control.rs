@@ -2,8 +2,8 @@
 
 mod spec_rules;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::priority_level_configuration::spec as level;
 use xebec_model::priority_level_configuration::spec::limited::limit_response::queuing;
 use xebec_model::{condition, flow_schema, priority_level_configuration};

@@ -2,8 +2,8 @@
 
 mod scaling_rules;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::{
     HorizontalPodAutoscalerBehavior, MetricSpec, MetricStatus, horizontal_pod_autoscaler as hpa,

@@ -7,7 +7,7 @@ mod metrics;
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::{horizontal_pod_autoscaler as v2, horizontal_pod_autoscaler_v1 as v1, object};
 

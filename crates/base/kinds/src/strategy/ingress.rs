@@ -2,8 +2,8 @@
 
 mod validate;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ingress, ingress_load_balancer_ingress as balancer, ingress_rule};
 
 use super::cell_format::{or_none, truncated_list};

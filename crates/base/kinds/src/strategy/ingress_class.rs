@@ -1,8 +1,8 @@
 //! IngressClasses.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Text;
 use xebec_model::ingress_class::spec::parameters;
 use xebec_model::{ingress_class, ingress_class_spec};

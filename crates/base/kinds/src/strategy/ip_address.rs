@@ -1,8 +1,8 @@
 //! IPAddresses, whose name is the address.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::RuleResult;
+use xebec_apimachinery::object::Object;
 use xebec_model::ip_address;
 use xebec_model::ip_address::spec::parent_ref;
 

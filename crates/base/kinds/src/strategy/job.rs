@@ -5,9 +5,9 @@ mod job_status;
 mod outcome_policies;
 mod template_update;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::{name, time};
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::{name, time};
 use xebec_model::field::{Field, Json, Map, Text};
 use xebec_model::job::{self, spec, status};
 use xebec_model::{CompletionMode, PodReplacementPolicy, condition, object};

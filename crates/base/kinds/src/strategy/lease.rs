@@ -1,6 +1,6 @@
 //! Leases.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::lease;
 
 use super::cell_format::or_none;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::{Field, Map};
 use xebec_model::object::metadata;
 use xebec_model::{LimitRangeItem, limit_range, limit_range_item as item, limit_range_spec};

@@ -1,8 +1,8 @@
 //! Namespaces.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::{NamespacePhase, namespace, object};
 

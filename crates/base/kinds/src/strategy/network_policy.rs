@@ -1,7 +1,7 @@
 //! NetworkPolicies.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Text;
 use xebec_model::{
     NetworkPolicyPeer, NetworkPolicyPort, Protocol, ip_block, network_policy,

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Text};
 use xebec_model::node::status::node_info as info;

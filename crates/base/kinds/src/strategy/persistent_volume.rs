@@ -1,10 +1,10 @@
 //! PersistentVolumes.
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::{Value, json};
 use xebec_model::field::{Field, Map, Parent};
 use xebec_model::persistent_volume::{self, spec, status};

@@ -1,8 +1,8 @@
 //! PersistentVolumeClaims.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::json;
 use xebec_model::field::{Choice, List, is_empty};
 use xebec_model::persistent_volume_claim::{self, spec, status};

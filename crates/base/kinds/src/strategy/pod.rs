@@ -6,8 +6,8 @@ mod update;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod::{self, spec, status};
 use xebec_model::resources::qos_class;

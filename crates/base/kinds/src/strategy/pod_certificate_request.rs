@@ -2,9 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Map, Text};
 use xebec_model::{pod_certificate_request as request, pod_certificate_request_spec as spec};
 

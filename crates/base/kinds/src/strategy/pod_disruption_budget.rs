@@ -1,8 +1,8 @@
 //! PodDisruptionBudgets.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, IntOrText};
 use xebec_model::{
     PodDisruptionBudgetSpec, pod_disruption_budget as budget, pod_disruption_budget_spec as spec,

@@ -1,8 +1,8 @@
 //! Pod templates and label selectors, which all workloads share.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, IntOrText, Items, Parent};
 use xebec_model::sleep;
 use xebec_model::{

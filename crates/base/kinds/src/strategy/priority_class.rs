@@ -1,7 +1,7 @@
 //! PriorityClasses.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::SYSTEM_PRIORITIES;
 use xebec_model::{PreemptionPolicy, object, priority_class};
 

@@ -1,7 +1,7 @@
 //! ReplicaSets.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::replica_set::{spec, status};
 
 use super::pod_template::{self, wide_columns};

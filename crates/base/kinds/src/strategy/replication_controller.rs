@@ -1,8 +1,8 @@
 //! ReplicationControllers, the predecessor of ReplicaSets.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::replication_controller::spec;
 
 use super::pod_spec::PodOwner;

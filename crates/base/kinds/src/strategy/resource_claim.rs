@@ -2,8 +2,8 @@
 
 mod device_requests;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Part, Text};
 use xebec_model::resource_slice::spec as slice;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::field::Entries;
 use xebec_model::{resource_quota, resource_quota_spec, scoped_resource_selector_requirement as requirement};

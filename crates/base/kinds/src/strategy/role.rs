@@ -1,8 +1,8 @@
 //! Roles and ClusterRoles.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::{policy_rule, role};
 
 use super::cell_format::name_and_creation_time;

@@ -1,8 +1,8 @@
 //! RuntimeClasses.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::runtime_class;
 
 use super::cell_format::or_none;

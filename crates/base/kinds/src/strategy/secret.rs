@@ -1,8 +1,8 @@
 //! Secrets. Columns show only the number of keys, never the data.
 
 use serde::de::IgnoredAny;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::secret;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;

@@ -4,9 +4,9 @@ mod columns;
 mod update;
 mod validate;
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::service::{spec, status};
 use xebec_model::{
     Protocol, ServicePort, ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ingress, service_port,

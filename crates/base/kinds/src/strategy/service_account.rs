@@ -1,6 +1,6 @@
 //! ServiceAccounts.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{object_reference, service_account};
 
 use crate::resource::Strategy;

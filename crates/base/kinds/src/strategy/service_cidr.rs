@@ -1,7 +1,7 @@
 //! ServiceCIDRs: one range, or one of each family. A range never changes.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::service_cidr;
 
 use super::cell_format::cell;

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::field::{Field, Json};
 use xebec_model::persistent_volume_claim_template as claim_template;

@@ -1,7 +1,7 @@
 //! StorageClasses.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::storage::is_default_class;
 use xebec_model::{ReclaimPolicy, VolumeBindingMode, storage_class};
 

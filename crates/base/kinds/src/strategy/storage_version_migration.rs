@@ -1,8 +1,8 @@
 //! StorageVersionMigrations. Each names one resource, which cannot change.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::{group_resource, storage_version_migration as migration, storage_version_migration_spec};
 
 use super::cell_format::{true_condition, with_group};

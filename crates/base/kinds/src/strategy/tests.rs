@@ -6,8 +6,8 @@ mod defaults;
 mod kubernetes_defaults;
 mod rules;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use crate::decoding;

@@ -1,8 +1,8 @@
 //! Volume sources, which pods, PersistentVolumes and VolumeAttachments share.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::RuleResult;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Json, Map};
 use xebec_model::{PersistentVolumeSpec, Volume, volume};
 

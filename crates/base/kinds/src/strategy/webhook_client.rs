@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
 use xebec_model::field::{List, Text};
 use xebec_model::{WebhookClientConfig, service_reference, webhook_client_config};
 

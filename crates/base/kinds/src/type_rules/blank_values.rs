@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 use xebec_model::field::is_empty;
 use xebec_model::object::STATUS;

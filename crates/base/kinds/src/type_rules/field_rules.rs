@@ -4,8 +4,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::{Map, Value};
 use xebec_model::field::is_empty;
 use xebec_schema::field_path::{FieldPath, PathSegment};

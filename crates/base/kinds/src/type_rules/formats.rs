@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use xebec_api::name::{self, RuleResult};
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 
 use crate::address;

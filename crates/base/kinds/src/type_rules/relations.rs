@@ -11,8 +11,8 @@ mod scheduling;
 mod statuses;
 mod volumes;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{object, pod, workload};
 
 use super::located_value::LocatedValue;

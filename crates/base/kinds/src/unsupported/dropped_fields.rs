@@ -1,7 +1,7 @@
 //! The fields of features that Kubernetes has turned off by default. It drops them, and so does Xebec where it
 //! cannot honor them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::is_empty;
 use xebec_model::{persistent_volume_claim as claim, pod};
 

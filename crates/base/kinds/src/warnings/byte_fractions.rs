@@ -1,7 +1,7 @@
 //! Warns about memory and storage sizes that are not whole bytes, such as `0.1Gi`, or `128m`, which
 //! is an eighth of a byte.
 
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::Map;
 use xebec_model::{ResourceRequirements, resource_requirements};
 

@@ -1,6 +1,6 @@
 //! Warnings for kinds with only one or two rules.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::dns_settings::{FORWARDERS, NAMES};
 use xebec_model::tls_secret;
 use xebec_model::well_known::INGRESS_CLASS;

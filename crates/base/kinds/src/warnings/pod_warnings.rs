@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::name;
+use xebec_apimachinery::name;
 use xebec_model::field::{Json, Map, Text};
 use xebec_model::node_affinity_spec::{
     PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as PREFERRED_NODES,

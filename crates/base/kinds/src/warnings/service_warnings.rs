@@ -1,6 +1,6 @@
 //! Warnings for Services.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::service::spec;
 use xebec_model::well_known::{TOPOLOGY_HINTS, TOPOLOGY_MODE};

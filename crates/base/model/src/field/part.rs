@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 
 use ref_cast::RefCast;
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 
 use super::{Field, FieldType, HasZero, IntoField, JsonMap};

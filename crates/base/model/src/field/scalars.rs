@@ -5,8 +5,8 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use xebec_api::quantity::Quantity;
-use xebec_api::time;
+use xebec_apimachinery::quantity::Quantity;
+use xebec_apimachinery::time;
 use xebec_json::Value;
 
 use super::{FieldType, HasZero, IntoField};

@@ -1,6 +1,6 @@
 //! Reading and writing through generated fields.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 
 use crate::*;

@@ -1,6 +1,6 @@
 //! How the message of a Job that has failed by its `podFailurePolicy` begins.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::word_after;
 

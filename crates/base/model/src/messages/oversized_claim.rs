@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use xebec_api::quantity::{self, Quantity};
+use xebec_apimachinery::quantity::{self, Quantity};
 
 use super::word_after;
 

@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio_rustls::TlsConnector;
-use xebec_tls::fake::{self, SampleCertificate};
+use xebec_user_certificates::fake::{self, SampleCertificate};
 
 use super::*;
 use crate::handshake_failure::describe_io;

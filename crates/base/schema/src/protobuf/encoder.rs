@@ -5,7 +5,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use xebec_api::time;
+use xebec_apimachinery::time;
 use xebec_json::{Map, Value};
 
 use super::{MAGIC, MessageWriter, message_type};

@@ -3,7 +3,7 @@
 //! A field can have several numbers, which form a path: where JSON flattens an embedded struct into
 //! the outer one, protobuf nests a message.
 
-use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
+use xebec_apimachinery::json_size::{MAP_BYTES, VALUE_BYTES};
 use xebec_json::{Map, Value};
 
 use super::scalars;

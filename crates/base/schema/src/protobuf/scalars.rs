@@ -4,7 +4,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use xebec_api::time;
+use xebec_apimachinery::time;
 use xebec_json::Value;
 
 use super::ProtobufError;

@@ -3,7 +3,7 @@
 //!
 //! They are used only where a patch is ambiguous, see [`super::shared_keys`].
 
-use xebec_api::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES};
+use xebec_apimachinery::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES};
 use xebec_json::{Map, Value};
 
 use super::PatchError;

@@ -1,8 +1,8 @@
 //! Checks and canonicalizes values without fields. Errors are messages; the caller adds the path.
 
 use serde::de::Unexpected;
-use xebec_api::quantity::Quantity;
-use xebec_api::time;
+use xebec_apimachinery::quantity::Quantity;
+use xebec_apimachinery::time;
 use xebec_json::Value;
 
 use super::bytes;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
-use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
+use xebec_apimachinery::json_size::{MAP_BYTES, VALUE_BYTES};
 use xebec_json::{Map, Number, SmolStr, Value};
 
 use super::ParsedValue;

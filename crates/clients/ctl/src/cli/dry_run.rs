@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_model::object::metadata;
 

@@ -2,7 +2,7 @@
 //! The masters' check is not enough: they take a blank selector.
 
 use anyhow::{Result, ensure};
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 
 /// A label selector with at least one requirement.

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
+use xebec_ctl_core::reviews::create_review;
 use xebec_json::{Value, json};
 use xebec_model::field::{Items, Text};
 use xebec_model::{
@@ -11,7 +12,6 @@ use xebec_model::{
     self_subject_rules_review, subject_access_review, subject_access_review_spec,
     subject_rules_review_status as rules_status, user_info,
 };
-use xebec_session::reviews::create_review;
 
 use crate::output::Output;
 use crate::session::Session;

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 

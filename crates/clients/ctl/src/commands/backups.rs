@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
 use tokio::time::sleep;
 use tonic::Status;
-use xebec_backup::s3::VARIABLES;
 use xebec_client::{Channel, call_error};
+use xebec_cluster_backup::s3::VARIABLES;
 use xebec_json::json;
 use xebec_rpc::v1::backups_client::BackupsClient;
 use xebec_rpc::v1::{

@@ -4,7 +4,7 @@ mod revocation;
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::{ConditionStatus, condition, object};
 

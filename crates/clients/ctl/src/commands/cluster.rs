@@ -11,9 +11,9 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use xebec_ctl_core::diagnosis::{self, ClusterDiagnosis, fetch_status};
 use xebec_json::{Value, json};
 use xebec_rpc::v1::ClusterStatusResponse;
-use xebec_session::diagnosis::{self, ClusterDiagnosis, fetch_status};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;

@@ -1,7 +1,7 @@
 //! `cluster-info`: prints the addresses of the API and of the cluster's own services.
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
 use xebec_model::service::{self, spec};
 use xebec_model::service_port::NODE_PORT;

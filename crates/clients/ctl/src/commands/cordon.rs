@@ -3,8 +3,8 @@
 use anyhow::{Result, bail};
 use clap::Args;
 use xebec_client::ListParams;
+use xebec_ctl_core::drain;
 use xebec_model::node;
-use xebec_session::drain;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::selectors;

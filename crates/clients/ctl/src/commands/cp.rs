@@ -13,10 +13,10 @@ use bytes::{Buf as _, Bytes};
 use clap::Args;
 use tokio::sync::mpsc;
 use tonic::Streaming;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::containers::{ProcessInput, to_request};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_response};
-use xebec_session::containers::{ProcessInput, to_request};
 
 use self::archive::{pack, unpack};
 use self::location::{

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_history::without_server_fields;
 use xebec_kinds::resource_table;
 use xebec_model::object;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use tokio::time::Instant;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Patch;
 use xebec_json::{Value, json};
 use xebec_model::container_status::state;

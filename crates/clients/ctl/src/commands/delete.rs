@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use clap::{ArgAction, Args, ValueEnum};
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, DeleteParams, Propagation, Reason};
 use xebec_kinds::resource::Resource;
 

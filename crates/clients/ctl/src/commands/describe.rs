@@ -16,7 +16,7 @@ mod workload;
 
 use anyhow::{Result, bail};
 use clap::{ArgAction, Args};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ListParams, Reason};
 use xebec_kinds::resource::Resource;
 

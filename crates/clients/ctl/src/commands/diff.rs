@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use clap::Args;
 use similar::TextDiff;
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::{Field, FieldType, Map};

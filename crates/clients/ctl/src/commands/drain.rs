@@ -9,10 +9,10 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, ListParams, Reason};
+use xebec_ctl_core::drain::{DrainOptions, evict, plan_drain};
 use xebec_model::pod;
-use xebec_session::drain::{DrainOptions, evict, plan_drain};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::durations;

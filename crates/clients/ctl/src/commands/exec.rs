@@ -6,9 +6,9 @@ use anyhow::{Result, anyhow};
 use clap::Args;
 use tokio::sync::mpsc;
 use tonic::Streaming;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::containers::{self, to_request};
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_request};
-use xebec_session::containers::{self, to_request};
 
 use crate::output::{Output, terminal};
 use crate::selection::pod_lookup;

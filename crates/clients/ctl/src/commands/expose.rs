@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::resource::Resource;
 use xebec_model::object::metadata;

@@ -7,8 +7,8 @@ mod watch;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use xebec_api::json_path::JsonPath;
-use xebec_api::object::Object;
+use xebec_apimachinery::json_path::JsonPath;
+use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 

@@ -3,10 +3,10 @@
 use anyhow::{Result, bail};
 use clap::Args;
 use owo_colors::OwoColorize as _;
+use xebec_ctl_core::undo::object_reference;
 use xebec_history::answers::{ChangeList, ObjectChange, ObjectDiff};
 use xebec_json::json;
 use xebec_rpc::v1::HistoryRequest;
-use xebec_session::undo::object_reference;
 
 use crate::commands::get::print_value;
 use crate::commands::why::DataFormat;

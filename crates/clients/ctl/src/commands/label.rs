@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Patch;
 use xebec_json::{Map, Value, json};
 use xebec_kinds::resource::Resource;

@@ -6,12 +6,12 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ApiError;
+use xebec_ctl_core::containers::request_logs;
 use xebec_model::{container, pod};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
-use xebec_session::containers::request_logs;
 
 use crate::cli::durations;
 use crate::output::{Output, error_hints};

@@ -11,9 +11,9 @@ use clap::{Args, Subcommand};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 use xebec_client::ListParams;
+use xebec_ctl_core::workloads::restart;
 use xebec_kinds::resource::Resource;
 use xebec_model::deployment;
-use xebec_session::workloads::restart;
 
 use crate::cli::durations;
 use crate::cli::selectors;

@@ -6,15 +6,15 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use tokio::time::Instant;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::DeleteParams;
+use xebec_ctl_core::containers::request_logs;
 use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::pod::{self, phase};
 use xebec_model::{Container, PodPhase, container, container_status, service};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
-use xebec_session::containers::request_logs;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::cli::pairs::parse_pairs;

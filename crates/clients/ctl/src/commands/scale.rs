@@ -2,8 +2,8 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
+use xebec_ctl_core::workloads::set_replicas;
 use xebec_model::scale;
-use xebec_session::workloads::set_replicas;
 
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectRef, ObjectSelector};

@@ -6,7 +6,7 @@ mod resources;
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::Field;
 use xebec_model::{Container, PodSpec, container, cron_job, pod, pod_spec, workload};

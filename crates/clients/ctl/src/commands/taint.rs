@@ -3,7 +3,7 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::taint_spec::{EFFECT, KEY, VALUE};
 use xebec_model::{TaintEffect, TaintSpec, node};

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
+use xebec_ctl_core::diagnosis::fetch_status;
 use xebec_json::{Value, json};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{
     CreateTokenRequest, DeleteTokenRequest, JoinToken, ListTokensRequest, create_token_request::Use,
 };
-use xebec_session::diagnosis::fetch_status;
 
 use crate::cli::durations;
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};

@@ -4,8 +4,8 @@ use std::io;
 
 use anyhow::{Result, ensure};
 use clap::Args;
+use xebec_ctl_core::undo::{execute, object_reference, renew_preconditions};
 use xebec_history::answers::{UndoPlan, UndoStep, WriteAction};
-use xebec_session::undo::{execute, object_reference, renew_preconditions};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::commands::history::{HistorySubject, print_diff};

@@ -13,7 +13,7 @@ pub(crate) mod sleeping_users;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::call_error;
 use xebec_json::{Value, json};
 use xebec_model::persistent_volume::KIND as VOLUMES;
@@ -96,7 +96,7 @@ fn parse_claim_name(text: &str) -> Result<String> {
         _ => text,
     };
     ensure!(
-        xebec_api::name::dns_subdomain(name).is_ok(),
+        xebec_apimachinery::name::dns_subdomain(name).is_ok(),
         "give the name of a claim, as `xctl get pvc` shows it"
     );
     Ok(name.to_owned())

@@ -1,13 +1,13 @@
 //! `why`: explains in one paragraph why an object is not in the desired state. This module only
-//! prints what [`xebec_session::why`] finds.
+//! prints what [`xebec_ctl_core::why`] finds.
 
 mod kind_suggestion;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use xebec_ctl_core::diagnosis::{diagnose, fetch_status};
+use xebec_ctl_core::why::explain_object;
 use xebec_json::Value;
-use xebec_session::diagnosis::{diagnose, fetch_status};
-use xebec_session::why::explain_object;
 use xebec_why::Explanation;
 
 use crate::commands::get::{StructuredFormat, print_value};

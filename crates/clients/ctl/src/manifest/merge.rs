@@ -4,7 +4,7 @@
 //! win. Fields that only the last manifest had are removed. All other fields keep their live values. Lists
 //! merge item by item if their schema has a merge key; other lists are replaced.
 
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_history::without_server_fields;
 use xebec_json::{Map, Value};
 use xebec_model::object::{STATUS, metadata};

@@ -2,12 +2,12 @@
 //! Running pods come first.
 
 use anyhow::{Result, anyhow, bail};
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_client::ListParams;
+use xebec_ctl_core::containers::{DEFAULT_CONTAINER, default_container};
 use xebec_model::sleep::is_asleep;
 use xebec_model::{PodPhase, container, pod, service, workload};
-use xebec_session::containers::{DEFAULT_CONTAINER, default_container};
 
 use crate::output::Output;
 use crate::session::Session;

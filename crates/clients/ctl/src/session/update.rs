@@ -2,7 +2,7 @@
 //! version.
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_model::object::metadata::FINALIZERS;

@@ -7,9 +7,9 @@ mod references;
 use expect_test::expect;
 use xebec_apiserver::fake::FakeApiServer;
 use xebec_apiserver::{Patch, RequestContext, Store as _, Target};
+use xebec_ctl_core::undo;
 use xebec_history::{HistoryQuery, HistoryRecord, RecordScope};
 use xebec_json::json;
-use xebec_session::undo;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::custom_kinds::define;

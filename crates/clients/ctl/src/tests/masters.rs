@@ -7,7 +7,7 @@ use expect_test::expect;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::Server as TonicServer;
 use tonic::{Request, Response, Status};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::{Client, Credentials, Identity, Trust};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1;

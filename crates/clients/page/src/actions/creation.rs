@@ -1,12 +1,12 @@
 //! Creates the objects of a pasted manifest, after a dry run of all has passed.
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
+use xebec_ctl_core::Session;
+use xebec_ctl_core::documents::resolve_document;
+use xebec_ctl_core::error_hints::format_api_error;
 use xebec_kinds::manifest::ParsedManifest;
-use xebec_session::Session;
-use xebec_session::documents::resolve_document;
-use xebec_session::error_hints::format_api_error;
 
 use crate::frame::Kind;
 

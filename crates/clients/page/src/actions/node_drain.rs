@@ -2,12 +2,12 @@
 
 use anyhow::{Result, bail, ensure};
 use futures::future::join_all;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ListParams, Reason};
+use xebec_ctl_core::Session;
+use xebec_ctl_core::drain::{DrainOptions, evict, find_last_copy, plan_drain, set_unschedulable};
+use xebec_ctl_core::error_hints::format_api_error;
 use xebec_model::pod;
-use xebec_session::Session;
-use xebec_session::drain::{DrainOptions, evict, find_last_copy, plan_drain, set_unschedulable};
-use xebec_session::error_hints::format_api_error;
 
 /// The dialog shows the warnings, so the user's consent stands for the options.
 const OPTIONS: DrainOptions =

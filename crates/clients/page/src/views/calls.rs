@@ -1,7 +1,7 @@
 //! The calls on the map: who has really called a Service in the last minutes, how often, and what fails.
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::service;
 use xebec_traffic::{Caller, ConnectionSummary, RecentRate, RequestSummary, TrafficReport, format_latency};
 

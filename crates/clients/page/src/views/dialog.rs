@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use similar::{ChangeTag, TextDiff};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_history::answers::{UndoPlan, WriteAction};
 
 use super::timeline::tone;

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 use xebec_model::object::metadata::LABELS;
 use xebec_model::{PodSpec, http_ingress_path, ingress, ingress_rule, pod, pod_template_spec, service};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::table_view;
 use xebec_why::event_time;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::sleep::is_asleep;
 use xebec_model::{node, pod, service, service_port};
 

@@ -1,10 +1,10 @@
 //! One object: its tabs, and what the user may do with it.
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::printable::printable_yaml;
 use xebec_model::event::{self, involved_object};
 use xebec_model::{deployment, node, pod, workload};
-use xebec_session::printable::printable_yaml;
 
 use super::lanes::{KindObject, pod_spec};
 use super::timeline::{self, CHANGES_PER_PAGE};

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
+use xebec_ctl_core::diagnosis::{diagnose, fetch_status, problem};
 use xebec_model::{condition, node, pod};
 use xebec_rpc::v1::ClusterStatusResponse;
-use xebec_session::diagnosis::{diagnose, fetch_status, problem};
 
 use super::widgets::{Tone, count, link_to, or_reason, pod_squares, sentence};
 use super::{timeline, usage};

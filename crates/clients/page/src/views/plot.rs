@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use xebec_api::time::human_duration;
+use xebec_apimachinery::time::human_duration;
 
 /// The size of the drawing, which the browser stretches.
 const WIDTH: f64 = 1000.0;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod;
 use xebec_rpc::v1::{HistoryRequest, TrafficRequest};
 use xebec_traffic::{

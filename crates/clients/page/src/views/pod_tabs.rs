@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use vt100::{Cell, Color, Screen};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{container, pod};
 
 use super::widgets::{current, filter_box, passes_filter};

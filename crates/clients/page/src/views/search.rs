@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
+use xebec_ctl_core::Session;
 use xebec_model::object::metadata::LABELS;
-use xebec_session::Session;
 
 use super::list::{ROWS_PER_PAGE, page_of, pager};
 use super::widgets::{label_text, link_to, passes_filter};

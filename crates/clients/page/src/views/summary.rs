@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
-use xebec_api::excerpt::shorten;
-use xebec_api::object::Object;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::table_view;
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::{config_map, owner_reference, pod};

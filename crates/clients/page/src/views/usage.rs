@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::node;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, Usage};
@@ -52,7 +52,7 @@ pub(super) fn of_nodes(frame: &PageFrame<'_>) -> Loaded<Arc<NodeLoads>> {
 impl NodeLoads {
     pub(super) fn meters(&self, node: &Object) -> Markup {
         html! { div.meters { @for ResourceMeter { label, resource, amount, format } in METERS {
-            @let total = xebec_api::quantity::parse(node::status::ALLOCATABLE.get(node).text(resource)).map_or(0.0, |it| it.millis() as f64 / 1e3);
+            @let total = xebec_apimachinery::quantity::parse(node::status::ALLOCATABLE.get(node).text(resource)).map_or(0.0, |it| it.millis() as f64 / 1e3);
             @let used = self.0.get(node.name()).map(amount);
             small { (label) }
             progress max=(total) value=(used.unwrap_or(0.0)) aria-label=(label) {}

@@ -1,7 +1,7 @@
 //! The two copies of a replicated volume, for the summary of it and of its claim.
 
 use maud::{Markup, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::{node, persistent_volume};

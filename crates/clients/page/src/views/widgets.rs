@@ -1,7 +1,7 @@
 //! The small parts that several views show.
 
 use maud::{Markup, Render, html};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_history::answers::ObjectDiff;
 use xebec_model::{PodPhase, pod};
 use xebec_why::ObjectHealth;

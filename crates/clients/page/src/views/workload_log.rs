@@ -7,13 +7,13 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::call_error;
+use xebec_ctl_core::Session;
+use xebec_ctl_core::containers::request_logs;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::{container_status, pod};
 use xebec_rpc::v1::LogsRequest;
-use xebec_session::Session;
-use xebec_session::containers::request_logs;
 
 use super::lanes::NamespaceObjects;
 use super::widgets::{filter_box, passes_filter};

@@ -1,7 +1,7 @@
 //! Explains pods that the API server rejects: because of a quota, a limit range, Pod Security, or a
 //! missing object.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::pod_rejection::{self, PodRejection};
 
 use crate::evidence::cluster_facts::ClusterFacts;

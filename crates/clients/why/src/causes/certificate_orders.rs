@@ -1,6 +1,6 @@
 //! Why the leader has not got a certificate from its ACME CA. It repeats the event for as long as that holds.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::acme::{ISSUED, ORDER_FAILED, asks_for_certificates};
 use xebec_model::event;
 

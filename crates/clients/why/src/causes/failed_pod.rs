@@ -1,7 +1,7 @@
 //! Explains a pod that its node evicted, stopped or rejected. The pod's own reason and message are
 //! relevant, not the exit codes of its containers.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::eviction::EvictionCause;
 use xebec_model::pod;
 

@@ -1,6 +1,6 @@
 //! Explains a container whose image is not available.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::image_pull::{self, ImageProblem, PullErrorKind};
 use xebec_model::{event, local_object_reference, pod};
 

@@ -3,7 +3,7 @@
 //! The kernel then looks for the interpreter `/bin/sh\r`, and a shell takes the carriage return for a part of each line's
 //! last word. Both report something missing that is plainly there.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container_state_terminated::{EXIT_CODE, MESSAGE, REASON};
 use xebec_model::{ContainerStateTerminated, config_map, container};
 

@@ -11,7 +11,7 @@ mod permissions;
 mod privileges;
 mod variables;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, service};
 
 pub(crate) use self::host_names::{explain_alias, explain_host, explain_member, is_cluster_name};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::container_start::StartProblem;
 use xebec_model::pod::phase;
 use xebec_model::{PodPhase, event};

@@ -1,6 +1,6 @@
 //! Finds pods that wait for something that waits for them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container_state_terminated::EXIT_CODE;
 use xebec_model::container_status::state::TERMINATED;
 use xebec_model::{RestartPolicy, pod};

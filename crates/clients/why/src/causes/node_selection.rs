@@ -1,7 +1,7 @@
 //! Explains a pod whose nodeSelector or node affinity matches no node. Labels that identify a node,
 //! such as its name, zone or operating system, are never suggested for a change.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::node_selector::NODE_SELECTOR_TERMS;
 use xebec_model::node_selector_requirement::{KEY, OPERATOR, VALUES};
 use xebec_model::node_selector_term::{MATCH_EXPRESSIONS, MATCH_FIELDS};

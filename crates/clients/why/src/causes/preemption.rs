@@ -1,6 +1,6 @@
 //! Explains both sides of a preemption: the nominated pod that waits, and its victims.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::event::involved_object;
 use xebec_model::messages::preemption::preemptor_uid;
 use xebec_model::pod::{is_terminal, node_name};

@@ -4,8 +4,8 @@
 //! If the events have expired or were dropped, the duration and exit code of the last run are used
 //! instead.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, REASON, STARTED_AT};
 use xebec_model::messages::probe::{ProbeKind, ProbeResult};
 use xebec_model::{Probe, event, pod, probe};

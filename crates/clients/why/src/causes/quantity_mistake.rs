@@ -1,8 +1,8 @@
 //! Finds quantities with a wrong suffix: `memory: 128m` is an eighth of a byte, and `cpu: 500` is
 //! five hundred CPUs. Both are valid, but unlikely to be intended.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::container::resources;
 use xebec_model::pod;
 

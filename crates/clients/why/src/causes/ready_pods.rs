@@ -6,7 +6,7 @@ pub(crate) mod evictions;
 mod logged_errors;
 mod old_settings;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

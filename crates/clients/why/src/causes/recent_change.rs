@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_history::answers::{FieldChange, ObjectChange, ObjectName, WriteAction};
 use xebec_kinds::resource_table;
 use xebec_model::object::metadata::{CREATION_TIMESTAMP, OWNER_REFERENCES};

@@ -1,6 +1,6 @@
 //! Explains a claim whose replicated volume serves no pod, or would not survive the loss of a node.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::condition;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::storage::claim_names;

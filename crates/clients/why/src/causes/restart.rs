@@ -2,8 +2,8 @@
 //! and when the next run starts. The pod's status is sufficient, so this also works after its
 //! events have expired.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, MESSAGE, REASON, SIGNAL, STARTED_AT};
 use xebec_model::messages::container_start::{StartProblem, crash_loop_pause};
 use xebec_model::pod::phase;

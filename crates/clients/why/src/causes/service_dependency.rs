@@ -1,7 +1,7 @@
 //! Finds a Service that a container depends on and that is not available. The name of the Service
 //! is searched for in the container's command, environment and log.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::env_var::value_from::config_map_key_ref;
 use xebec_model::service::spec;
 use xebec_model::{Container, config_map, container, env_from_source, env_var};

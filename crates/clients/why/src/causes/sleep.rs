@@ -1,7 +1,7 @@
 //! Explains what has no pods because it sleeps. That is no problem.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::service::is_headless;
 use xebec_model::service::spec::SELECTOR;
 use xebec_model::sleep::{ASLEEP, CANNOT_SLEEP, CANNOT_WAKE, SLEEP_AFTER, is_asleep};

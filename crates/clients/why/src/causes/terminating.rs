@@ -1,7 +1,7 @@
 //! Explains an object that is being deleted: what delays its deletion.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_ready, node_name};
 use xebec_model::storage::CLAIM_PROTECTION;

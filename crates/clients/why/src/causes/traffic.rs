@@ -17,8 +17,8 @@ pub(crate) mod summary;
 mod throttling;
 pub(crate) mod turned_away;
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::messages::probe::ProbeResult;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_traffic::{

@@ -1,6 +1,6 @@
 //! Explains what keeps a claim from getting a volume, and a pod that waits for such a claim.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER};
 use xebec_model::persistent_volume::spec::claim_ref;

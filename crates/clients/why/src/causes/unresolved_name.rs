@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::name::dns_subdomain;
-use xebec_api::object::Object;
+use xebec_apimachinery::name::dns_subdomain;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, config_map, host_alias, pod};
 
 use super::log_clue::{LogClue, explain_host, is_cluster_name};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::{FAILED_CLAIM_CREATION, awaited_device_claim, is_ready};
 use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::Taint;

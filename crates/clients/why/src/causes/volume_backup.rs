@@ -1,7 +1,7 @@
 //! Explains a claim that lacks a good backup, or that is being restored from one. Its PersistentVolume says so.
 
-use xebec_api::object::Object;
-use xebec_api::time::human_duration;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::human_duration;
 use xebec_model::volume_backup::{BackupStatus, is_scheduled};
 use xebec_model::volume_restore::{RestoreOrder, RestorePhase};
 

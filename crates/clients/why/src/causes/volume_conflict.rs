@@ -1,6 +1,6 @@
 //! Explains how claims and volumes keep a pending pod from nodes.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::storage::claim_names;
 use xebec_model::{condition, pod};
 use xebec_scheduler::{ClaimProblem, FilterFailure, VolumeConflict};

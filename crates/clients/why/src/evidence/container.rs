@@ -1,6 +1,6 @@
 //! A container of a pod: its spec together with its status.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container_status::{last_state, state};
 use xebec_model::{
     Container, ContainerStateTerminated, ContainerStatus, container, container_port, container_status, pod,

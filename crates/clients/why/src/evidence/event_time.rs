@@ -1,6 +1,6 @@
 //! Reads the time of an event. Clients set different fields.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{event, object};
 
 /// Returns the time of the last occurrence, in RFC 3339 format.

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::event::{self, involved_object};
 use xebec_model::pod::node_name;
 

@@ -1,7 +1,7 @@
 //! The last lines of a container's log. If the log is not among the facts, the termination message
 //! is used instead, and the explanation requests the log.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container_state_terminated;
 
 use super::cluster_facts::{ClusterFacts, LogKey};

@@ -1,7 +1,7 @@
 //! The pods that a rollout keeps until their successor is ready. If one of them holds what the successor needs, neither
 //! moves.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::LABELS;
 use xebec_model::pod::is_ready;
 use xebec_model::well_known::POD_TEMPLATE_HASH;

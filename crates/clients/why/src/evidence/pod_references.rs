@@ -1,6 +1,6 @@
 //! Finds the ConfigMaps, Secrets and PersistentVolumeClaims that a pod or pod template refers to.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::config_map::{BINARY_DATA, DATA};
 use xebec_model::env_from_source::{CONFIG_MAP_REF, SECRET_REF, config_map_ref, secret_ref};
 use xebec_model::env_var::value_from::{config_map_key_ref, secret_key_ref};

@@ -1,6 +1,6 @@
 //! The parts of a Secret that explanations read: the names of its keys, and what an Ingress can use.
 
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_ingress_routes::access::CredentialKind;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::secret::{DATA, TYPE};

@@ -1,7 +1,7 @@
 //! A Service together with the ready pods that it sends traffic to.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::service::spec;
 use xebec_model::{ServicePort, condition, pod};
 pub(crate) use xebec_service_routes::endpoints::target_port;

@@ -1,6 +1,6 @@
 //! Explains an APIService: why the masters cannot reach its server.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table::serves_version;
 use xebec_model::api_service::spec;
 use xebec_model::{ConditionStatus, condition};

@@ -1,6 +1,6 @@
 //! Explains a HorizontalPodAutoscaler from its conditions: why it does not scale, or what holds it back.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::horizontal_pod_autoscaler::spec::scale_target_ref;
 use xebec_model::horizontal_pod_autoscaler::status;
 use xebec_model::messages::autoscaler::{self, MetricProblem};

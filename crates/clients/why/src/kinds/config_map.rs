@@ -1,7 +1,7 @@
 //! Explains a ConfigMap or Secret: which objects use it, and whether it has the keys that they
 //! need. Output contains keys, but never values.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{config_map, object, workload};
 
 use crate::evidence::cluster_facts::ClusterFacts;

@@ -1,8 +1,8 @@
 //! Explains CronJobs: why they start no Job, how the last one went, and when the next one is due.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_kinds::batch::{CronSchedule, final_condition, handled_until};
 use xebec_model::cron_job::spec;
 use xebec_model::{ConcurrencyPolicy, object};

@@ -1,6 +1,6 @@
 //! Explains a CustomResourceDefinition: why its kind is not served, or what delays its deletion.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::{CLEANUP_FINALIZER, is_established};
 use xebec_model::custom_resource_definition::spec;
 use xebec_model::custom_resource_definition_version::{NAME, SERVED};

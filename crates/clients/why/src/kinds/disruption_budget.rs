@@ -1,6 +1,6 @@
 //! Explains a PodDisruptionBudget: whether pods may be evicted, and what prevents it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::LabelSelectorSpec;
 use xebec_model::pod_disruption_budget::{spec, status};
 

@@ -1,6 +1,6 @@
 //! Explains the kinds of the Gateway API, whose conditions lie in the entries of their listeners and parents.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::gateway::{GatewayKind, GatewayStatus};
 use xebec_model::well_known::GATEWAY_GROUP;
 

@@ -1,6 +1,6 @@
 //! Explains objects of all other kinds: by their conditions, and by their last warning event.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::{condition, event, object};
 

@@ -1,7 +1,7 @@
 //! Explains an Ingress: whether a controller serves it, whether its rules are used, and whether their
 //! backends and certificates work.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::access::find_locked_user;
 use xebec_ingress_routes::acme::asks_for_certificates;
 use xebec_ingress_routes::{
@@ -21,7 +21,7 @@ use xebec_model::{
     ingress_class, ingress_load_balancer_ingress, ingress_port_status, ingress_rule, ingress_service_backend,
     ingress_tls, secret, service_port,
 };
-use xebec_tls::key_pair_of_secret;
+use xebec_user_certificates::key_pair_of_secret;
 
 use super::service;
 use crate::causes::traffic::{

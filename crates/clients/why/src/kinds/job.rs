@@ -1,6 +1,6 @@
 //! Explains Jobs: how they ended, what they wait for, and which pod prevents completion.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::batch::external_controller;
 use xebec_model::field::{Field, Integer};
 use xebec_model::job::{spec, status};

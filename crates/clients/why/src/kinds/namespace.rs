@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::{ConditionStatus, condition, object};
 

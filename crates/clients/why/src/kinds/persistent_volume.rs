@@ -1,6 +1,6 @@
 //! Explains a PersistentVolume by its phase: who holds it, or why no claim can take it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::{ReclaimPolicy, VolumePhase};
 

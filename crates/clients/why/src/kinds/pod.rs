@@ -1,7 +1,7 @@
 //! Explains a pod by the first step of its lifecycle that has not succeeded: scheduling, volumes,
 //! image, start, probes.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container::is_sidecar;
 use xebec_model::container_state_terminated::{EXIT_CODE, REASON};
 use xebec_model::container_status::state;

@@ -1,7 +1,7 @@
 //! Explains a Service: which pods it selects, whether they are ready and listen, and whether its traffic arrives.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::field::IntOrString;
 use xebec_model::pod::{is_ready as is_ready_pod, is_terminal, runs_only_system_image};
 use xebec_model::service::has_cluster_ip;

@@ -1,6 +1,6 @@
 //! Explains a StatefulSet by the pod at which it is halted, or by what holds back its update.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::fencing::{fence_delay, renews_lease};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};

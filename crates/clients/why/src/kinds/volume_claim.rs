@@ -1,6 +1,6 @@
 //! Explains a PersistentVolumeClaim: whether it is bound, and else what it waits for.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ClaimPhase;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::pod::is_active;

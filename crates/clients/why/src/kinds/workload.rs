@@ -1,7 +1,7 @@
 //! Explains Deployments, ReplicaSets, DaemonSets and StatefulSets: how many replicas are ready, and
 //! which pod shows why others are not.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::{is_active, is_ready};
 use xebec_model::well_known::REVISION;
 use xebec_model::workload::{spec, status};

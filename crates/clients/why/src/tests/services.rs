@@ -1,9 +1,9 @@
 //! Tests for Services without endpoints and Ingresses without a working backend.
 
 use expect_test::expect;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
-use xebec_tls::fake;
+use xebec_user_certificates::fake;
 
 use super::{Situation, event, node, pod_with_state, ready};
 

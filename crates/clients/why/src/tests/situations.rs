@@ -44,8 +44,9 @@ fn waiting(reason: &str, message: &str) -> Value {
 
 /// A run with this duration that ended half a minute ago.
 fn ended_run(code: i64, reason: &str, seconds: i64) -> Value {
-    let end = xebec_api::time::parse("2026-11-24T10:09:30Z").expect("valid timestamp");
-    let start = xebec_api::time::rfc3339(end - std::time::Duration::from_secs(seconds.unsigned_abs()));
+    let end = xebec_apimachinery::time::parse("2026-11-24T10:09:30Z").expect("valid timestamp");
+    let start =
+        xebec_apimachinery::time::rfc3339(end - std::time::Duration::from_secs(seconds.unsigned_abs()));
     json!({"terminated": {"exitCode": code, "reason": reason, "startedAt": start, "finishedAt": "2026-11-24T10:09:30Z"}})
 }
 

@@ -12,7 +12,7 @@ use super::services::{served, shop, valid_service};
 use super::{CREATED_AT, NOW, Situation, event, ready};
 
 pub(super) fn now() -> u32 {
-    xebec_api::time::parse(NOW).expect("valid timestamp").as_second().try_into().expect("in range")
+    xebec_apimachinery::time::parse(NOW).expect("valid timestamp").as_second().try_into().expect("in range")
 }
 
 /// The Ingress `shop`, the Service `web` and its pod `web-1`, which listens at this address.

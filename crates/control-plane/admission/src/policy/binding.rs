@@ -1,7 +1,7 @@
 //! [`PolicyBinding`]: puts a policy into effect for some requests, with its parameters.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::admission_policy_binding::spec;
 use xebec_model::validating_admission_policy_binding::spec::VALIDATION_ACTIONS;
 use xebec_model::{ParamRef, param_ref};

@@ -1,6 +1,6 @@
 //! Verdicts of validating policies on an object with one replica.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use crate::{AccessDecision, ExpressionInput, Policy, PolicyBinding, PolicyVerdict, RequestView};

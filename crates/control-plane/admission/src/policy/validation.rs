@@ -1,6 +1,6 @@
 //! The validations and audit annotations of a ValidatingAdmissionPolicy.
 
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_cel::{Activation, CostBudget, Environment, Type};
 use xebec_json::Value;
 use xebec_model::audit_annotation::{KEY, VALUE_EXPRESSION};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
 use xebec_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! The `Available` condition of an APIService, with the reasons of Kubernetes. This module is pure.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::api_service::status::CONDITIONS;

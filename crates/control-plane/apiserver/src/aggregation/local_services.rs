@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;

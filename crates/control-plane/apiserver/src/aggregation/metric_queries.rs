@@ -3,7 +3,7 @@
 
 use futures::future::BoxFuture;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use xebec_api::name;
+use xebec_apimachinery::name;
 use xebec_json::Value;
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSubject};
 use xebec_model::messages::autoscaler::{adapter_name, missing_adapter};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::Notify;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
 
 use super::remote_content::{NamespaceId, RemoteContent};

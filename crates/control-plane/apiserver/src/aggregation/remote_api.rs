@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, HOST};
 use http::{Method, Request, Response};
 use hyper::body::Incoming;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_kinds::resource_table;
 use xebec_model::api_service::spec;

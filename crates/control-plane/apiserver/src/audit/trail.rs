@@ -13,8 +13,8 @@ use axum::response::Response;
 use http::header::USER_AGENT;
 use http::request::Parts;
 use http_body_util::BodyExt as _;
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value, json};
 use xebec_state::ObjectEntry;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName};
 use percent_encoding::percent_decode_str;
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 
 use crate::authentication::node_key::NODE_KEY;
 use crate::authentication::{account_groups, account_name};

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 pub use self::oidc::{OidcConfig, OidcProvider};
 pub use self::token_webhook::{TokenWebhook, TokenWebhookConfig};

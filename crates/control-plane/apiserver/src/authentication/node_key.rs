@@ -8,8 +8,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_state::{Key, State, json_scan};
 

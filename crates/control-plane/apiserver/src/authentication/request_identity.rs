@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::{Extensions, HeaderMap};
 use tonic::transport::CertificateDer;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_shares::ShareExceeded;
 
 use crate::audit::AuditTrail;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, UID};
 use xebec_state::{Key, State, json_scan};
 use xebec_wakeups::next_tick;

@@ -2,7 +2,7 @@
 
 use imbl::OrdMap;
 use smol_str::SmolStr;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_state::{Key, State};
 
 use crate::store::codec;

@@ -6,8 +6,8 @@
 use std::collections::HashSet;
 use std::fmt::Display;
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::cluster_role::{AGGREGATION_RULE, RULES};
 use xebec_model::role_binding::{ROLE_REF, SUBJECTS, role_ref};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_model::ingress_class::is_served;
 use xebec_model::tls_secret::tls_secret_names;
 use xebec_state::State;

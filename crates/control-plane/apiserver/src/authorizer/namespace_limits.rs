@@ -3,8 +3,8 @@
 //!
 //! Only growth is refused, so a namespace that is over a limit can still change and shrink.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{role, role_binding};
 
 use super::RBAC_GROUP;

@@ -10,7 +10,7 @@ mod storage;
 use std::collections::BTreeSet;
 
 use memchr::memmem;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};

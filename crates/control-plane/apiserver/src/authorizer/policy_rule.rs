@@ -1,6 +1,6 @@
 //! [`PolicyRule`]: one rule of a role. Matching a request does not get slower with the length of its lists.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Items, Text};
 use xebec_model::{policy_rule, role};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use smol_str::SmolStr;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::role_aggregation::{RoleSelection, is_pure_aggregate, reached_roles};
 use xebec_model::{role_binding, subject};
 use xebec_state::State;

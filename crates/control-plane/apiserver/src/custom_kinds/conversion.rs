@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_kinds::custom::conversion_review::ConversionReview;
 use xebec_kinds::custom::{CustomVersion, KindDefinition};

@@ -4,8 +4,8 @@
 //! its definition is in the storage version, pruned and defaulted, and none is created after the
 //! cleanup has begun.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::{self, CLEANUP_FINALIZER, DEFINITIONS, KindDefinition};
 use xebec_model::object::metadata::FINALIZERS;
 use xebec_state::{Key, Precondition, State};

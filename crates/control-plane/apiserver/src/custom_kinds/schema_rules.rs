@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_crd::StructuralSchema;
 use xebec_json::Value;
 use xebec_kinds::custom::SchemaRules;

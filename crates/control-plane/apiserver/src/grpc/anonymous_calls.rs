@@ -15,7 +15,7 @@ use http::HeaderMap;
 use http_body_util::{BodyStream, StreamBody};
 use hyper::body::Frame;
 use tonic::Status;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::pipeline::too_many_requests;

@@ -11,7 +11,7 @@ use axum::Error;
 use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
 use tokio::time::{Instant, Sleep, sleep_until};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_rpc::error::to_status;
 use xebec_shares::SharePermit;
 

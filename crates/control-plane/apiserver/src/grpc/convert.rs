@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_rpc::object;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_rpc::error::to_status;
 use xebec_rpc::object;
 use xebec_rpc::v1::history_server::History;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::HeaderMap;
 use tonic::Request;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 
 use crate::authentication::impersonation;
 use crate::authentication::request_identity;

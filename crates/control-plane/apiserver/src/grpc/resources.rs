@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use tonic::{Request, Response, Status};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;

@@ -1,7 +1,7 @@
 //! Decides whether a write belongs in the history, and names its author.
 
-use xebec_api::excerpt::shorten;
-use xebec_api::object::Object;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::Object;
 use xebec_history::is_replaced_by_controller;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::{condition, pod};

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use prost::Message as _;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_history::answers::ChangeList;
 use xebec_history::{HistoryRecord, RecordSelection};
 use xebec_rpc::v1::HistoryRequest;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_history::{ClaimFolder, data_owner_uid};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::storage::{EARLIER_CLAIM, EXTERNAL_PROVISIONER, SELECTED_NODE, local_path_node_label};

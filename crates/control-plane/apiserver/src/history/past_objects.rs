@@ -2,7 +2,7 @@
 //! later change. Any other is shown as it is now, unless it was created after that moment.
 
 use jiff::Timestamp;
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_history::answers::{PastObjects, embed};
 use xebec_history::{HistoryQuery, HistoryRecord, Moment, RecordSelection, SECRETS, remembered_form};
 use xebec_model::object::metadata::{CREATION_TIMESTAMP, RESOURCE_VERSION};

@@ -10,8 +10,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::time::rfc3339;
 use xebec_history::{
     HistoryPage, HistoryQuery, HistoryRecord, Moment, NAMESPACES, RecordScope, RecordSelection,
     namespace_uid, remembered_form,

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_history::answers::UndoPlan;
 use xebec_history::undo::{self, UndoDecision};
 use xebec_history::{

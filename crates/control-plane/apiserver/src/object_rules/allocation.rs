@@ -11,8 +11,8 @@ mod service_ranges;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::service::spec;
 use xebec_model::{Protocol, ServicePort, ServiceType, service_port};

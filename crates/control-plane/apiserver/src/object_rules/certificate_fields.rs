@@ -2,8 +2,8 @@
 //! rules in `xebec-kinds` do not parse X.509.
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource::Resource;
 
 use super::{pod_certificate, trust_bundle};

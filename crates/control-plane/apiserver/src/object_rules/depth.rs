@@ -5,8 +5,8 @@
 //! and starts five levels below the root, and lists and watch events nest their objects three
 //! levels deep.
 
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 
 /// The maximum number of nested lists and maps, including the object's own map.

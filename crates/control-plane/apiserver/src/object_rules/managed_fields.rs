@@ -5,9 +5,9 @@
 
 use std::sync::{Arc, LazyLock};
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_apply::{Conversion, FieldManager, FieldSet, KindVersions, MergeSchema, WriteScope};
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;

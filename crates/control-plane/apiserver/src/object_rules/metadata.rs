@@ -2,9 +2,9 @@
 //! that an update cannot change, when `generation` increases, and when a terminating object is
 //! removed.
 
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::name::generated;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::name::generated;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::namespace;
 use xebec_model::object::{self, metadata};

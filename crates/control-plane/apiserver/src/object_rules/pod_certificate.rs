@@ -4,8 +4,8 @@
 use jiff::{SignedDuration, Timestamp};
 use x509_parser::error::X509Error;
 use x509_parser::prelude::{FromDer as _, X509CertificationRequest};
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_files::pem;
 use xebec_model::field::{Field, Json, Time};
 use xebec_model::pod_certificate_request::spec::{MAX_EXPIRATION_SECONDS, STUB_PKCS10_REQUEST};

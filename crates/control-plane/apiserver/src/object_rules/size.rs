@@ -4,9 +4,9 @@
 //! those run, and the bytes again afterwards. A stored object that exceeds a limit may be changed in
 //! every way that does not enlarge it.
 
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::json_size::{ListItems, object_tree_bytes, text_bytes};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::json_size::{ListItems, object_tree_bytes, text_bytes};
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 
 use crate::pipeline::AdmissionContext;

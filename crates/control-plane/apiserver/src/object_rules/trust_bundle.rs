@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_files::pem;
 use xebec_model::cluster_trust_bundle::spec::TRUST_BUNDLE;
 

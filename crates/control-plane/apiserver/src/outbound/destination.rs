@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::io::{ReaderStream, StreamReader};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{node, node_address, pod};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::PortForwardRequest;

@@ -1,6 +1,6 @@
 //! Resolves a port of a Service to one of its ready endpoints. This module is pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{
     Endpoint, Protocol, ServicePort, ServiceType, endpoint, endpoint_port, endpoint_slice, object, pod,

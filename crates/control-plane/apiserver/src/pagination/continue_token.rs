@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_json::json;
 
 /// How long the tokens of a list are valid after its first page.

@@ -4,7 +4,7 @@
 //! conformance requires it. An idle cluster here writes nothing, so this takes one small write.
 
 use jiff::Timestamp;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_state::{Key, Operation, Transaction};
 
 use super::continue_token::LIFETIME;

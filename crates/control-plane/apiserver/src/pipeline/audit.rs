@@ -1,7 +1,7 @@
 //! Stage 10: logs one line per request: user, verb, object and result. Internal errors are logged
 //! as warnings. Bodies are never logged.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 
 use crate::{RequestContext, Target, Verb};
 

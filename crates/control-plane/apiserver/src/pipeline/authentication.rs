@@ -10,7 +10,7 @@ use crate::outbound::Outbound;
 use crate::request::context::AccountToken;
 use crate::{ApiServerSettings, DEFAULT_TIMEOUT, RequestContext, Store, User};
 use arc_swap::ArcSwapOption;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 /// The maximum deadline of a request.
 const MAX_TIMEOUT: Duration = Duration::from_secs(300);

@@ -4,7 +4,7 @@
 //! a request to the leader and runs before flow control. These second decisions therefore have
 //! their own limit, with a share for each user; requests over the limit get 429 instead of 403.
 
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 use super::{UserSlots, forbidden_with_details};
 use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, Verb};

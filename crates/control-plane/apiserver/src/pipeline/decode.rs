@@ -1,8 +1,8 @@
 //! Stage 4: checks that the body is an object of the requested kind, name and namespace, that it is
 //! not nested too deeply, and that the kind has all of its fields.
 
-use xebec_api::error::{ApiError, FieldError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::decoding;
 use xebec_kinds::resource::Resource;

@@ -1,6 +1,6 @@
 //! Stage 6: brings the object into the normal form and sets the default values of its kind.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::AdmissionContext;
 

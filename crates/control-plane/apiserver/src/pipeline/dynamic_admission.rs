@@ -27,8 +27,8 @@ use xebec_admission::{
     AccessCheck, AccessDecision, AdmissionRequest, ExpressionInput, Operation, RequestMatcher, RequestView,
     SelectedObjects,
 };
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 

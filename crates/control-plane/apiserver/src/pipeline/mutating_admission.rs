@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::pod_rejection::{IS_FORBIDDEN, missing_account};
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::pod::spec;

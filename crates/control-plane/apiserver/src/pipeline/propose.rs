@@ -17,7 +17,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_state::{ProposalId, RefusalReason, State, Transaction, TransactionReply};
 
 use super::proposal_outcome::{ProposalOutcome, find_outcome};

@@ -8,8 +8,8 @@ mod measured_objects;
 
 use std::sync::Arc;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::quota::{self, QuotaMeter, sum_usage};
 use xebec_kinds::admission::resource_list::ResourceList;
 use xebec_model::messages::pod_rejection::EXCEEDED_QUOTA;

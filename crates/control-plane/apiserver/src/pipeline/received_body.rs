@@ -5,9 +5,9 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::error::ApiError;
-use xebec_api::json_size::has_more_values;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::json_size::has_more_values;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_shares::{ShareExceeded, SharePermit, SharedLimit, TenantShare};
 
 use crate::{MASTERS_GROUP, NODES_GROUP, RequestContext, Verb};

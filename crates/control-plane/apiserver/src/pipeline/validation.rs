@@ -5,8 +5,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::type_rules::BlankValues;

@@ -1,7 +1,7 @@
 //! Warnings for accepted writes: fields without effect, and what Kubernetes warns about. The
 //! leader's controllers and node agents get none, as nobody reads them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::{unsupported, warnings};
 
 use super::AdmissionContext;

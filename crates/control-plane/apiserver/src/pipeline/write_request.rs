@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use jiff::Timestamp;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_history::{HistoryQuery, HistoryRecord};
 use xebec_state::State;
 

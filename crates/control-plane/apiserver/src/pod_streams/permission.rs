@@ -6,8 +6,8 @@ use std::sync::Arc;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 
 use crate::pipeline::refused;
 use crate::verbs::PERMISSION_CHECK_INTERVAL;

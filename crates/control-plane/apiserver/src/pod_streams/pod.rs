@@ -1,7 +1,7 @@
 //! Finds the pod and container of a stream and authorizes the user.
 
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, List};
 use xebec_model::pod::{self, spec, status};

@@ -1,7 +1,7 @@
 //! Matches requests against the rules of a FlowSchema.
 
 use serde::Deserialize;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::flow_schema::SPEC;
 
 use crate::authentication::account_name;

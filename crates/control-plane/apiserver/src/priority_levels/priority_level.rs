@@ -1,6 +1,6 @@
 //! Turns the shares and percentages of PriorityLevelConfigurations into numbers of seats.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Integer};
 use xebec_model::priority_level_configuration::spec::limited::limit_response::queuing;
 use xebec_model::priority_level_configuration::spec::{self, exempt, limited};

@@ -10,7 +10,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, NativeHistogramConfig};
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 use crate::{Target, Verb};
 

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use xebec_api::excerpt::shorten;
+use xebec_apimachinery::excerpt::shorten;
 use xebec_json::{Value, json};
 use xebec_model::user_info;
 

@@ -1,6 +1,6 @@
 //! Delete options in request bodies, and the errors for invalid options.
 
-use xebec_api::error::{ApiError, FieldError, bad_request};
+use xebec_apimachinery::error::{ApiError, FieldError, bad_request};
 pub(crate) use xebec_model::delete_options::IGNORE_STORE_READ_ERROR_WITH_CLUSTER_BREAKING_POTENTIAL as ONLY_IF_UNREADABLE;
 use xebec_model::delete_options::{self, preconditions};
 use xebec_model::field::{Field, FieldType};

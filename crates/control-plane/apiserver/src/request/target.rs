@@ -3,8 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;

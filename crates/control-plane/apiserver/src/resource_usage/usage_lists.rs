@@ -1,7 +1,7 @@
 //! The usage of nodes and pods as the lists of `metrics.k8s.io`, for the REST API and for autoscalers.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_model::messages::autoscaler::METRICS_SWITCHED_OFF;
 use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};

@@ -4,7 +4,7 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 use super::forward::{ForwardedRequest, object_verb, unavailable, unreachable};
 use super::request_info::RequestInfo;

@@ -12,7 +12,7 @@ use axum::response::Response;
 use http::header::{CACHE_CONTROL, HeaderValue, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName};
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_cel::string_formats::parse_go_duration;
 
 use super::query::Query;

@@ -189,7 +189,7 @@ fn search_field<'a>(
 mod tests {
     use rand::rngs::StdRng;
     use rand::{RngExt as _, SeedableRng as _};
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_json::{Value, json};
     use xebec_kinds::resource_table;
     use xebec_schema::schema_table::Shape;

@@ -16,7 +16,7 @@ use http::header::{AUTHORIZATION, CONNECTION, COOKIE, HOST, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_shares::SharePermit;
 
 use self::revocable_body::RevocableBody;

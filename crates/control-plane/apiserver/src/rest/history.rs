@@ -7,7 +7,7 @@ use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
 use http::{StatusCode, Uri};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_rpc::v1::{self, HistoryRequest};
 
 use super::{Query, Reply, RestApi, no_such_resource};

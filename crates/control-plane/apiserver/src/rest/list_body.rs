@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 use xebec_schema::protobuf::ListEncoder;
 use xebec_schema::text_format::yaml;

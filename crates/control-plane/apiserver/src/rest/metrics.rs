@@ -11,7 +11,7 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_json::Value;
 use xebec_model::{list, object};
 

@@ -3,7 +3,7 @@
 
 use http::HeaderMap;
 use http::header::ACCEPT;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 
 /// The maximum number of media ranges that are read from a header.
 const MAX_RANGES: usize = 32;

@@ -17,7 +17,7 @@ use http::header::{
     LOCATION, VARY,
 };
 use http::{HeaderMap, StatusCode};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_json::{Map, json};
 use xebec_kinds::registry::KindRegistry;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 
 use super::query::Query;
 use crate::request::option_parsing::{
@@ -124,7 +124,7 @@ fn forbidden(detail: &str) -> ApiError {
 mod tests {
     use super::*;
     use crate::Propagation;
-    use xebec_api::error::Reason;
+    use xebec_apimachinery::error::Reason;
     use xebec_json::{Value, json};
 
     fn query(text: &str) -> Query {

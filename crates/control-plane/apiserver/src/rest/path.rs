@@ -3,7 +3,7 @@
 //! An unknown path is `NotFound` for every method. This module is pure.
 
 use percent_encoding::percent_decode_str;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_kinds::registry::KindRegistry;
 
 use super::no_such_resource;

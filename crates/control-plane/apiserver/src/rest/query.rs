@@ -1,7 +1,7 @@
 //! Parses the query of a request as Kubernetes does.
 
 use http::Uri;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 use crate::request::option_parsing::invalid;
 

@@ -11,7 +11,7 @@ use futures::{FutureExt, StreamExt, stream};
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, USER_AGENT, VARY};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::{Status, status};

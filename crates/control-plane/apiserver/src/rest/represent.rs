@@ -2,7 +2,7 @@
 //! metadata only.
 
 use serde::Serialize;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value, json};
 use xebec_model::{ListMeta, list_meta, object};
 use xebec_schema::written_fields::completed;

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 #[cfg(feature = "fuzz")]
 pub use self::spdy::fuzz::check_spdy;

@@ -3,8 +3,8 @@
 use std::iter::once;
 
 use serde::Serialize;
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::custom::PrinterColumn;
 use xebec_kinds::resource::Resource;

@@ -3,7 +3,7 @@
 use axum::extract::Request;
 use axum::response::Response;
 use http::StatusCode;
-use xebec_api::release;
+use xebec_apimachinery::release;
 use xebec_json::json;
 
 use super::Reply;

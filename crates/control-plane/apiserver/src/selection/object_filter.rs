@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::{ObjectEntry, json_scan};
 

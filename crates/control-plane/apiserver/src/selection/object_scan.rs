@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_kinds::resource::Resource;
 use xebec_state::{ObjectEntry, State};
 

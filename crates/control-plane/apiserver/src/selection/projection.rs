@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_model::object::{API_VERSION, KIND, metadata};
 use xebec_state::ObjectEntry;
 use xebec_state::json_scan::{skip_value, split_key};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{pod, service, service_port};
 use xebec_network_policy::{
     Connection, ConnectionEnd, NamespaceIdentity, NetworkPolicy, PodIdentity, PolicyDirection, PolicyVerdict,

@@ -2,7 +2,7 @@
 //! plugin. A label always takes precedence.
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::pod_security::{Level, label};
 use xebec_model::object::metadata::LABELS;
 

@@ -2,8 +2,8 @@
 //! of the entry and is added when it is read.
 
 use bytes::Bytes;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_state::{Key, ObjectEntry, Operation};
 

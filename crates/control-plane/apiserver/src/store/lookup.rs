@@ -2,9 +2,9 @@
 //!
 //! An unreadable object counts as missing. The `try_` functions fail with `InternalError` instead.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_state::{Key, ObjectEntry, State, json_scan};
 
 use super::codec;

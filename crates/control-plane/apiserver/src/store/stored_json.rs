@@ -78,7 +78,7 @@ fn open_metadata<'a>(out: &mut Vec<u8>, json: &'a [u8], revision: u64) -> &'a [u
 mod tests {
     use proptest::collection::{btree_map, vec};
     use proptest::prelude::*;
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_json::{Value, json};
     use xebec_state::json_scan::{labels, plain_text, without_members};
 

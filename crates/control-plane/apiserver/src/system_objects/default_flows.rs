@@ -1,6 +1,6 @@
 //! The default FlowSchemas and priority levels, with the numbers of Kubernetes.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::flow_schema_spec;
 

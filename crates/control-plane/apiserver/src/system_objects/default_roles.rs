@@ -1,6 +1,6 @@
 //! Builds the default roles and their bindings. `role_rules.rs` has the rules.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::cluster_role::{RULES, aggregation_rule};
 use xebec_model::cluster_role_binding::{ROLE_REF, SUBJECTS};

@@ -2,7 +2,7 @@
 //!
 //! Roles and bindings only gain: what an administrator added stays. An annotation opts out.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::cluster_role::RULES;
 use xebec_model::cluster_role::aggregation_rule::CLUSTER_ROLE_SELECTORS;
 use xebec_model::field::{Field, List, Part};

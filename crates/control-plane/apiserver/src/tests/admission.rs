@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex};
 use axum::{Json, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::tls_server::TlsServer;

@@ -1,7 +1,7 @@
 //! The policies of the masters' configuration that apply to all namespaces.
 
 use expect_test::expect;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 use super::*;
 use crate::{ApiServerSettings, PodSecurityDefaults};

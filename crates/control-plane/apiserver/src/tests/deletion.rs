@@ -1,7 +1,7 @@
 //! Deletion: grace periods, propagation, namespaces and evictions; and the subresource `scale`.
 
-use xebec_api::error::{FieldError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{FieldError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::json;
 use xebec_state::{Key, Operation, Transaction};
 
@@ -52,7 +52,7 @@ async fn selectors_do_not_shorten_pages() {
     }
     let options = ListOptions { limit: 2, label_selector: "app=x".into(), ..ListOptions::default() };
     let first = api.0.list(&admin(), &target("configmaps", ""), &options).await.expect("a page");
-    let names: Vec<_> = first.items.iter().map(xebec_api::object::Object::name).collect();
+    let names: Vec<_> = first.items.iter().map(xebec_apimachinery::object::Object::name).collect();
     assert_eq!(names, ["c0", "c3"]);
     let options = ListOptions { continue_token: first.continue_token, ..options };
     let second = api.0.list(&admin(), &target("configmaps", ""), &options).await.expect("a page");
@@ -65,7 +65,7 @@ async fn selectors_do_not_shorten_pages() {
 #[tokio::test]
 async fn earlier_state_of_one_kind_does_not_serve_another() {
     let api = api().await;
-    let account = |name| xebec_api::object::Object::from_typed(&json!({"metadata": {"name": name}}));
+    let account = |name| xebec_apimachinery::object::Object::from_typed(&json!({"metadata": {"name": name}}));
     for name in ["a", "b"] {
         api.create("configmaps", config_map(name, "1")).await;
     }
@@ -147,7 +147,7 @@ async fn expired_continue_tokens_return_a_new_one() {
     let next = error.details["continue"].as_str().expect("a continue token").to_owned();
     let options = ListOptions { continue_token: next, ..options };
     let rest = server.list(&admin(), &collection, &options).await.expect("the rest, as it is now");
-    let names: Vec<_> = rest.items.iter().map(xebec_api::object::Object::name).collect();
+    let names: Vec<_> = rest.items.iter().map(xebec_apimachinery::object::Object::name).collect();
     assert_eq!(names, ["c", "d"]);
 }
 

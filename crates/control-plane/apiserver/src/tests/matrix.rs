@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use xebec_api::error::Reason;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::Reason;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;

@@ -3,7 +3,7 @@
 mod related_objects;
 mod replicated_volumes;
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_json::json;
 use xebec_kinds::resource_table;
 

@@ -3,7 +3,7 @@
 
 use std::assert_matches;
 
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::json;
 use xebec_state::{Key, Operation, Transaction, TransactionReply};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_json::{Value, json};
 
 use super::{admin, api, object, target, user};

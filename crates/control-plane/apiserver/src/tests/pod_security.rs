@@ -1,7 +1,7 @@
 //! Pod Security on every way by which a pod gets an AppArmor annotation.
 
 use expect_test::expect;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::{Value, json};
 
 use super::{TestServer, admin, api, object, pod, target};

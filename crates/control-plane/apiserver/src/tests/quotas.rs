@@ -1,6 +1,6 @@
 //! What a ResourceQuota counts, and what that costs.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value, json};
 use xebec_kinds::admission::quota::EXTENDED_CLAIM;
 use xebec_tests::allocations::AllocationMeter;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use tokio::time::Instant;
-use xebec_api::error::Reason;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::Reason;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 

@@ -1,7 +1,7 @@
 //! What the owner of one namespace can make RBAC cost.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 

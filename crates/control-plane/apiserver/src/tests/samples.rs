@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use rcgen::KeyPair;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 

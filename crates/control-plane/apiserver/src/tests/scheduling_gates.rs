@@ -1,6 +1,6 @@
 //! A pod with scheduling gates, until they are removed.
 
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::{Value, json};
 
 use super::{admin, api, object, pod, target};
@@ -28,7 +28,7 @@ async fn a_pod_is_bound_once_its_gates_are_gone() {
     let own = json!({"spec": {"schedulingGates": [{"$patch": "delete", "name": "example.com/quota"}]}});
     let web = target("pods", "web");
     let left = api.0.patch(&admin(), &web, &Patch::Strategic(own)).await.expect("one gate less");
-    let gates = |pod: &xebec_api::object::Object| {
+    let gates = |pod: &xebec_apimachinery::object::Object| {
         pod.get(&["spec", "schedulingGates"]).and_then(Value::as_array).map(Vec::len).unwrap_or_default()
     };
     assert_eq!(gates(&left), 1);

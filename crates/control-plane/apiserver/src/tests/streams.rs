@@ -10,7 +10,7 @@ use tokio::io::AsyncWriteExt;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_json::json;
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::node_server::{Node, NodeServer};

@@ -1,6 +1,6 @@
 //! The audiences for which a node gets the tokens of its pods.
 
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::{Value, json};
 use xebec_state::{Key, Operation, Transaction};
 

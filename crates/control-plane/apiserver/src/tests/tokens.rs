@@ -1,8 +1,8 @@
 //! ServiceAccount tokens and client certificates: which user they authenticate, and for how long.
 
 use rcgen::{CertificateParams, DnType, KeyPair};
-use xebec_api::error::Reason;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::Reason;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::{admin, object, pod, target, user};

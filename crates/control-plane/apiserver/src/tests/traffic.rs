@@ -1,7 +1,7 @@
 //! Who sees which traffic, and what becomes of nodes that do not answer.
 
 use expect_test::expect;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::json;
 use xebec_rpc::v1::TrafficRequest;
 use xebec_traffic::{

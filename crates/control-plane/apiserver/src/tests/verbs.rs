@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::json;
 use xebec_kinds::resource_table;
 
@@ -167,7 +167,7 @@ async fn pod_priority_comes_from_its_class_or_the_default() {
         object(json!({"metadata": {"name": name}, "value": value, "globalDefault": default,
             "preemptionPolicy": "Never"}))
     };
-    let priority_fields = |pod: &xebec_api::object::Object| {
+    let priority_fields = |pod: &xebec_apimachinery::object::Object| {
         let field = |name: &str| pod.get(&["spec", name]).cloned().unwrap_or_default();
         json!([field("priorityClassName"), field("priority"), field("preemptionPolicy")]).to_string()
     };
@@ -335,7 +335,8 @@ async fn watches_continue_after_a_list() {
     let stream = api.0.watch(&admin(), &target("configmaps", ""), &options).await.expect("a watch");
     let items: Vec<_> = stream.map(|item| item.expect("no error")).collect().await;
     let seen: Vec<_> = items.iter().map(|item| (item.kind, item.object.name(), item.revision)).collect();
-    let revision = |object: &xebec_api::object::Object| object.resource_version().parse().expect("a number");
+    let revision =
+        |object: &xebec_apimachinery::object::Object| object.resource_version().parse().expect("a number");
     let expected =
         [(WatchKind::Added, "other", revision(&relabelled)), (WatchKind::Deleted, "a", revision(&left))];
     assert_eq!(seen, expected);

@@ -1,6 +1,6 @@
 //! Kinds that are served in two versions and stored in one.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 

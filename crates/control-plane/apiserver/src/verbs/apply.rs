@@ -4,8 +4,8 @@
 //! update. An apply is authorized as a patch, and also as a create if it is one.
 
 use futures::future::BoxFuture;
-use xebec_api::error::{ApiError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_apply::WriteScope;
 use xebec_model::object::METADATA;
 use xebec_model::object::metadata::MANAGED_FIELDS;

@@ -4,8 +4,8 @@ use std::future::ready;
 
 use futures::future::BoxFuture;
 use xebec_admission::Operation;
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::object;
 use xebec_state::Precondition;

@@ -2,7 +2,7 @@
 //! deleted or replaced meanwhile is not an error. The preconditions of the request apply to each object.
 
 use futures::future::try_join_all;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_state::ObjectEntry;
 
 use super::list::PageLimit;

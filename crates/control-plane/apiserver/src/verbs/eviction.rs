@@ -4,8 +4,8 @@
 //! transaction that deletes the pod also writes them to the budget's status, so the second of two
 //! concurrent evictions is decided again.
 
-use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_model::object::metadata;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::sync::watch::error::RecvError;
-use xebec_api::error::{ApiError, FieldError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, FieldError, Reason, bad_request};
 use xebec_state::{ObjectEntry, State};
 
 use super::method_not_allowed;

@@ -10,8 +10,8 @@ use std::borrow::{Borrow, Cow};
 use std::future::ready;
 
 use futures::future::BoxFuture;
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::{SmolStr, Value};
 use xebec_model::object;
 use xebec_model::workload::spec::selector::MATCH_LABELS;

@@ -5,8 +5,8 @@ mod access;
 mod rules;
 mod token;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::object;
 

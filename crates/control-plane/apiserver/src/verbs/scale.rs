@@ -1,8 +1,8 @@
 //! The subresource `scale`: an `autoscaling/v1` Scale for every kind with `spec.replicas`, and for
 //! custom kinds whose definition names the fields.
 
-use xebec_api::error::{ApiError, FieldError, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::resource::Resource;
 pub(super) use xebec_kinds::scale::{from_object, replicas_path};

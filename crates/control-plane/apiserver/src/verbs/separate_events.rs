@@ -5,7 +5,7 @@ use std::future::ready;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_kinds::resource_table;
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
 

@@ -4,9 +4,9 @@
 mod node_request;
 
 use jiff::SignedDuration;
-use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, FieldError, Reason};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_model::field::Field;

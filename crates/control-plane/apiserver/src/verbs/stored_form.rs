@@ -3,8 +3,8 @@
 //! A request is validated in its own version and then converted to the stored form; a response is
 //! converted back. All code in between sees the stored form only.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::{decoding, resource_table};
 
 use crate::Target;

@@ -1,7 +1,7 @@
 //! Merges a write through a subresource into the stored object: its own part, and the metadata that
 //! Kubernetes accepts there.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apply::{FieldSet, WriteScope};
 use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;

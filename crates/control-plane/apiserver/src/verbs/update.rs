@@ -5,8 +5,8 @@ use std::future::ready;
 
 use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::object;
 use xebec_state::Precondition;

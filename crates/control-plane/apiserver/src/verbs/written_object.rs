@@ -1,6 +1,6 @@
 //! The result of a verb that creates an object if it is missing, and otherwise changes it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::pipeline::WriteDecision;
 

@@ -1,7 +1,7 @@
 //! Lets kubectl move an object from client-side apply, which keeps the last configuration in an
 //! annotation, to server-side apply and back.
 
-use xebec_api::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES, Object};
 use xebec_model::object::metadata::ANNOTATIONS;
 
 use crate::comparison::compare;

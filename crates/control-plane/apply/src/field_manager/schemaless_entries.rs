@@ -4,7 +4,7 @@
 //! keyed lists as a whole, and own what the server added. An applier that inherits such an entry
 //! would leave dropped items in place, and would remove the server's additions.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{certificate_signing_request, ingress, job, namespace, pod};
 
 use crate::field_set::FieldSet;

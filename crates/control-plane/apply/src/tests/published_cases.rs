@@ -9,7 +9,7 @@ mod recorded_kind;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::FutureExt;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{SmolStr, Value, json};
 use xebec_tests::sandbox::downloading_command;
 

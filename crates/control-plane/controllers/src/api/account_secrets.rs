@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::secret;
 use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};

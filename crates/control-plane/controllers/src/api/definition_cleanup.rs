@@ -2,7 +2,7 @@
 //! API server added when the definition was deleted.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::{self, CLEANUP_FINALIZER, DEFINITIONS};
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::{ResourceScope, custom_resource_definition as crd};

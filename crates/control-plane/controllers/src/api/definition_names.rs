@@ -9,8 +9,8 @@ mod name_claims;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS, is_established};
 use xebec_kinds::resource_table;
 use xebec_model::ConditionStatus::{False, True};

@@ -1,7 +1,7 @@
 //! Reports in the condition `Dangling` whether a FlowSchema lacks its priority level.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::flow_schema;
 

@@ -14,7 +14,7 @@
 mod owners;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::{OwnerReference, owner_reference};
 

@@ -6,7 +6,7 @@ mod deletion_conditions;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
 use xebec_model::namespace;

@@ -2,7 +2,7 @@
 //! the answer.
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 
 use crate::controller::{Controller, ObjectKey};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::quota::{self, CountedObjects, ObjectUsage, QuotaMeter};
 use xebec_kinds::resource::Resource;
 

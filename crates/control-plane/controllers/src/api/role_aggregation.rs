@@ -1,7 +1,7 @@
 //! Copies into an aggregated ClusterRole the rules of the roles that it selects.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::role_aggregation::{COPIED_RULES, effective_rules, is_pure_aggregate};
 use xebec_model::cluster_role;
 use xebec_model::field::Part;

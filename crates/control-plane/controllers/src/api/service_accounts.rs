@@ -2,7 +2,7 @@
 //! Pods use them to identify themselves and to verify the API server.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP as ROOT_CA;
 

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::resource::Resource;
 use xebec_model::ConditionStatus::{False, True};

@@ -11,9 +11,9 @@ mod traffic_hints;
 mod zone_shares;
 
 use jiff::Timestamp;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::object::metadata;
 use xebec_model::sleep::sleep_after;
 use xebec_model::well_known::SERVICE_NAME;

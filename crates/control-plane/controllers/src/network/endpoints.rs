@@ -2,7 +2,7 @@
 //! cluster reads them. They exist for users and older clients.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::{

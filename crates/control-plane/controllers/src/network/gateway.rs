@@ -10,7 +10,7 @@ pub(crate) mod services;
 mod stored_references;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::SHARED_GATEWAY;
 use xebec_ingress_routes::gateway::{
     GatewayKind, GatewayObjects, GatewayResource, GatewayStatus, abandoned_status, orphaned_set_status,

@@ -1,7 +1,7 @@
 //! Publishes the host ports of a node's pods in an annotation of the Node, for the node's proxy.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::host_port::host_ports;
 use xebec_model::object::metadata;
 use xebec_model::pod;

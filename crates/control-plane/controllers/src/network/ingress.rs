@@ -12,7 +12,7 @@ mod host_owners;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::access::AccessPolicy;
 use xebec_ingress_routes::{
     DISABLED_MESSAGE, HOST_OWNERS, HostOwners, IngressSources, IngressTable, SHARED_GATEWAY, access_policy,

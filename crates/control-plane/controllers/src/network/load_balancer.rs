@@ -12,7 +12,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::is_ingress_service;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::object::metadata;

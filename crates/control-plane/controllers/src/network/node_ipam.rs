@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use ipnet::IpNet;
 use jiff::Timestamp;
-use xebec_api::ip::{IpFamily, overlaps};
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::{IpFamily, overlaps};
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::True;
 use xebec_model::node;
 

@@ -2,7 +2,7 @@
 //! many routes. The system pods decide by the same function, and write nothing. A key is a namespace.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_service_routes::ServiceCatalog;
 use xebec_service_routes::route_budget::{MAX_ROUTES_PER_NAMESPACE, service_routes, slice_routes};
 

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use jiff::Timestamp;
-use xebec_api::ip::{IpFamily, overlaps};
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::{IpFamily, overlaps};
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::{node, node_address, service_cidr};
 

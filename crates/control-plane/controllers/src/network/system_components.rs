@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 

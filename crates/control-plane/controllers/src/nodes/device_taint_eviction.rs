@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::resource_slice::spec;
 use xebec_model::taint::{Taint, Toleration};
 use xebec_model::{

@@ -4,7 +4,7 @@
 //! both, so no deletion of a pod is under way when the node gets its lease back.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::fencing::{FENCED, has_ordinal_identity, is_of_stateful_set};
 use xebec_model::object::metadata;
 use xebec_model::taint::taints;
@@ -84,7 +84,7 @@ fn delete_pods(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use xebec_api::time::rfc3339;
+    use xebec_apimachinery::time::rfc3339;
     use xebec_json::json;
 
     use super::*;

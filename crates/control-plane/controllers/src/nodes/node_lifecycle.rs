@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::json;
 use xebec_model::ConditionStatus::{False, True, Unknown};
 use xebec_model::object::metadata;

@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::pod;
 

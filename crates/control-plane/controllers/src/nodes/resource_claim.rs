@@ -6,7 +6,7 @@
 mod generated_claims;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::{device_claims, node_name};
 use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 use xebec_model::{

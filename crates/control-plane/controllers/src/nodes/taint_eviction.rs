@@ -16,7 +16,7 @@ mod destinations;
 use std::cell::RefCell;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::True;
 use xebec_model::object::metadata;
 use xebec_model::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};

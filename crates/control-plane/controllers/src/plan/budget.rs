@@ -4,8 +4,8 @@
 //! because the driver may stop after any write. Creates and updates have a budget each, so the status still
 //! follows a full batch of creates. The first write of each always fits, so every plan makes progress.
 
-use xebec_api::json_size::object_tree_bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::json_size::object_tree_bytes;
+use xebec_apimachinery::object::Object;
 
 use super::Action;
 

@@ -1,7 +1,7 @@
 //! Lists the attached CSI volumes of each node in its `status.volumesAttached`.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod::node_name;
 use xebec_model::storage::CSI_VOLUME_PREFIX;

@@ -4,7 +4,7 @@
 //! fits. Without any, it asks for a new one. A binding is never moved: a claim whose volume is gone is `Lost`.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::local_disk::is_local_disk;
 use xebec_model::object::metadata;

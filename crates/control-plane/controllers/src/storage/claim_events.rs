@@ -1,7 +1,7 @@
 //! Events that say what a claim waits for. Every reconcile finds the same cause again, so each is recorded
 //! only while the claim lacks it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::event;
 
 use crate::plan::Plan;

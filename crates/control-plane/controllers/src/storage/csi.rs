@@ -19,7 +19,7 @@ mod placement;
 mod secrets;
 mod task;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 pub use self::call::{
     AccessMode, CallFailure, CreatedVolume, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind,

@@ -2,7 +2,7 @@
 //! collector deletes it with the pod.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::pod::is_active;
 use xebec_model::storage::claim_name;

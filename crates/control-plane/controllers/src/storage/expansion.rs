@@ -4,8 +4,8 @@
 //! and a CSI volume by its driver's controller and by its node. Both report their progress with the functions here.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::ConditionStatus::True;
 use xebec_model::local_disk::is_local_disk;

@@ -1,8 +1,8 @@
 //! What the class `local-disk` adds to a local-path volume: an image, whose size must fit on its node.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::local_disk::{FORMATTED, disk_bytes, image_bytes, room_bytes};
 use xebec_model::object::metadata;

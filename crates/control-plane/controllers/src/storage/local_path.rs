@@ -5,7 +5,7 @@
 //! released, the agent sets the folder aside and deletes the volume.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::built_in_part::BuiltInPart;

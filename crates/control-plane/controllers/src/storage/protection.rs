@@ -3,7 +3,7 @@
 //! Admission gives new objects their finalizer. This controller removes it, and adds it to those of earlier releases.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::node_name;
 use xebec_model::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
 use xebec_model::{VolumePhase, persistent_volume as pv};

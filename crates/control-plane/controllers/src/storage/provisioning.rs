@@ -1,7 +1,7 @@
 //! Gets a new volume for a claim that no volume fits: from a built-in provisioner, or by the annotations
 //! that an external one watches for.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
 use xebec_model::object::metadata;
 use xebec_model::replicated::REPLICATED_PROVISIONER;

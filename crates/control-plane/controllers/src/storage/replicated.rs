@@ -8,7 +8,7 @@ mod primary_choice;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;

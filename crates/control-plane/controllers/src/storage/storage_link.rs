@@ -1,6 +1,6 @@
 //! The relations by which the storage controllers find objects without a scan. The driver indexes them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::disk_node_labels;
 use xebec_model::storage::{SELECTED_NODE, claim_names, class_name};
 use xebec_model::{

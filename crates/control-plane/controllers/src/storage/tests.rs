@@ -6,7 +6,7 @@ mod csi_calls;
 mod provisioners;
 mod replicated;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::*;

@@ -4,7 +4,7 @@
 //! every write, so a claim that it lacks is gone.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::storage::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
 use xebec_model::{ReclaimPolicy, VolumePhase, persistent_volume as pv, persistent_volume_claim as pvc};

@@ -1,6 +1,6 @@
 //! The life of CustomResourceDefinitions, and custom objects in the controllers that handle every kind.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::custom::{CLEANUP_FINALIZER, DEFINITIONS};
 

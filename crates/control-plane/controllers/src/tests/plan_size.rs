@@ -1,6 +1,6 @@
 //! Small objects that ask for many large ones.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::{condition, pod};
 

@@ -19,7 +19,7 @@ mod status_report;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::messages::autoscaler::CANNOT_GET_SCALE;
 

@@ -1,7 +1,7 @@
 //! Revisions of the template of a DaemonSet or StatefulSet, stored as ControllerRevisions and numbered
 //! in the order in which they were last current. `rollout undo` restores the template of a revision.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::well_known::{CHANGE_CAUSE, CONTROLLER_REVISION_HASH};

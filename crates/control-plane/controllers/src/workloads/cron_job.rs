@@ -9,8 +9,8 @@ mod job_history;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_kinds::batch::{CronSchedule, SCHEDULED_SINCE, handled_until};
 use xebec_model::cron_job::spec;
 use xebec_model::object::metadata;

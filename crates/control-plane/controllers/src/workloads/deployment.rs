@@ -17,7 +17,7 @@ mod template;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::deployment::spec::strategy;
 use xebec_model::object::metadata;
 use xebec_model::sleep::is_asleep;

@@ -22,7 +22,7 @@ mod verdict;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::batch::{external_controller, final_condition};
 use xebec_model::job::spec;
 

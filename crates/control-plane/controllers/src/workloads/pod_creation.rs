@@ -1,7 +1,7 @@
 //! How many pods a workload may create in one plan. Its spec can ask for billions.
 
-use xebec_api::json_size::object_tree_bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::json_size::object_tree_bytes;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod;
 
 use crate::controller::ObjectKey;

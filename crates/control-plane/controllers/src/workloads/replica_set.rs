@@ -8,7 +8,7 @@ pub(crate) mod replica_counts;
 mod scale_down;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::True;
 use xebec_model::replica_set::status;
 use xebec_model::sleep::{SLEEP_AFTER, SleepState};

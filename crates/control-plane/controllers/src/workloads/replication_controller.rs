@@ -2,7 +2,7 @@
 //! is in [`crate::workloads::replica_set`].
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;

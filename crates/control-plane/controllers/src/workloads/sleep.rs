@@ -9,7 +9,7 @@ pub(crate) mod sleepers;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::service::{is_headless, spec};
 use xebec_model::sleep::{

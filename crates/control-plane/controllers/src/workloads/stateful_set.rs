@@ -12,7 +12,7 @@ mod revision_pair;
 mod volume_claims;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::pod_rejection;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::pod;

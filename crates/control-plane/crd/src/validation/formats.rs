@@ -2,7 +2,7 @@
 
 use std::net::Ipv6Addr;
 
-use xebec_api::name;
+use xebec_apimachinery::name;
 use xebec_cel::string_formats;
 
 pub(super) type FormatCheck = fn(&str) -> bool;

@@ -2,8 +2,8 @@
 //! is bound to ([`xebec_apiserver::node_key`]). A name without a Node is free for any host with a join
 //! token.
 
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::User;
 use xebec_apiserver::node_key::{bound_to, key_mismatch_message, proven_by};
 

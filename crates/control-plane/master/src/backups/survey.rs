@@ -1,8 +1,8 @@
 //! What the stored objects say about the backups of each claim, and of the whole cluster. Pure.
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::KIND as VOLUMES;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, anyhow};
 use futures::{StreamExt as _, TryStreamExt as _};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
-use xebec_backup::BackupLocation;
+use xebec_cluster_backup::BackupLocation;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::node::v1::{JobResult, RepositoryKey, WorkerJob};

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use futures::future::join_all;
-use xebec_backup::staging;
+use xebec_cluster_backup::staging;
 use xebec_raft::identity::{self, Identity, IdentityError};
 use xebec_raft::{MemberStatus, RaftNode};
 use xebec_rpc::raft::v1::GetSealingKeyRequest;

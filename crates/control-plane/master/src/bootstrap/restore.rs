@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use jiff::Timestamp;
 use xebec_apiserver::store::decode_entry;
-use xebec_backup::{VerifiedArchive, staging};
+use xebec_cluster_backup::{VerifiedArchive, staging};
 use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_model::{config_map, persistent_volume};
 use xebec_raft::EncryptionPlan;

@@ -5,7 +5,7 @@ use std::fs;
 
 use futures::future::BoxFuture;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
-use xebec_backup::{BackupContent, staging};
+use xebec_cluster_backup::{BackupContent, staging};
 use xebec_raft::identity::{self, Identity};
 use xebec_raft::{EncryptionPlan, RecordCipher, StoppedState};
 

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-use xebec_api::ip::{DualStackCidr, IpFamily, is_special};
-use xebec_api::name::dns_subdomain;
+use xebec_apimachinery::ip::{DualStackCidr, IpFamily, is_special};
+use xebec_apimachinery::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::{AddressPool, ClusterSettings};
 use xebec_model::built_in_part::BuiltInPart;
@@ -281,7 +281,7 @@ pub(crate) fn parse_port_range(text: &str) -> Option<RangeInclusive<u16>> {
 }
 
 fn parse_bytes(text: &str) -> Option<u64> {
-    u64::try_from(xebec_api::quantity::parse(text).ok()?.value()).ok()
+    u64::try_from(xebec_apimachinery::quantity::parse(text).ok()?.value()).ok()
 }
 
 fn too_small(pods: DualStackCidr, node_prefix: u8) -> String {

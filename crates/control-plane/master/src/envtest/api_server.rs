@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use reqwest::Url;
 use tokio_util::sync::CancellationToken;
-use xebec_api::ip::DualStackCidr;
+use xebec_apimachinery::ip::DualStackCidr;
 use xebec_apiserver::{ApiServerSettings, OptionalPlugin};
 
 use super::etcd;

@@ -78,7 +78,7 @@ pub(crate) fn digest(parts: &[&str]) -> ShortHash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_controllers::{EventType, InvolvedObject};
 
     fn event(set: &str, message: usize) -> EventRecord {

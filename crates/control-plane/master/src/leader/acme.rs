@@ -25,8 +25,8 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout_at};
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_controllers::{EventRecord, EventType};
 use xebec_ingress_routes::acme::{
     ACME, CertificateWishes, DnsDomains, ISSUED, ORDER_FAILED, WantedCertificate,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::certificate_request::{NODE_SERVING_SIGNER, SIGNERS};
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{RequestContext, Target};

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tracing::{Instrument as _, Span};
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::json_size::object_tree_bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::json_size::object_tree_bytes;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::message::shorten;
 use xebec_controllers::{

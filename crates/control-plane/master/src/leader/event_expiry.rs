@@ -103,7 +103,7 @@ fn is_expired(event: &[u8], now: Timestamp) -> bool {
         event::EVENT_TIME.path(),
         object::metadata::CREATION_TIMESTAMP.path(),
     ];
-    let times = paths.into_iter().filter_map(|path| xebec_api::time::parse(text_at(event, path)?));
+    let times = paths.into_iter().filter_map(|path| xebec_apimachinery::time::parse(text_at(event, path)?));
     // The reporter's clock may be wrong. An Event dated years ago still lives for an hour, and one
     // dated in the future does not live longer.
     let last = times.filter(|time| *time <= now).max();
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn event_expires_an_hour_after_it_was_last_seen() {
-        let now = xebec_api::time::parse("2026-11-24T12:00:00Z").expect("a time");
+        let now = xebec_apimachinery::time::parse("2026-11-24T12:00:00Z").expect("a time");
         let stored = |json: &str| serde_json::from_str::<xebec_json::Value>(json).expect("JSON").to_string();
         for (json, expired) in [
             (r#"{"lastTimestamp": "2026-11-24T10:59:59Z"}"#, true),

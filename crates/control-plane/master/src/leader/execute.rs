@@ -1,8 +1,8 @@
 //! Executes a controller's plan through the API server, fenced by the leader's term.
 
 use futures::future::join_all;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::{ApiServer, DeleteOptions, Propagation, RequestContext, Target};
 use xebec_controllers::Action;
 

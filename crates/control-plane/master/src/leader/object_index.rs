@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_controllers::{ObjectLink, StorageLink};
 use xebec_model::pod::is_terminal;
 use xebec_model::well_known::SERVICE_NAME;

@@ -4,7 +4,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use futures::FutureExt as _;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 /// Runs the work of `component` on an object. `None` if it panics.
 pub(super) fn contain<T>(component: &str, object: &Object, work: impl FnOnce() -> T) -> Option<T> {

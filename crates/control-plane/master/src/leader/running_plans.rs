@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_controllers::MAX_PLAN_BYTES;
 
 use crate::leader::driver::WorkItem;

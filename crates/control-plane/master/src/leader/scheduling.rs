@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::store::decode_entry;
 use xebec_scheduler::{SchedulingCache, SchedulingOutcome, SchedulingQueue, schedule_in_order};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use smol_str::SmolStr;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_state::{Event, EventKind, INTERNAL_PREFIX, ObjectEntry, State};
 
 use crate::leader::object_cache::ObjectCache;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_raft::{FeatureLevel, RaftNode};
 use xebec_state::{Transaction, TransactionReply};
 use xebec_wakeups::next_tick;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::{EventRecord, EventType};

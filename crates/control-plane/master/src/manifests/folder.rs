@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use tokio::time::Instant;
 use walkdir::os::unix::MetadataExt as _;
 use walkdir::{DirEntry, Metadata, WalkDir};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_kinds::manifest::{ParsedManifest, is_manifest};
 
 use super::restore_streak::RestoreStreak;

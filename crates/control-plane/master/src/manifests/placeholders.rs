@@ -1,7 +1,7 @@
 //! Fields that a manifest names only for a controller to fill. Applying them would undo that controller's work.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Parent};
 use xebec_model::object::metadata;
 use xebec_model::{

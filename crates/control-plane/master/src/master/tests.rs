@@ -13,7 +13,7 @@ use rustls::pki_types::CertificateDer;
 use tempfile::TempDir;
 use tonic::Request;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::User;
 use xebec_apiserver::grpc::PeerCertificates;
 use xebec_rpc::raft::v1::IssueAdminRequest;

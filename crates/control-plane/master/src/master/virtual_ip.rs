@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_announcer::AddressAnnouncer;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::matches::{TCP, UDP, destination, has_host_socket, tcp_syn, to_port, transport};

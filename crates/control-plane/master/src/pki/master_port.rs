@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use xebec_api::ip::address_at;
+use xebec_apimachinery::ip::address_at;
 use xebec_model::well_known::DEFAULT_SERVICE_CIDR;
 
 use super::{CertificatePurpose, PkiFiles};

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 use jiff::{SignedDuration, Timestamp};
 use rcgen::{KeyPair, SigningKey as _};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::User;
 use xebec_apiserver::authentication::certificate_revocation::serial_number;
 use xebec_apiserver::certificate_request::{CertificateRequest, NODE_CLIENT_SIGNER, NODE_SERVING_SIGNER};

@@ -5,7 +5,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use xebec_api::ip::DualStackCidr;
+use xebec_apimachinery::ip::DualStackCidr;
 
 /// The addresses at which clients expect a master, a Service or a pod.
 pub(crate) struct ReservedAddresses(Vec<IpNet>);

@@ -9,7 +9,7 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::Store;
 use xebec_rpc::epoch::{EPOCH_HEADER, epoch_in};
 use xebec_rpc::error::to_status;

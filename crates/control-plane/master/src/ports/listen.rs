@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_rpc::tls;
 
 use crate::error::MasterError;

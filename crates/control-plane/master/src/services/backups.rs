@@ -6,7 +6,7 @@ mod setup;
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::grpc::authenticate;
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::backups_server::Backups;

@@ -8,7 +8,7 @@ mod packages;
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
 use xebec_raft::{FeatureLevel, ProposeError};
@@ -249,7 +249,7 @@ impl MasterContext {
     async fn join_master(&self, request: v1::JoinMasterRequest) -> Result<v1::JoinMasterResponse, ApiError> {
         let now = self.now();
         let token = self.check_token(&request.token, TokenUse::Master, now).await?;
-        xebec_api::name::dns_label(&request.name)
+        xebec_apimachinery::name::dns_label(&request.name)
             .map_err(|why| bad_request(format!("name = {:?}: {why}", request.name)))?;
         FeatureLevel::from_state(&self.node.state())
             .admit(&request.name, FeatureLevel(request.feature_level))

@@ -2,7 +2,7 @@
 //! token format is in [`crate::tokens`].
 
 use jiff::Timestamp;
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::clock::rfc3339;
 use xebec_rpc::v1;
 use xebec_rpc::v1::create_token_request::Use as ProtoUse;

@@ -2,8 +2,8 @@
 //! only if no node or pod would lose its access.
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
 use xebec_model::well_known::ACCOUNT_TOKEN_SECRET;

@@ -1,7 +1,7 @@
 //! Operations on [`NodeLock`]s: administrators set, list and remove them; a joining host must get past them.
 
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::clock::rfc3339;
 use xebec_apiserver::node_key::bound_to;
 use xebec_apiserver::node_lock::{NodeLock, locked_out_message};
@@ -19,7 +19,8 @@ const CHANGE_ATTEMPTS: usize = 8;
 impl MasterContext {
     /// Locks out every key that has a certificate for this name. The Node need not exist.
     pub(super) async fn lock_node(&self, user: &str, name: &str) -> Result<v1::LockNodeResponse, ApiError> {
-        xebec_api::name::dns_subdomain(name).map_err(|why| bad_request(format!("name = {name:?}: {why}")))?;
+        xebec_apimachinery::name::dns_subdomain(name)
+            .map_err(|why| bad_request(format!("name = {name:?}: {why}")))?;
         let now = self.now();
         let node = |state: &State| Object::from_json(&state.get(&Key::new("nodes", "", name))?.value).ok();
         self.change_lock(name, |state| {

@@ -7,8 +7,8 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::authentication::Credentials;
 use xebec_apiserver::grpc::authenticate;
 use xebec_apiserver::node_key::{self, NODE_KEY};
@@ -172,7 +172,7 @@ impl MasterContext {
         let name = request.node_name.as_str();
         let now = self.now();
         let token = self.check_token(&request.token, TokenUse::Node, now).await?;
-        xebec_api::name::dns_subdomain(name)
+        xebec_apimachinery::name::dns_subdomain(name)
             .map_err(|why| bad_request(format!("node_name = {name:?}: {why}")))?;
         let key = requested_key(&request.csr).map_err(|error| bad_request(error.to_string()))?;
         let key = node_key::fingerprint(&key);

@@ -1,7 +1,7 @@
 //! Revokes the certificates of users, and lists the revocations. The API server enforces them.
 
 use jiff::SignedDuration;
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_apiserver::authentication::certificate_revocation::Revocation;
 use xebec_apiserver::clock::rfc3339;
 use xebec_apiserver::{NODE_USER_PREFIX, node_key};

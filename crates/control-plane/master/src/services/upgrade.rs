@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::time::rfc3339;
 use xebec_raft::{FeatureLevel, MemberAnswer, MemberStatus, ProposeError, RaftNode};
 use xebec_rpc::v1;
 use xebec_state::State;

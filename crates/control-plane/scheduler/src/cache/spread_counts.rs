@@ -121,7 +121,7 @@ impl SchedulingCache {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_json::json;
 
     use super::*;

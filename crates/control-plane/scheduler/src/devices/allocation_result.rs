@@ -1,6 +1,6 @@
 //! `status.allocation` of a claim: its devices, their configuration, and the nodes that can use them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::allocation_result::{devices, node_selector};
 use xebec_model::node_selector::NODE_SELECTOR_TERMS;

@@ -1,7 +1,7 @@
 //! Frees devices that tie a pending pod to nodes on which it cannot run, such as one that was cordoned after
 //! the allocation.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object;
 use xebec_model::resource_claim::status;
 use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;

@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::DeviceConstraint;
 use xebec_model::device_constraint::{DISTINCT_ATTRIBUTE, MATCH_ATTRIBUTE, REQUESTS};
 use xebec_model::resource_claim::spec;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::device_request_allocation_result::{ADMIN_ACCESS, DEVICE, DRIVER, POOL};
 use xebec_model::resource_claim::status;
 use xebec_model::taint::Taint;

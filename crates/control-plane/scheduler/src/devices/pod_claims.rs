@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::device_claims;
 use xebec_model::resource_claim::status;
 use xebec_model::{ResourceClaimConsumerReference, resource_claim_consumer_reference};

@@ -1,6 +1,6 @@
 //! The requests of a claim. Each has one way to be met, or with `firstAvailable` several.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::exact_device_request::{
     ADMIN_ACCESS, ALLOCATION_MODE, CAPACITY, COUNT, DERIVED_ATTRIBUTES, DEVICE_CLASS_NAME, SELECTORS,
     TOLERATIONS, capacity,

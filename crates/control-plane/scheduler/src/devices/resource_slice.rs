@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::field::{Entries, Json};
 use xebec_model::node_affinity::NodeAffinity;

@@ -1,6 +1,6 @@
 //! The node must have devices for the pod's ResourceClaims.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use crate::devices::{DEVICE_CLAIMS, DeviceInventory};
 use crate::{FilterFailure, NodeInfo, ObjectUpdate, PodInfo};

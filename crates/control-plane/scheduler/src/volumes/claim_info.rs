@@ -1,7 +1,7 @@
 //! A PersistentVolumeClaim as the scheduler sees it.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
 use xebec_model::volume_restore::source_backup;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{csi_driver, csi_node, csi_node_driver};
 
 use super::claim_info::ClaimInfo;

@@ -1,8 +1,8 @@
 //! Where the volumes of a StorageClass can be provisioned.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::csi_storage_capacity::{CAPACITY, MAXIMUM_VOLUME_SIZE, NODE_TOPOLOGY, STORAGE_CLASS_NAME};
 use xebec_model::local_disk::{LOCAL_DISK_PROVISIONER, makes_local_disks};
 use xebec_model::node_affinity::NodeAffinity;

@@ -1,6 +1,6 @@
 //! A PersistentVolume as the scheduler sees it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::VolumePhase;
 use xebec_model::local_disk::disk_node_labels;

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::INPUT_NAMESPACE;
 
 use super::created_at;

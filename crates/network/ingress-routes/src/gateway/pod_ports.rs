@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_service_routes::load_balancer::TransportPort;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

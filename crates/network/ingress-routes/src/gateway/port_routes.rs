@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use http::{Request, StatusCode};
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_service_routes::Protocol;
 use xebec_service_routes::load_balancer::TransportPort;
 

@@ -4,8 +4,8 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use xebec_api::object::{NamespacedName, Object};
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::{NamespacedName, Object};
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::well_known::GATEWAY_GROUP;
 
 use super::spec::{AllowedNamespaces, GrantSpec, ObjectReference, ResourceIdentity};

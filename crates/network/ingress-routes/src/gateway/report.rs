@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_service_routes::load_balancer::TransportPort;

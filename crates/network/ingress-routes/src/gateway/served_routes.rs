@@ -9,7 +9,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_service_routes::{ListChanges, SeenObjects, ServiceCatalog};
 
 use super::compiler::{CompiledGateways, GatewayObjects, GatewayRoutes};

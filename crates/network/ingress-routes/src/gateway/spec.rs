@@ -6,7 +6,7 @@ mod routes;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object;
 use xebec_model::well_known::GATEWAY_GROUP;
 

@@ -2,7 +2,7 @@
 //! of a condition whose status is unchanged.
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, json};
 use xebec_model::object;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use expect_test::expect;
 use http::Request;
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 

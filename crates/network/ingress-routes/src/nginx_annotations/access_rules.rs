@@ -7,7 +7,7 @@ use std::time::Duration;
 use http::uri::Authority;
 use http::{HeaderName, HeaderValue, Method};
 use ipnet::IpNet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::reader::AnnotationReader;
 use super::{PREFIX, parse_token, split_list};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::{MAX_VALUE_BYTES, NAMES, PREFIX};
 use crate::EndpointTimeouts;

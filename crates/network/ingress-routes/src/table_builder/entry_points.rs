@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{PathType, http_ingress_path};
 
 use super::{ServedIngress, path_of, paths};

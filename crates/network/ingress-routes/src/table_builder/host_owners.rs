@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{HttpIngressPath, config_map, ingress, ingress_tls};
 
 use super::{IngressBuilder, TableBuilder, hosts, paths};

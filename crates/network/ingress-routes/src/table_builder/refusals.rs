@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ingress::spec;
 use xebec_model::{PathType, http_ingress_path};
 

@@ -3,7 +3,7 @@
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_model::ingress::spec;
 use xebec_model::ingress_class::IngressDialect;
 use xebec_model::ingress_tls;

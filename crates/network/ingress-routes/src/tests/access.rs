@@ -1,6 +1,6 @@
 //! Access rules keep their paths, hosts keep their owners, and `auth-url` stays within bounds.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::built_in_ingress::AUTH_NAMESPACES;
 use xebec_model::ingress_class::is_served;

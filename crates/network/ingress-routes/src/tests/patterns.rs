@@ -1,7 +1,7 @@
 //! Which rule serves a path, when some are regular expressions.
 
 use expect_test::expect;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::TestCluster;
 use super::policies::get;

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use http::{Request, request};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::ingress_class::IngressDialect;
 

@@ -1,7 +1,7 @@
 //! An Ingress that asks for a restriction is refused, and no other rule serves its paths.
 
 use expect_test::expect;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::ingress_class::IngressDialect;
 

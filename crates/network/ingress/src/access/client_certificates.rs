@@ -7,7 +7,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use xebec_ingress_routes::access::{CertificateCheck, CertificateDemand};
 use xebec_ingress_routes::{ErrorReason, field_value};
-use xebec_tls::distinguished_names;
+use xebec_user_certificates::distinguished_names;
 
 use super::{AccessCheck, UNUSABLE_SECRET, remove_fields};
 use crate::downstream::handshake::client_verifier;

@@ -15,7 +15,7 @@ use rustls::{DistinguishedName, RootCertStore, ServerConfig};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use xebec_ingress_routes::gateway::ClientValidation;
-use xebec_tls::ca_certificates;
+use xebec_user_certificates::ca_certificates;
 
 pub(crate) const HTTP_PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
 const MAX_HELLO_BYTES: usize = 64 << 10;
@@ -95,8 +95,10 @@ pub(crate) fn client_verifier(bundles: &[Arc<str>]) -> io::Result<Arc<dyn Client
     roots.add_parsable_certificates(bundles.iter().flat_map(|bundle| ca_certificates(bundle)));
     // The handshake names the CAs in a list of at most 64 KiB. Without it, a client offers any certificate.
     let has_room = roots.roots.iter().map(|root| root.subject.len() + 8).sum::<usize>() < MAX_HELLO_BYTES / 2;
-    let builder =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::new(xebec_tls::provider()));
+    let builder = WebPkiClientVerifier::builder_with_provider(
+        Arc::new(roots),
+        Arc::new(xebec_user_certificates::provider()),
+    );
     let builder = if has_room { builder } else { builder.clear_root_hint_subjects() };
     let revoked =
         bundles.iter().flat_map(|bundle| CertificateRevocationListDer::pem_slice_iter(bundle.as_bytes()));
@@ -133,7 +135,7 @@ impl ClientCertVerifier for AnyClient {
 
 /// A configuration without a certificate, which each connection adds.
 fn base_config(verifier: Arc<dyn ClientCertVerifier>) -> Result<ServerConfig, rustls::Error> {
-    let builder = ServerConfig::builder_with_provider(Arc::new(xebec_tls::provider()))
+    let builder = ServerConfig::builder_with_provider(Arc::new(xebec_user_certificates::provider()))
         .with_safe_default_protocol_versions()?;
     Ok(builder
         .with_client_cert_verifier(verifier)

@@ -14,7 +14,7 @@ use lru::LruCache;
 use rand::seq::IndexedRandom as _;
 use tokio::net::UdpSocket;
 use tokio_util::task::AbortOnDropHandle;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_ingress_routes::gateway::WeightedBackends;
 use xebec_shares::{SharePermit, SharedLimit};
 

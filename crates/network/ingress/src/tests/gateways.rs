@@ -8,7 +8,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_ingress_routes::IngressTable;
 use xebec_ingress_routes::gateway::{
     GATEWAY_CONTROLLER, GatewayObjects, GatewayResource, PodPorts, ReferenceLookup,
@@ -16,8 +16,8 @@ use xebec_ingress_routes::gateway::{
 use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
 use xebec_rpc::bundle_verifier::BundleVerifier;
-use xebec_tls::fake::tls_secret;
-use xebec_tls::key_pair_of_secret;
+use xebec_user_certificates::fake::tls_secret;
+use xebec_user_certificates::key_pair_of_secret;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{RawClient, TestIngress, catalog, certificate, object, service_objects};

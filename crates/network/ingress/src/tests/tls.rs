@@ -9,10 +9,10 @@ use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::{IngressSources, IngressTable, build_ingress_table};
 use xebec_json::json;
-use xebec_tls::fake;
+use xebec_user_certificates::fake;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{RawClient, TestIngress, certificate, object, table};
@@ -48,7 +48,7 @@ async fn handshake(
 ) -> std::io::Result<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     roots.add(trusted.clone()).expect("a certificate");
-    let provider = Arc::new(xebec_tls::provider());
+    let provider = Arc::new(xebec_user_certificates::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("versions");

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use xebec_ingress_routes::{EndpointVerification, ExternalServer};
 use xebec_rpc::bundle_verifier::BundleVerifier;
-use xebec_tls::{ca_certificates, has_alternative_name};
+use xebec_user_certificates::{ca_certificates, has_alternative_name};
 
 use super::endpoint_stream::EndpointStream;
 

@@ -5,7 +5,7 @@
 
 use std::net::SocketAddr;
 
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 
 use super::{NftSet, PacketField};
 use crate::message::{Attributes, family_number};

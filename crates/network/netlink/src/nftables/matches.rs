@@ -1,7 +1,7 @@
 //! Matches on IP packets that several tables use.
 
 use ipnet::IpNet;
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 
 use super::PacketField::{self, Destination, DestinationPort, Source};
 use super::expression::{Expressions, Header, Meta, R0};

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use nix::libc::NETLINK_NETFILTER;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use super::expression::jump_verdict;
 use super::{Chain, NftSet, NftTable, PacketField, RESTORED_TAG, SUBSYSTEM, message_kind, nfgenmsg};

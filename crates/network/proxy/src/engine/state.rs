@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::os::fd::OwnedFd;
 
 use xebec_announcer::AddressLeases;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use crate::affinity::AffinityEntry;
 use crate::connection::DetachedConnection;

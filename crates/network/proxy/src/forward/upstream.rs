@@ -10,7 +10,7 @@ use nix::sys::socket::{setsockopt, sockopt};
 use rand::RngExt as _;
 use socket2::Type;
 use tokio::net::{TcpSocket, TcpStream};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use super::{CongestionControl, SourceAddress};
 use crate::routes::Backend;

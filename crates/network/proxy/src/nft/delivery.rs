@@ -15,7 +15,7 @@
 //!
 //! The checksums of TCP and UDP stay as they are, and are right again before anybody checks them.
 
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 use xebec_netlink::local_routes::stand_in_networks;
 use xebec_netlink::nftables::PacketField::Destination;
 use xebec_netlink::nftables::expression::{Expressions, Header, R0};

@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use ipnet::IpNet;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort, Source};

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::nftables::PacketField::Priority;
 use xebec_netlink::nftables::expression::{Header, Meta, R0};
 use xebec_netlink::nftables::matches::{UDP, packet_too_big, to_local_address, transport};

@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use nix::sys::socket::{setsockopt, sockopt};
 use rustix::net::sockopt::{Ipv4PathMtuDiscovery, set_ip_mtu_discover};
 use socket2::{Domain, Protocol, Socket, Type};
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use crate::forward::SourceAddress;
 use crate::nft::reply_priority;

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
-use xebec_api::ip::{IpFamily, to_bits};
+use xebec_apimachinery::ip::{IpFamily, to_bits};
 
 use super::name::{Labels, Name};
 

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{AddressType, Endpoint, endpoint, endpoint_port, endpoint_slice};
 
 use super::service::DnsPort;

@@ -7,7 +7,7 @@ mod sizes;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::*;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::{is_disabled, is_ingress_service, needs_true_peers};
 use xebec_model::field::Field;
 use xebec_model::service::{spec, status};

@@ -1,6 +1,6 @@
 //! The taints with which a node registers.
 
-use xebec_api::name;
+use xebec_apimachinery::name;
 use xebec_json::json;
 use xebec_model::{TaintEffect, TaintSpec, taint_spec};
 

@@ -46,8 +46,9 @@ impl DeviceInventory {
         for (resource, offer) in &*self.offers.borrow() {
             let (total, healthy) = offer.as_ref().map_or((0, 0), |offer| (offer.total, offer.healthy.len()));
             // The API stores 1000 as `1k`.
-            let quantity =
-                |count: usize| xebec_api::quantity::Quantity::from_value(count as i64).to_string().into();
+            let quantity = |count: usize| {
+                xebec_apimachinery::quantity::Quantity::from_value(count as i64).to_string().into()
+            };
             capacity[resource] = quantity(total);
             allocatable[resource] = quantity(healthy);
         }

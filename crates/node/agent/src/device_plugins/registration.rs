@@ -129,7 +129,7 @@ fn check_plugin(RegisteredPlugin { name, versions, .. }: &RegisteredPlugin) -> R
         return Err(format!("the plugin offers {versions:?}, and this node needs {API_VERSION}"));
     }
     let is_reserved = !name.contains('/') || name.contains("kubernetes.io/") || name.starts_with("requests.");
-    if is_reserved || xebec_api::name::qualified(name).is_err() {
+    if is_reserved || xebec_apimachinery::name::qualified(name).is_err() {
         return Err(format!("{name:?} is not an extended resource: use a name such as example.com/gpu"));
     }
     Ok(())

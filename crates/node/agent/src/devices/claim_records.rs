@@ -6,8 +6,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_files::{create_folder, write_durably};
 use xebec_model::{device_request_allocation_result, resource_claim};
 

@@ -1,8 +1,8 @@
 //! Sends queued events to the API. An event that cannot be sent is dropped.
 
 use tokio::sync::mpsc;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_client::{ApiError, Client, Patch, Reason};
 use xebec_json::json;
 use xebec_model::event;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 
 use crate::node::eviction_signal::EvictionSignal;
 use crate::node::eviction_thresholds::{EvictionConfig, EvictionThreshold};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_runtime::{DiskUsage, LayerUsage, Runtime, RuntimeError, disk_usage};
 
 use super::victim::PodUsage;

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 
 use crate::node::eviction_signal::StarvedResource;
 

@@ -1,7 +1,7 @@
 //! Compares a pod's disk usage with its `ephemeral-storage` limits, by the rules of the kubelet. Pure.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::messages::eviction::{container_over_limit, pod_over_limit};
 use xebec_model::resources::sum_containers;
 use xebec_model::{Container, container, pod};

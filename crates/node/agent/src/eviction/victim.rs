@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::messages::eviction::low_on_resource;
 use xebec_model::messages::oversized_claim::OversizedClaim;
 use xebec_model::{Container, container, pod, resources};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Cache, Client, ListParams, Patch, Reason};
 use xebec_json::json;
 use xebec_model::fencing::{FENCE_DELAY, fence_delay, needs_lease, renews_lease};

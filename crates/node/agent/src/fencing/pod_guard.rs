@@ -6,7 +6,7 @@ use std::io;
 use futures::future::join_all;
 use jiff::Timestamp;
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::SelfFencing;
 use super::fencing_config::FencingConfig;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::net::lookup_host;
 use tokio::sync::watch;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::nftables::matches::{TCP, destination, to_port, transport};
 use xebec_netlink::nftables::{Chain, EXTERNAL_MASTERS_TABLE, Hook, NftTransaction, TableVersion};
 use xebec_netlink::{NetlinkError, NetworkWatch};

@@ -9,7 +9,7 @@ use hyper::{HeaderMap, StatusCode};
 use lru::LruCache;
 use tokio::time::Instant;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Client};
 use xebec_json::{Value, json};
 use xebec_model::field::{Boolean, Field};

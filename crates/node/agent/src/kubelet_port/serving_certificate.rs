@@ -20,7 +20,7 @@ use rustls::{RootCertStore, ServerConfig};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_json::json;
 use xebec_model::certificate_signing_request::{KIND as REQUESTS, status};

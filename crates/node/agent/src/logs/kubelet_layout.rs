@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::if_found;
 
 use crate::data_dir::DataDir;

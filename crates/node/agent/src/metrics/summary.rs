@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_runtime::RuntimeError;
 

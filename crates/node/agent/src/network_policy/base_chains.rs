@@ -16,7 +16,7 @@
 use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_client::Change;
 use xebec_netlink::{NetlinkError, NetworkWatch};
 use xebec_network_policy::{NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use xebec_api::ip::{octets, to_bits};
+use xebec_apimachinery::ip::{octets, to_bits};
 use xebec_netlink::nftables::NftSet;
 use xebec_netlink::nftables::PacketField::{self, Destination, DestinationPort, Source};
 use xebec_netlink::nftables::expression::{Expressions, R0};

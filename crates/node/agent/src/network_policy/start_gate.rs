@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures::future::try_join;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheSelection, Client, ListParams, ListState, Reason};
 use xebec_model::object::metadata;
 use xebec_model::{ResourceName, network_policy};

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PacketField::{Destination, DestinationPort};
 use xebec_netlink::nftables::expression::Expressions;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use xebec_api::ip::{IpFamily, is_special};
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::{IpFamily, is_special};
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::{node, node_address};
 use xebec_netlink::list_host_addresses;

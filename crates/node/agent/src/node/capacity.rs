@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_runtime::NodeLimits;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
 use serde::Deserialize;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 
 use super::eviction_signal::EvictionSignal;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 
 /// The bytes of all huge pages, by page size in bytes. Has every size that the kernel supports.

@@ -8,7 +8,7 @@ use futures::future::OptionFuture;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Backoff, Cache};
 use xebec_model::{node, object};
 use xebec_netlink::NetworkWatch;

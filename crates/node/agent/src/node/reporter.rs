@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use tokio::sync::watch;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_client::{Cache, Client, Patch, Reason};
 use xebec_files::boot_id;
 use xebec_json::{Value, json};
@@ -213,7 +213,7 @@ impl NodeReporter {
         let standard = [
             ("kubernetes.io/hostname", name),
             ("kubernetes.io/os", "linux"),
-            ("kubernetes.io/arch", xebec_api::release::ARCHITECTURE),
+            ("kubernetes.io/arch", xebec_apimachinery::release::ARCHITECTURE),
         ];
         let mut labels = BTreeMap::from(standard.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let (agent_owned, _) = split_labels(&self.configured_labels);
@@ -302,12 +302,12 @@ impl NodeReporter {
         // As with the kubelet, a host whose firmware has no UUID reports that of its installation.
         let system_uuid = first_of(&["/sys/class/dmi/id/product_uuid"]).unwrap_or_else(|| machine_id.clone());
         json!({
-            "architecture": xebec_api::release::ARCHITECTURE, "operatingSystem": "linux",
+            "architecture": xebec_apimachinery::release::ARCHITECTURE, "operatingSystem": "linux",
             "bootID": boot_id(), "machineID": machine_id, "systemUUID": system_uuid,
             "kernelVersion": kernel_release(),
             "osImage": pretty.unwrap_or("Linux").trim_matches('"'),
             "containerRuntimeVersion": RUNTIME_VERSION,
-            "kubeletVersion": xebec_api::release::version(), "kubeProxyVersion": "",
+            "kubeletVersion": xebec_apimachinery::release::version(), "kubeProxyVersion": "",
         })
     }
 }

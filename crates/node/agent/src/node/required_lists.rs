@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::excerpt::shorten;
+use xebec_apimachinery::excerpt::shorten;
 use xebec_client::{Cache, ListState};
 
 /// How long the lists may take once a master answers. A node that turned unready at each start of its agent

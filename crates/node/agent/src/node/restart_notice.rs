@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::time::rfc3339;
 use xebec_client::{ApiError, Cache, Client, Patch};
 use xebec_json::json;
 use xebec_model::node;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::fencing::needs_lease;
 
 /// The pods of StatefulSets that may start. Other pods need no permit.

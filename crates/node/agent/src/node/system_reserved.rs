@@ -2,7 +2,7 @@
 //! pod. The default is nothing, as in the kubelet.
 
 use serde::Deserialize;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 
 use super::capacity::NodeResources;
 

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use ipnet::IpNet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::node;
 use xebec_model::taint::taints;
 use xebec_netlink::wireguard::{WireGuardPeer, WireGuardPeers};

@@ -2,7 +2,7 @@
 //! agent.
 
 use sha2::{Digest as _, Sha256};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     ContainerState, ContainerStatus, container_state, container_state_terminated, container_status, pod,
 };

@@ -1,7 +1,7 @@
 //! Ephemeral containers, which are added to a pod to debug it. One runs as a container that never restarts,
 //! and counts neither for the pod's phase nor for its readiness.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, ContainerStatus, container, container_status, pod};
 use xebec_runtime::Sandbox;
 

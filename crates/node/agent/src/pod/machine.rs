@@ -79,7 +79,7 @@ pub(crate) mod succession;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, RestartPolicy, container, object, pod};
 use xebec_runtime::Sandbox;
 

@@ -1,7 +1,7 @@
 //! The priority of a pod on its node. Critical pods are never evicted for node pressure, and are always
 //! admitted.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod;
 use xebec_model::pod::SYSTEM_PRIORITIES;
 

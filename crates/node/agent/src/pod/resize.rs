@@ -16,7 +16,7 @@ pub(crate) mod totals;
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, ResourceRequirements, container, container_status, pod};
 use xebec_runtime::{Resources, Sandbox};
 

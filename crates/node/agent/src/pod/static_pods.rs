@@ -13,7 +13,7 @@ mod manifest;
 mod mirror;
 pub(crate) mod runner;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::well_known::MIRROR_POD;
 use xebec_runtime::Sandbox;

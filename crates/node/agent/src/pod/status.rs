@@ -9,7 +9,7 @@ mod merge;
 pub(crate) mod reporter;
 mod size;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::{PodPhase, PodStatus, object, owner_reference, pod, pod_status, stateful_set};
 

@@ -13,7 +13,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Change, ListState};
 use xebec_model::pod;
 

@@ -24,7 +24,7 @@ use futures::FutureExt;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, Span};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod::STATUS_LISTS;
 use xebec_model::{PodPhase, PodStatus, container_status, pod};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_replication::{CopyStanding, ReplicatedVolume};
 
 use super::drbd::{BlockTransfer, KernelStatus};

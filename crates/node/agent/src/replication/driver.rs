@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
-use xebec_api::excerpt::shorten;
-use xebec_api::object::Object;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Backoff, Cache, Reason};
 use xebec_model::local_disk::{FORMATTED, awaits_format};
 use xebec_model::object::metadata::ANNOTATIONS;

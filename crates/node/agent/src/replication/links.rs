@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ipnet::IpNet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::node::spec::POD_CIDRS;
 use xebec_replication::CopyMember;
 use xebec_runtime::{NodeNetwork, VolumeLink, WireGuardKey};

@@ -8,7 +8,7 @@ mod roles;
 
 use std::io;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_replication::{CopyCommand, CopyMember};
 
 pub(super) use self::attachment::{end_stall, is_stalled, remove_device};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_replication::{
     CopyMember, CopyReport, CopySide, CopyWait, DeviceStatus, DiskState, LocalCopy, ReplicatedVolume,
 };

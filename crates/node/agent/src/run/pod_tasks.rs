@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_model::{object, pod};
 use xebec_runtime::Runtime;

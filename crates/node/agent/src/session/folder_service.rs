@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_rpc::node::v1::folders_server::Folders;
 use xebec_rpc::node::v1::{
     ExportFolderRequest, FindDataRequest, FindDataResponse, FromWorker, ImportFolderRequest,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::statvfs::{FsFlags, statvfs};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::storage::{EARLIER_CLAIM, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_runtime::fake::Behavior;

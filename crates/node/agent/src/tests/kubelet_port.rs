@@ -15,7 +15,7 @@ use rustls::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{ApiError, Reason};
 use xebec_rpc::bundle_verifier::BundleVerifier;

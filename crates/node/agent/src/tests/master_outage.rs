@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::fake::Fault;
 use xebec_json::{Value, json};
 use xebec_runtime::fake::Behavior;

@@ -1,6 +1,6 @@
 //! The Node object.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{Cache, CacheSelection};
 use xebec_json::json;
@@ -23,7 +23,7 @@ async fn labels_follow_the_configuration_and_others_stay() {
         node.get(&["metadata", "labels"]).cloned().expect("labels")
     };
     let expected = json!({"tier": "front", "zone": "foreign", "kubernetes.io/hostname": "n1",
-        "kubernetes.io/os": "linux", "kubernetes.io/arch": xebec_api::release::ARCHITECTURE});
+        "kubernetes.io/os": "linux", "kubernetes.io/arch": xebec_apimachinery::release::ARCHITECTURE});
     cluster.until("the labels", |cluster| node_labels(cluster) == expected).await;
     let root = cluster.config.data_dir.join("local-path").display().to_string();
     let node = |cluster: &TestCluster| cluster.api.store.get("nodes", "", "n1").expect("a node");

@@ -1,6 +1,6 @@
 //! Statuses reach the API despite failures and conflicts.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::fake::Fault;
 use xebec_json::json;
 use xebec_runtime::fake::Behavior;

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::fake::{FakeMaster, client_for};
 use xebec_client::{Cache, Client};
 use xebec_json::{Value, json};

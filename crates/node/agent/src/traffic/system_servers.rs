@@ -3,7 +3,7 @@
 use std::io;
 
 use futures::future::join_all;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_metrics::count_socket;
 use xebec_model::object::metadata::LABELS;

@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use tokio::fs::File;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::storage::uses_volume;
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::node::v1::{BackupTask, JobResult, JobStep, StepOutcome, ToWorker, WorkerJob, to_worker};

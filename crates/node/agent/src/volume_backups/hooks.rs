@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::join_all;
 use jiff::SignedDuration;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container;
 use xebec_model::pod::spec;
 use xebec_runtime::{ContainerPhase, Runtime};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail, ensure};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_file_tree::TreeReceiver;
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};
 use xebec_rpc::node::v1::worker_job::Task;

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::local_disk::FolderContent;
 
 use super::VolumeFolders;

@@ -14,7 +14,7 @@ use futures::{Stream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_file_tree::{TreeReceiver, TreeSender};
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::persistent_volume::KIND as VOLUMES;

@@ -12,7 +12,7 @@
 use std::collections::HashSet;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, awaits_deletion, capacity_bytes};

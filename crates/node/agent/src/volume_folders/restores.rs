@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::time::{sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::replicated::is_replicated;
 use xebec_model::volume_restore::RestoreOrder;

@@ -168,7 +168,7 @@ impl FolderStore {
 
 /// False for the store's own folders, and for `lost+found`.
 pub(super) fn is_volume_name(name: &str) -> bool {
-    xebec_api::name::dns_subdomain(name).is_ok()
+    xebec_apimachinery::name::dns_subdomain(name).is_ok()
 }
 
 pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {

@@ -101,7 +101,7 @@ impl PodAddresses {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::ip::octets;
+    use xebec_apimachinery::ip::octets;
 
     use super::*;
 

@@ -12,7 +12,7 @@ mod legacy_iptables;
 mod node_table;
 
 use futures::future::BoxFuture;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::{EXTERNAL_MASTERS_TABLE, NftTable, VIRTUAL_IP_TABLE, policy_table};
 

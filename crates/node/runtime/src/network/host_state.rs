@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use rtnetlink::Handle;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use super::connect;
 use super::host_links::{self, HostLink, HostLinks};

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use futures::future::BoxFuture;
 use ipnet::IpNet;
 use netlink_packet_route::route::{RouteProtocol, RouteType};
-use xebec_api::ip::{DualStackCidr, overlaps};
+use xebec_apimachinery::ip::{DualStackCidr, overlaps};
 
 use super::host_routes::HostRoute;
 use super::host_state::HostState;

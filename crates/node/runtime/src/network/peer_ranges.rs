@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use xebec_api::ip::{DualStackCidr, IpFamily, overlaps};
+use xebec_apimachinery::ip::{DualStackCidr, IpFamily, overlaps};
 
 use super::pod_range;
 

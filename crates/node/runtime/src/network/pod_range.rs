@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use xebec_api::ip::{address_at, to_bits};
+use xebec_apimachinery::ip::{address_at, to_bits};
 
 /// Pods use no more of a range.
 const MAX_OFFSET: u32 = 0xffff;

@@ -2,7 +2,7 @@
 //! and protocol numbers, so it needs no configuration.
 
 use futures::future::BoxFuture;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::local_routes;
 use xebec_netlink::nftables::proxy_table;
 

@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 /// The MTU of Ethernet, for a path that cannot be measured.
 pub(super) const DEFAULT_MTU: u32 = 1500;

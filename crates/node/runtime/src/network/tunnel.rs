@@ -13,7 +13,7 @@ use netlink_packet_route::AddressFamily;
 use netlink_packet_route::link::InfoVxlan;
 use netlink_packet_route::neighbour::NeighbourFlags;
 use rtnetlink::{LinkUnspec, LinkVxlan, NeighbourMessageBuilder};
-use xebec_api::ip::{IpFamily, to_bits};
+use xebec_apimachinery::ip::{IpFamily, to_bits};
 use xebec_netlink::pod_tunnel::{NETWORK_ID, PORT};
 
 use super::host_links::{self, TUNNEL_NAME};

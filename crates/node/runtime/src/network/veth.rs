@@ -10,7 +10,7 @@ use netlink_packet_route::link::{InfoData, InfoVeth, LinkMessage};
 use netlink_packet_route::route::RouteScope;
 use nix::sched::{CloneFlags, setns};
 use rtnetlink::{Handle, LinkMessageBuilder, LinkUnspec, LinkVeth};
-use xebec_api::ip::{IpFamily, to_bits};
+use xebec_apimachinery::ip::{IpFamily, to_bits};
 
 use super::host_links::{self, POD_LINK_DIGITS, POD_LINK_PREFIX};
 use super::host_routes::{PROTOCOL, route_to};

@@ -11,7 +11,7 @@ use nix::sched::{CloneFlags, setns};
 use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpSocket, UdpSocket};
 use tokio::sync::oneshot;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::list_host_sockets;
 use xebec_netlink::nftables::matches::{TCP, UDP};
 use xebec_shares::{SharedLimit, TenantShare};

@@ -1,6 +1,6 @@
 //! Every resource has a schema, and an object with all of its fields decodes.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_schema::schema_table::{self, Scalar, Shape, TypeSchema};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::{List, Text};
 use xebec_model::{
     MatchCondition, MatchResources, RuleWithOperations, match_condition, match_resources,

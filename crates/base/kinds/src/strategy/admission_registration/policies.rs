@@ -1,8 +1,8 @@
 //! Validates admission policies.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::field::List;
 use xebec_model::mutating_admission_policy::spec as mutating;
 use xebec_model::validating_admission_policy::spec as validating;

@@ -1,8 +1,8 @@
 //! Validates the bindings of admission policies.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     ParamRef, admission_policy_binding, admission_policy_binding_spec as spec, param_ref,
     validating_admission_policy_binding,

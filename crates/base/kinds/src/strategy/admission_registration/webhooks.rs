@@ -1,8 +1,8 @@
 //! Validates webhook configurations.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::{Webhook, webhook, webhook_configuration};
 
 use super::match_rules::{

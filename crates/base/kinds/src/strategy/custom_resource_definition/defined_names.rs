@@ -1,8 +1,8 @@
 //! Validates the group and the names of a CustomResourceDefinition.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     CustomResourceDefinitionNames, custom_resource_definition as crd,
     custom_resource_definition_names as names, custom_resource_definition_spec as spec, object,

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{custom_resource_definition as crd, custom_resource_definition_version as version};
 
 use crate::field_ref::FieldRef;

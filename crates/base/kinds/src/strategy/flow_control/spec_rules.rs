@@ -1,8 +1,8 @@
 //! Validates the specs of FlowSchemas and PriorityLevelConfigurations.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, List, Part, Text};
 use xebec_model::{
     FlowSubject, PolicyRulesWithSubjects, flow_schema, flow_schema_spec as schema, flow_subject,

@@ -1,7 +1,7 @@
 //! The validation of an autoscaler's metrics and behavior.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::{Field, Integer, Json};
 use xebec_model::{
     ContainerResourceMetricSource, HorizontalPodAutoscalerSpec, HpaScalingRules, MetricSpec, MetricTarget,

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Text;
 use xebec_model::well_known::INGRESS_CLASS;
 use xebec_model::{

@@ -1,6 +1,6 @@
 //! The defaults and rules that the spec of a Job and that of a CronJob's template share.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::{
     CompletionMode, JobSpec, job_spec, pod_failure_policy_on_pod_conditions_pattern, pod_failure_policy_rule,
 };

@@ -1,7 +1,7 @@
 //! Validates the status of a Job, so that clients can rely on it whichever controller writes it.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::condition;
 use xebec_model::job::{spec, status};
 

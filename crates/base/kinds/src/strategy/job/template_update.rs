@@ -3,8 +3,8 @@
 //! The template is immutable, unless the Job is suspended and has no pods. Then its scheduling
 //! fields and resources may change.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::job::{spec, status};
 use xebec_model::{PodTemplateSpec, condition, container, pod_template_spec};

@@ -1,8 +1,8 @@
 //! The columns of `kubectl get pods`. STATUS follows printPod in Kubernetes'
 //! pkg/printers/internalversion, since scripts read it.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::container_status::{self, state};
 use xebec_model::{ContainerStatus, condition, container, pod, pod_readiness_gate};
 

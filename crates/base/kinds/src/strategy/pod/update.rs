@@ -6,8 +6,8 @@ mod gated;
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, SmolStr, Value};
 use xebec_model::{PodSpec, TolerationSpec, container, pod, pod_scheduling_gate, pod_spec, toleration_spec};
 use xebec_schema::equality::{is_same_field, without_zeros};

@@ -1,7 +1,7 @@
 //! Validates node affinity, pod affinity and pod anti-affinity.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::Integer;
 use xebec_model::node_affinity_spec::{
     PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as PREFERRED_NODES,

@@ -1,6 +1,6 @@
 //! Validates the trust bundles and pod certificates of projected volumes.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::field::{Field, Text};
 use xebec_model::{
     ClusterTrustBundleProjection, PodCertificateProjection, cluster_trust_bundle_projection,

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::{Field, Text};
 use xebec_model::{
     Container, MountPropagation, PodSpec, SecurityContext, VolumeMount, container, container_port, pod_spec,

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::{Field, Json};
 use xebec_model::{
     ConfigMapKeySelector, Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector,

@@ -1,7 +1,7 @@
 //! Validates the network fields of a pod: host network, DNS configuration and host aliases.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::Text;
 use xebec_model::{
     DnsPolicy, PodDnsConfig, PodSpec, container, container_port, host_alias, pod_dns_config,

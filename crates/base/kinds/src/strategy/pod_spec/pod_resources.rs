@@ -1,9 +1,9 @@
 //! Validates `spec.resources` and huge pages. Only new and resized pods are checked: those that earlier versions
 //! stored must stay writable.
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::Map;
 use xebec_model::resources::{HUGE_PAGES_PREFIX, Resources, container_requests, sum_containers};
 use xebec_model::{ResourceRequirements, container, pod, pod_spec, resource_requirements};

@@ -1,6 +1,6 @@
 //! Validates probes and lifecycle handlers.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::field::{Field, Json, Part};
 use xebec_model::{
     Container, HttpGetAction, LifecycleHandler, Probe, UriScheme, container, http_get_action, http_header,

@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::Map;
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{ResourceRequirements, resource_requirements};

@@ -1,6 +1,6 @@
 //! Validates the restart policy and restart rules of containers.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::{
     Container, ContainerRestartRule, container, container_restart_rule, container_restart_rule_on_exit_codes,
 };

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::Choice as _;
 use xebec_model::{
     NodeSelectorOperator, NodeSelectorRequirement, PodSchedulingGate, PodSpec, TaintEffect, TolerationSpec,

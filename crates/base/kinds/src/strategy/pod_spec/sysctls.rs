@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::RuleResult;
 use xebec_model::{PodSpec, pod_spec, sysctl};
 
 use crate::field_ref::FieldRef;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::{
     PodSecurityContext, PodSpec, RestartPolicy, container, container_port, pod_security_context, pod_spec,
 };

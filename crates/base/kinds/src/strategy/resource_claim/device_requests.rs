@@ -1,7 +1,7 @@
 //! The validation of what a claim or a class says about devices.
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_cel::{Environment, Type};
 use xebec_model::field::{List, Text};
 use xebec_model::{

@@ -1,7 +1,7 @@
 //! The columns of `kubectl get services`.
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 use xebec_model::field::{Field, Integer};
 use xebec_model::service::{spec, status};

@@ -2,8 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Json};
 use xebec_model::service::spec;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::dns_settings::{FORWARDERS, NAMES, is_dns_service, parse_forwarders, parse_names};
 use xebec_model::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
 use xebec_model::{

@@ -1,6 +1,6 @@
 //! The kinds that configure the API server.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::custom_resource_definition_version::{schema, subresources};
 use xebec_model::{CustomResourceDefinitionVersion, QueuingConfiguration, queuing_configuration as queuing};
 

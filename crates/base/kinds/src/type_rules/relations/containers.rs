@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
+use xebec_apimachinery::object::Object;
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{
     Container, ObjectFieldSelector, PodSpec, ResourceFieldSelector, container, container_claim,

@@ -1,6 +1,6 @@
 //! Requests for devices, and the slices that offer them.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::{
     AllocationMode, DeviceToleration, ExactDeviceRequest, ResourceSliceSpec, device, device_capacity,
     device_toleration, exact_device_request as request, resource_slice_spec as slice,

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::field::Text;
 use xebec_model::{
     LimitRangeItem, ResourceQuotaSpec, limit_range_item as item, resource_quota_spec as quota,

@@ -1,8 +1,8 @@
 //! Fields of Services, Ingresses and nodes that depend on a choice in another field.
 
-use xebec_api::error::FieldError;
-use xebec_api::name::{self, RuleResult};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::{self, RuleResult};
+use xebec_apimachinery::object::Object;
 use xebec_model::well_known::SOURCE_RANGES;
 use xebec_model::{
     IngressBackend, IngressClassParametersReference, NodeSpec, ServiceSpec, ServiceType, ingress_backend,

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name::RuleResult;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name::RuleResult;
 use xebec_model::field::{Map, Text};
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{PodSpec, PodTemplateSpec, container, pod_spec, pod_template_spec};

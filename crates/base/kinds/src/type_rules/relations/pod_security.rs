@@ -1,6 +1,6 @@
 //! Settings of a pod's isolation that contradict each other or its operating system.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::field::{Field, Json, Parent as _, Part};
 use xebec_model::{
     Container, PodSpec, ProfileType, SeccompProfile, container, pod_spec, seccomp_profile, security_context,

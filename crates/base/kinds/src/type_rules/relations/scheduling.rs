@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::{
     NodeSelector, NodeSelectorTerm, PodAffinityTerm, TopologySpreadConstraint, WhenUnsatisfiable,
     node_selector, node_selector_requirement as requirement, node_selector_term, pod_affinity_term,

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     NamespacePhase, PodStatus, ServiceType, device_request, device_request_allocation_result,
     device_sub_request, host_ip, namespace, pod_ip, pod_status, resource_claim, service,

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use xebec_api::error::FieldError;
-use xebec_api::name;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::name;
 use xebec_model::field::{Json, Map};
 use xebec_model::{
     CsiVolumeSource, DownwardApiVolumeFile, PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate,

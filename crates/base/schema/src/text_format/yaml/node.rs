@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use libyaml_safer::{Encoding, Event, EventData, Parser, ScalarStyle};
-use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
+use xebec_apimachinery::json_size::{MAP_BYTES, VALUE_BYTES};
 
 use super::YamlError;
 use super::expansion::TreeExpansion;

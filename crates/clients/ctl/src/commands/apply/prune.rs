@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_client::{DeleteParams, ListParams, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;

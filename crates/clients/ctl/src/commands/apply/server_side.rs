@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_client::ClientSettings;
 use xebec_history::without_server_fields;
 use xebec_kinds::resource::Resource;

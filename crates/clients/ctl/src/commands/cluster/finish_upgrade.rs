@@ -4,9 +4,9 @@
 
 use anyhow::{Result, ensure};
 use semver::Version;
+use xebec_ctl_core::diagnosis::fetch_status;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusResponse, FinishUpgradeRequest, UnfinishedUpgrade};
-use xebec_session::diagnosis::fetch_status;
 
 use crate::output::Output;
 use crate::session::Session;

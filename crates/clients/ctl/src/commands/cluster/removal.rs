@@ -5,9 +5,9 @@
 
 use anyhow::{Result, ensure};
 use xebec_client::{ApiError, Reason};
+use xebec_ctl_core::diagnosis::{fetch_status, is_from_sound_master};
 use xebec_rpc::v1::RemoveMasterRequest;
 use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_session::diagnosis::{fetch_status, is_from_sound_master};
 
 use crate::output::Output;
 use crate::session::Session;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use jiff::Timestamp;
-use xebec_backup::staging;
+use xebec_cluster_backup::staging;
 
 use super::backup::verify::{self, VerifiedBackup};
 use super::passphrase::PassphraseArgs;

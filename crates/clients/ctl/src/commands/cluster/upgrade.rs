@@ -14,9 +14,9 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
 use futures::{StreamExt as _, stream};
 use xebec_client::ListParams;
+use xebec_ctl_core::diagnosis::fetch_status;
 use xebec_model::node;
 use xebec_package::PackageContents;
-use xebec_session::diagnosis::fetch_status;
 
 use self::health::HealthCheck;
 use self::member::ClusterMember;

@@ -1,7 +1,7 @@
 //! `create deployment`: one container, and pods with the label `app=NAME`.
 
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::deployment::spec;
 use xebec_model::{Container, container, object};

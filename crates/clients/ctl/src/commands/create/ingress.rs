@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::ingress::spec;
 use xebec_model::{IngressRule, IngressTls, ingress_rule, ingress_tls, object};

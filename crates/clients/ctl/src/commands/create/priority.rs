@@ -1,7 +1,7 @@
 //! `create priorityclass`: defines a scheduling priority for pods.
 
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::priority_class;
 
 use super::new_object;

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::resource_quota::spec;
 

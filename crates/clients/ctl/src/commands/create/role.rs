@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::{PolicyRule, policy_rule, role};
 

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use rustls::InconsistentKeys;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::pem::{self, PemError};
 use xebec_files::text_file;
 use xebec_json::json;

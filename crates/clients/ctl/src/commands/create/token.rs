@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::token_request::{spec, status};
 use xebec_model::{object, service_account};

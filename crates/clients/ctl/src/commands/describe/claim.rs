@@ -1,7 +1,7 @@
 //! Describes PersistentVolumeClaims, with the pods that use them.
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{pod, volume};
 
 use super::generic;

@@ -1,8 +1,8 @@
 //! Describes the events of an object, oldest first.
 
 use anyhow::Result;
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_client::ListParams;
 use xebec_model::event;
 use xebec_why::event_time;

@@ -3,7 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::{config_map, object, secret};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ingress::{spec, status};
 use xebec_model::{
     IngressBackend, IngressTls, ServicePort, http_ingress_path, ingress_backend,

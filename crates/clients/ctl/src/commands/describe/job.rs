@@ -1,6 +1,6 @@
 //! Describes Jobs and CronJobs: their progress, their limits and the pod template.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::job::{self, status};
 use xebec_model::{JobSpec, cron_job, job_spec, object_reference};
 

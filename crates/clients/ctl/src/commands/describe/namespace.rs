@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
 use xebec_model::resource_quota::{self, status};
 use xebec_model::{LimitRangeItem, limit_range, limit_range_item};

@@ -1,8 +1,8 @@
 //! Describes nodes: conditions, capacity and pods.
 
 use anyhow::Result;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_client::ListParams;
 use xebec_json::Value;
 use xebec_model::field::{Field, Map};

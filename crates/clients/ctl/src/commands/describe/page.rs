@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_json::Value;
 use xebec_model::object::{metadata, status};
 use xebec_model::{condition, owner_reference};

@@ -1,6 +1,6 @@
 //! Describes pods and pod templates.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Items;
 use xebec_model::pod::{self, spec, status};
 use xebec_model::{

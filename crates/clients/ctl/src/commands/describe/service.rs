@@ -1,7 +1,7 @@
 //! Describes Services: their addresses and endpoints.
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
 use xebec_model::service::{spec, status};
 use xebec_model::well_known::SERVICE_NAME;

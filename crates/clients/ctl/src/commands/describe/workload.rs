@@ -1,7 +1,7 @@
 //! Describes Deployments, ReplicaSets, DaemonSets and StatefulSets: replica counts and the pod template.
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::well_known::REVISION;
 use xebec_model::workload::{spec, status};
 use xebec_model::{

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use tokio::time::sleep;
 use xebec_client::Reason;
-use xebec_session::drain::find_last_copy;
+use xebec_ctl_core::drain::find_last_copy;
 
 use super::POLL_INTERVAL;
 use crate::output::Output;

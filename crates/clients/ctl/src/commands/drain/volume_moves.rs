@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
 use xebec_model::local_disk::has_disk_on;
 use xebec_model::persistent_volume::spec::claim_ref;

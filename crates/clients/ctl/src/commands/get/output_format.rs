@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use anyhow::{Result, anyhow, bail};
-use xebec_api::json_path::{JsonPath, JsonPathTemplate};
+use xebec_apimachinery::json_path::{JsonPath, JsonPathTemplate};
 use xebec_files::text_file;
 use xebec_json::Value;
 

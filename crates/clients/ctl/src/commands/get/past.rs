@@ -1,7 +1,7 @@
 //! `get --at`: reads objects from the history.
 
 use anyhow::Result;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_rpc::v1::HistoryRequest;
 
 use super::{GetArgs, request_namespace};

@@ -3,9 +3,9 @@
 use std::cmp::Ordering;
 
 use anyhow::Result;
-use xebec_api::json_path::{JsonPath, scalar};
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::json_path::{JsonPath, scalar};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::{Value, json};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;

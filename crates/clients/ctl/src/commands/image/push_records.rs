@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, DeleteParams, ListParams};
 use xebec_model::config_map;
 use xebec_model::image_push::{ImagePush, LABEL, NAMESPACE};

@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use clap::Args;
-use xebec_session::printable::printable_yaml;
-use xebec_session::why::write_seen_policies;
+use xebec_ctl_core::printable::printable_yaml;
+use xebec_ctl_core::why::write_seen_policies;
 
 use crate::commands::top::traffic::parse_seconds;
 use crate::output::Output;

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
 use xebec_model::{ResourceName, endpoint_slice, namespace, network_policy, node, pod, service};
 use xebec_rpc::v1::pods_client::PodsClient;

@@ -2,7 +2,7 @@
 //! target ports of the pod.
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ServicePort, container, container_port, pod, service, service_port};
 
 use crate::selection::pod_lookup;

@@ -5,8 +5,8 @@
 
 use std::path::PathBuf;
 
-use xebec_api::error::bad_request;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::bad_request;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, DeleteParams, Reason};
 use xebec_history::without_server_fields;
 use xebec_kinds::resource::Resource;

@@ -1,7 +1,7 @@
 //! `rollout history`: lists the revisions of a workload with their change causes.
 
 use anyhow::{Result, bail};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::Parent as _;

@@ -1,6 +1,6 @@
 //! Computes the progress of a rollout from the object's status. The messages are kubectl's.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::{desired_ordinals, updated_ordinals};
 use xebec_model::workload::{spec, status};
 use xebec_model::{StatefulSetUpdateType, condition, daemon_set, stateful_set};

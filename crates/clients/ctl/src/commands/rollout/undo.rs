@@ -2,7 +2,7 @@
 //! DaemonSet or StatefulSet in the patch of a ControllerRevision.
 
 use anyhow::{Result, anyhow};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Patch;
 use xebec_kinds::resource::Resource;
 use xebec_model::controller_revision;

@@ -1,7 +1,7 @@
 //! `set env`: `NAME=VALUE` sets a variable, `NAME-` removes it.
 
 use anyhow::{Result, anyhow, bail};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::{EnvVar, config_map, container, env_var, secret};
 

@@ -1,7 +1,7 @@
 //! `set image`: `CONTAINER=IMAGE`, or `*=IMAGE` for every container.
 
 use anyhow::{Result, bail};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container;
 
 use super::for_each_container;

@@ -1,8 +1,8 @@
 //! `set resources`: sets requests and limits. A quantity of 0 removes the entry.
 
 use anyhow::{Result, anyhow, bail};
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::json;
 use xebec_model::container::{RESOURCES, resources};
 

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use xebec_api::time::human_duration;
+use xebec_apimachinery::time::human_duration;
 use xebec_rpc::v1::TrafficRequest;
 use xebec_traffic::{Caller, ConnectionKey, KEPT_SECONDS, TrafficReport, format_latency};
 

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use indicatif::HumanBytes;
 use tokio::time::sleep;
-use xebec_api::time::{parse, rfc3339};
+use xebec_apimachinery::time::{parse, rfc3339};
 use xebec_json::{Value, json};
 use xebec_rpc::v1::{ClaimBackupState, ClaimName, ListBackupsRequest, VolumeBackup};
 

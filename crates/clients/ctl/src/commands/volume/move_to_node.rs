@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use indicatif::HumanBytes;
 use tokio::time::sleep;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ListParams, Patch};
 use xebec_json::json;
 use xebec_model::persistent_volume::KIND as VOLUMES;

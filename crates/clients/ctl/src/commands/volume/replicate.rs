@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::Args;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Patch;
 use xebec_json::json;
 use xebec_model::persistent_volume::KIND as VOLUMES;

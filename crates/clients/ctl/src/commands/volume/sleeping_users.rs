@@ -2,7 +2,7 @@
 //! which nodes suit them.
 
 use anyhow::{Result, bail};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::persistent_volume::spec::claim_ref;

@@ -1,7 +1,7 @@
 //! The conditions of `wait --for`.
 
-use xebec_api::json_path::{JsonPath, scalar};
-use xebec_api::object::Object;
+use xebec_apimachinery::json_path::{JsonPath, scalar};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::condition::{OBSERVED_GENERATION, STATUS, TYPE};
 use xebec_model::object::status;

@@ -1,7 +1,7 @@
 //! `get`: output formats, missing objects and Secrets.
 
 use expect_test::expect;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::fake::FakeMaster;
 use xebec_json::json;
 

@@ -1,8 +1,8 @@
 //! No undo hands an object to the garbage collector, or a volume to its reclaim policy.
 
 use expect_test::expect;
+use xebec_ctl_core::undo;
 use xebec_json::{Value, json};
-use xebec_session::undo;
 
 use super::{TestCluster, apply_manifest, prepare, start, test_session, transcript};
 

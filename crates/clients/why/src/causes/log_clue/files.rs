@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::storage::claim_name;
 use xebec_model::well_known::{DEFAULT_CONTAINER_PATH, TOKEN_MOUNT_PATH};

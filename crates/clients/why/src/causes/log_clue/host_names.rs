@@ -1,6 +1,6 @@
 //! Says why a host name does not resolve.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::service::spec::{EXTERNAL_NAME, PUBLISH_NOT_READY_ADDRESSES};
 use xebec_model::{pod, service};

@@ -1,6 +1,6 @@
 //! Explains a lock or a port of the node that a program cannot get by the other pod that may hold it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::storage::{claim_names, uses_claim};
 use xebec_model::{PodPhase, pod};
 use xebec_traffic::Workload;

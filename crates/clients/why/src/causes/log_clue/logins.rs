@@ -1,6 +1,6 @@
 //! Explains a refused login by the Secret that has the password. No value is ever shown.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::storage::claim_names;
 use xebec_model::{Container, pod, secret};

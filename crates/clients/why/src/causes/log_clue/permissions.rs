@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::role_binding::{SUBJECTS, role_ref};
 use xebec_model::{PolicyRule, pod, policy_rule, role, subject};
 

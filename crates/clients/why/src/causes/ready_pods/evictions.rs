@@ -2,8 +2,8 @@
 //!
 //! This reads Events, because StatefulSets and DaemonSets delete their failed pods.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::event::{self, involved_object};
 use xebec_model::messages::eviction::EvictionCause;
 

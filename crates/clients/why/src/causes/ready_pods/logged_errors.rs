@@ -1,7 +1,7 @@
 //! Finds a ready pod whose log shows that it fails. The counts miss a call that connects and is then refused by its
 //! server, one that passes no Service, and the status of a request that passes no Ingress.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod;
 
 use crate::causes::log_clue;

@@ -3,8 +3,8 @@
 //! Variables and files with a `subPath` keep their old values. Other files follow the change, but nothing shows whether
 //! the program has read them again.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_history::answers::{FieldChange, ObjectChange};
 use xebec_model::container::VOLUME_MOUNTS;
 use xebec_model::volume_mount;

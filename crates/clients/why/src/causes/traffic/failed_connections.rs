@@ -1,6 +1,6 @@
 //! Explains connections to Services that fail, for their caller and for the Service.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::spec;
 use xebec_model::{TrafficPolicy, service_port};
 use xebec_service_routes::load_balancer::TransportPort;

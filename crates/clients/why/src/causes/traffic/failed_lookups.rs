@@ -1,6 +1,6 @@
 //! Explains a name that a running workload keeps looking up in vain.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::has_cluster_ip;
 use xebec_traffic::{LookupKey, Workload};
 

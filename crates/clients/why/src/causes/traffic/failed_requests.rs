@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::NGINX_PREFIX;
 use xebec_model::{ServicePort, pod};
 use xebec_traffic::{FailingRequests, IngressFault, Protocol, RequestKey, RequestOutcome, TrafficReport};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::is_headless;
 use xebec_model::service::spec::CLUSTER_IP;
 use xebec_model::{ServicePort, pod};

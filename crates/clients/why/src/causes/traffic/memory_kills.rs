@@ -2,8 +2,8 @@
 //!
 //! With cgroup v1 the kernel kills only the largest process. If that is a worker, its container never restarts.
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 
 use super::container_usage;
 use crate::causes::restart::describe_memory_kill;

@@ -1,7 +1,7 @@
 //! Finds what the cluster itself lacks for traffic to arrive: a node's proxy, the ingress, or a node that announces an
 //! address.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::has_cluster_ip;
 use xebec_model::well_known::NETWORK_TEST_FAILED;
 use xebec_model::{condition, pod};

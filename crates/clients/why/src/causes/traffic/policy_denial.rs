@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod;
 use xebec_network_policy::{Connection, ConnectionEnd, PolicyDirection, PolicyVerdict};

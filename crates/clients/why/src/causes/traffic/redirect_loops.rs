@@ -1,6 +1,6 @@
 //! Explains requests that are redirected to their own URL.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_traffic::{FailingRequests, IngressFault, RequestKey, TrafficReport};
 
 use super::describe_span;

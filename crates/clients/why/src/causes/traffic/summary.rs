@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time;
 use xebec_model::service::has_cluster_ip;
 use xebec_traffic::{IngressFault, PeriodAmount as _, RequestKey, Tally, TrafficReport, format_latency};
 

@@ -3,7 +3,7 @@
 //! The share is of the clock's time, not of the periods in which the container ran. So one that idles between short
 //! bursts does not count.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{container, pod};
 
 use super::container_usage;

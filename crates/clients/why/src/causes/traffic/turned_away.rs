@@ -3,7 +3,7 @@
 //!
 //! A scanner causes the same counts. So they are a problem only while no request at all is served.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::{NGINX_PREFIX, PathSyntax, only_redirects};
 use xebec_model::ingress::spec::RULES;
 use xebec_model::{HttpIngressPath, PathType, http_ingress_path, ingress_rule};

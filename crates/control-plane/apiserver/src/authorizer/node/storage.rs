@@ -1,6 +1,6 @@
 //! A node's access to storage: the claims and volumes of its pods, their Secrets, and its built-in volumes.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Field;
 use xebec_model::local_disk::{awaits_format, has_disk_on};
 use xebec_model::persistent_volume::spec::{claim_ref, csi};

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use xebec_api::error::FieldError;
-use xebec_api::ip::{IpFamily, address_at, to_bits};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::ip::{IpFamily, address_at, to_bits};
+use xebec_apimachinery::object::Object;
 use xebec_model::ServiceType;
 use xebec_model::service::is_headless;
 use xebec_model::service::spec;

@@ -1,8 +1,8 @@
 //! Chooses the IP families of a Service from what it asks for and what the cluster has.
 
-use xebec_api::error::FieldError;
-use xebec_api::ip::{DualStackCidr, IpFamily};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::ip::{DualStackCidr, IpFamily};
+use xebec_apimachinery::object::Object;
 use xebec_model::service::is_headless;
 use xebec_model::service::spec;
 

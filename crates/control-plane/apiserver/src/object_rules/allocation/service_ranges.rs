@@ -1,7 +1,7 @@
 //! What ServiceCIDRs and IPAddresses mean for the allocation of ClusterIPs.
 
 use ipnet::IpNet;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
 use xebec_model::{condition, object, service_cidr};
 use xebec_state::State;

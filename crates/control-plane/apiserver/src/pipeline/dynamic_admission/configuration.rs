@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 use xebec_admission::{Policy, PolicyBinding, Webhook};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::WebhookClientConfig;
 use xebec_shares::SharedLimit;
 use xebec_state::State;

@@ -2,8 +2,8 @@
 
 use futures::future::BoxFuture;
 use xebec_admission::{Mutation, ObjectPatch, Policy, PolicyBinding, PolicyDenial, ReinvocationTracker};
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::object;
 

@@ -2,7 +2,7 @@
 //! the request is decided on.
 
 use xebec_admission::{ParamReference, Policy, PolicyBinding};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_schema::written_fields;
 use xebec_state::State;

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use xebec_api::error::{ApiError, Reason};
+use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_shares::{SharedLimit, TenantShare};
 
 use super::configuration::WebhookEndpoint;

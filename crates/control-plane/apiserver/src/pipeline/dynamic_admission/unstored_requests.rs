@@ -2,8 +2,8 @@
 //! TokenRequests that are posted to subresources.
 
 use xebec_admission::Operation;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::object;
 

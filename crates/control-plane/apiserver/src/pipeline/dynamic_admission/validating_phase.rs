@@ -2,8 +2,8 @@
 
 use futures::future::{BoxFuture, join_all};
 use xebec_admission::{PolicyDenial, PolicyVerdict};
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 
 use super::DynamicAdmission;
 use super::request_objects::RequestObjects;

@@ -3,8 +3,8 @@
 //! The token is added in the write that completes the Secret, which the leader's controller sends.
 //! No reader sees a partly filled Secret.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::secret::{DATA, TYPE};
 use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};
 

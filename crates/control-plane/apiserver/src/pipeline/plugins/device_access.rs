@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::resource_claim::status::{ALLOCATION, DEVICES, RESERVED_FOR, allocation};
 use xebec_model::{

@@ -5,8 +5,8 @@
 
 use std::ops::ControlFlow;
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_history::{HistoryQuery, HistoryRecord, RecordSelection, namespace_uid};
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_model::storage::EARLIER_CLAIM;

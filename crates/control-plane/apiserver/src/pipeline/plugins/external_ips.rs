@@ -6,8 +6,8 @@
 use std::collections::HashSet;
 use std::net::IpAddr;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::service;
 
 use crate::ApiServerSettings;

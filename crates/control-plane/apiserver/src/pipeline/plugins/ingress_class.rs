@@ -3,8 +3,8 @@
 //!
 //! The class also decides whether the writer is warned about the annotations of other controllers.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::TRAEFIK_SERVICE_PREFIX;
 use xebec_model::ingress_class::{IngressDialect, has_adopted, served_dialect};
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};

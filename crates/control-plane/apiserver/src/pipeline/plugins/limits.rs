@@ -1,7 +1,7 @@
 //! Applies LimitRanges: sets the defaults before validation and checks the limits after it.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::limit_range;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::object::metadata;

@@ -1,7 +1,7 @@
 //! Releases up to 0.3.0 wrote a toleration of memory pressure into pods that request memory or CPU. An update may remove
 //! no toleration, and their manifests lack this one.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::TolerationSpec;
 use xebec_model::pod::spec::TOLERATIONS;

@@ -10,8 +10,8 @@
 
 mod mirror_pod;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Json};
 use xebec_model::local_disk::FORMATTED;

@@ -4,7 +4,7 @@
 //! They are there for compatibility and do not delay recovery: the cluster replaces the pods of a
 //! lost node within seconds.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod::spec::TOLERATIONS;
 use xebec_model::taint::{DEFAULT_TOLERATION_SECONDS, NOT_READY, UNREACHABLE};

@@ -1,8 +1,8 @@
 //! Requires that whoever chooses the parameters of a policy may read them. Otherwise a policy's messages
 //! would show its author any Secret.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_model::admission_policy::spec::{PARAM_KIND, param_kind};
 use xebec_model::admission_policy_binding::spec::{PARAM_REF, POLICY_NAME, param_ref};
 use xebec_model::field::{Field, Json};

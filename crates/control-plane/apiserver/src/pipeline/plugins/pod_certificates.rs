@@ -1,8 +1,8 @@
 //! Lets a node request certificates only for its own pods, from the signers that their volumes name. Signers
 //! trust the names in a request, so each is compared with the stored object.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Text};
 use xebec_model::pod_certificate_request::spec;
 use xebec_model::well_known::MIRROR_POD;

@@ -4,8 +4,8 @@
 //! Namespaces without labels have the levels of the masters' configuration. The default is
 //! `privileged`, as in Kubernetes.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::pod_security::{PodSpec, violation};
 
 use crate::pipeline::{AdmissionContext, forbidden};

@@ -1,7 +1,7 @@
 //! Sets what follows from all containers of a pod, once nothing changes them any more: the defaults of
 //! `spec.resources`, and the QoS class.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::pod_level_resources::set_defaults;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::pod;

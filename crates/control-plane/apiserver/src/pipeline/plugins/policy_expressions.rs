@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use xebec_admission::{KindType, Policy, check_expressions, check_types};
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_model::validating_admission_policy::status;
 

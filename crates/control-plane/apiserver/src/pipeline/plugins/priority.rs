@@ -1,8 +1,8 @@
 //! Sets a pod's priority from its PriorityClass, as Kubernetes' admission does. The scheduler and
 //! the nodes read only the number.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::pod_rejection::{IS_FORBIDDEN, missing_priority_class};
 use xebec_model::pod::{SYSTEM_PRIORITIES, spec};
 use xebec_model::{PreemptionPolicy, priority_class};

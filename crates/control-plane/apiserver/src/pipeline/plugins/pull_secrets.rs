@@ -1,7 +1,7 @@
 //! Copies the image pull Secrets of the ServiceAccount to a new pod that names none.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::{pod, service_account};
 
 use crate::pipeline::AdmissionContext;

@@ -1,7 +1,7 @@
 //! Sets the requesting user of a new CertificateSigningRequest, because signers rely on it. The
 //! request's spec is immutable afterwards.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::certificate_signing_request::{SPEC, spec};
 

@@ -1,7 +1,7 @@
 //! Admits the resize of a pod that has a node. A pod without one simply starts with its new size.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::pod::node_name;

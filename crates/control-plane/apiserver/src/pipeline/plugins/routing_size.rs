@@ -3,9 +3,9 @@
 //!
 //! Small objects are not counted, so their writes read no others. Only growth is refused.
 
-use xebec_api::error::ApiError;
-use xebec_api::json_size::ListItems;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::json_size::ListItems;
+use xebec_apimachinery::object::Object;
 use xebec_model::object;
 
 use crate::long_work;

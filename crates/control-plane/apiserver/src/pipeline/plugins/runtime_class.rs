@@ -6,9 +6,9 @@
 
 use std::cmp::Ordering;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::Entries;
 use xebec_model::pod::spec;
 use xebec_model::runtime_class::{SCHEDULING, overhead, scheduling};

@@ -1,7 +1,7 @@
 //! Requires the permission for a signer from whoever approves, signs or publishes in its name.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::certificate_signing_request::spec::SIGNER_NAME;
 use xebec_model::object::STATUS;
 

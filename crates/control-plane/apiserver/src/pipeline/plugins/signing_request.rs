@@ -1,7 +1,7 @@
 //! Checks the content of a new CertificateSigningRequest, and keeps every verdict on it final.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_files::pem;
 use xebec_json::Value;
 use xebec_model::certificate_signing_request::spec;

@@ -1,8 +1,8 @@
 //! What a claim's StorageClass decides at admission. A new claim without a class gets the default one, and a
 //! claim grows only if its class allows that.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_model::storage::{class_name, default_class, requested_bytes};
 use xebec_model::{persistent_volume_claim, storage_class};
 

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::pod::spec;
 use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_MOUNT_PATH, TOKEN_SECONDS, TOKEN_VOLUME_PREFIX};

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Fuse};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_shares::SharePermit;
 
 pub(super) struct RevocableBody {

@@ -155,7 +155,7 @@ impl Document {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::object::Object;
+    use xebec_apimachinery::object::Object;
     use xebec_json::json;
     use xebec_kinds::custom::CustomKind;
 

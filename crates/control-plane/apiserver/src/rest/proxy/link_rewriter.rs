@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use http::StatusCode;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_shares::SharePermit;
 
 use crate::open_requests::LazyAnswer;

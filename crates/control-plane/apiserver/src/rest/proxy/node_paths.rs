@@ -4,8 +4,8 @@
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use tonic::Code;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_metrics::OPEN_METRICS;

@@ -1,6 +1,6 @@
 //! Parses the path of a proxied request. This module is pure.
 
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_kinds::resource_table;
 
 use crate::Target;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use futures::FutureExt;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 
 use super::StreamRequest;
 use super::socket::{self, StreamProtocols};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use xebec_api::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
 use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS, STDERR, STDOUT};

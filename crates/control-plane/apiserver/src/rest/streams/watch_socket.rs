@@ -4,7 +4,7 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_shares::SharePermit;
 
 use super::message_encoding::MessageEncoding;

@@ -3,8 +3,8 @@
 use std::future::ready;
 
 use expect_test::expect;
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::{MUTATING, TestWebhook, VALIDATING, configure, deny, patch};

@@ -1,8 +1,8 @@
 //! Validating and mutating policies with their bindings and parameters.
 
 use expect_test::expect;
-use xebec_api::error::Reason;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::Reason;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 
 use super::{refusal, rules};

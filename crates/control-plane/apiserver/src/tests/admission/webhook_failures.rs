@@ -1,7 +1,7 @@
 //! Webhooks that are dead, faulty or wrongly configured.
 
 use axum::Router;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::json;
 use xebec_state::Transaction;
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use futures::StreamExt as _;
-use xebec_api::error::Reason;
+use xebec_apimachinery::error::Reason;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table;
 use xebec_rpc::v1::{attach_request, exec_request};

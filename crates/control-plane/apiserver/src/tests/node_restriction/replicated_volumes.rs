@@ -1,7 +1,7 @@
 //! Who may change the record of a replicated volume, and how.
 
-use xebec_api::error::Reason;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::Reason;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_replication::{CopyMember, CopySide, REPLICATION, ReplicatedVolume};
 

@@ -8,8 +8,8 @@
 
 #![allow(clippy::disallowed_methods, reason = "a JSON patch is no Kubernetes object, and its paths are data")]
 
-use xebec_api::error::{ApiError, Reason, bad_request};
-use xebec_api::json_size::{VALUE_BYTES, tree_bytes};
+use xebec_apimachinery::error::{ApiError, Reason, bad_request};
+use xebec_apimachinery::json_size::{VALUE_BYTES, tree_bytes};
 use xebec_json::Value;
 
 use super::pointer::PointerTarget;

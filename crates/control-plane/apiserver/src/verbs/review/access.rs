@@ -1,8 +1,8 @@
 //! SelfSubjectAccessReview, SubjectAccessReview and LocalSubjectAccessReview: whether a user may do
 //! something.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::field::is_empty;
 use xebec_model::object::metadata;

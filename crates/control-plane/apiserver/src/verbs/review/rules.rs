@@ -1,7 +1,7 @@
 //! SelfSubjectRulesReview: the rules that a user has in a namespace.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::self_subject_rules_review::spec::NAMESPACE;
 use xebec_model::{resource_rule, subject_rules_review_status};

@@ -1,7 +1,7 @@
 //! TokenReview: the user of a token. An invalid token is a regular response, not an error.
 
-use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, FieldError};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::token_review::spec;
 use xebec_state::State;

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_model::storage::claim_name;
 use xebec_model::{
     csi_driver, csi_token_request, persistent_volume, pod, service_account_token_projection, volume,

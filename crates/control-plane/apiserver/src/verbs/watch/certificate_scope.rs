@@ -4,8 +4,8 @@
 //! A revision does not tell which names its client has seen. So a resumed watch begins with none, and sends the
 //! state of each named Secret again. The client keeps, unused, a Secret that lost its name between two watches.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::NamespacedName;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::NamespacedName;
 use xebec_json::json;
 use xebec_state::{Key, ObjectEntry, State};
 

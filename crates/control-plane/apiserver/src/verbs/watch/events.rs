@@ -9,7 +9,7 @@
 //! | no  | no  | none |
 
 use bytes::Bytes;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_json::json;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_state::{Event, EventKind, ObjectEntry};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::future::ready;
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 
 use super::{entries, field_set, object, text};

@@ -1,6 +1,6 @@
 //! Determines whether the owner in a reference still exists.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::{OwnerReference, api_service, owner_reference};
 

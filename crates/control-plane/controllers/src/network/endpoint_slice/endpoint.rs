@@ -1,6 +1,6 @@
 //! Builds the endpoint of a pod for a Service.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::sleep::is_asleep;
 use xebec_model::{Endpoint, endpoint, pod, service};

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::json_size::tree_bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::json_size::tree_bytes;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::field::{Field, IntOrString, Parent};
 use xebec_model::{

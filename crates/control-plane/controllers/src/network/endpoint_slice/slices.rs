@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_api::json_size::{object_tree_bytes, tree_bytes};
-use xebec_api::object::Object;
+use xebec_apimachinery::json_size::{object_tree_bytes, tree_bytes};
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::sleep::SLEEPERS;
 use xebec_model::well_known::{HEADLESS_SERVICE, SERVICE_NAME};

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::resources::Resources;

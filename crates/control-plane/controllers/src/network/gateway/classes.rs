@@ -1,7 +1,7 @@
 //! Creates the GatewayClass `xebec` once its CRD is installed, and accepts each class that names this controller.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::gateway::{GATEWAY_CONTROLLER, GatewayKind, class_status};
 use xebec_json::json;
 use xebec_kinds::custom::DEFINITIONS;

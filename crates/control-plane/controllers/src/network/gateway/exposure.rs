@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::gateway::{
     GatewayExposure, GatewayProblem, GatewaySpec, PodPorts, PortMapping, gateway_service_name, is_shared_port,
 };

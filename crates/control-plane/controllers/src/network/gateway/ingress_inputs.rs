@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_ingress_routes::gateway::{
     BUNDLE_KEY, GatewayKind, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY, bundle_copy_name,
 };

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::gateway::{
     GatewaySpec, PortMapping, SERVICE_PREFIX, gateway_service_name, is_shared_port,
 };

@@ -5,10 +5,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use xebec_api::object::{NamespacedName, Object};
+use xebec_apimachinery::object::{NamespacedName, Object};
 use xebec_ingress_routes::gateway::{BUNDLE_KEY, ReferenceLookup};
 use xebec_model::config_map;
-use xebec_tls::{ca_certificates, key_pair_of_secret};
+use xebec_user_certificates::{ca_certificates, key_pair_of_secret};
 
 use crate::network::ingress::is_tls_secret;
 use crate::resources::{CONFIG_MAPS, NAMESPACES, SECRETS};

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ingress_class::is_served;
 use xebec_model::tls_secret::tls_secret_names;
-use xebec_tls::key_pair_of_secret;
+use xebec_user_certificates::key_pair_of_secret;
 
 use super::{COMPONENT, is_tls_secret};
 use crate::controller::{Controller, ObjectKey};

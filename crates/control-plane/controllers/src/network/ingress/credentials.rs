@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::access::{CREDENTIALS_PREFIX, CredentialError, CredentialKind, find_locked_user};
 use xebec_ingress_routes::access_policy;
 use xebec_json::json;
 use xebec_model::built_in_ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::ingress_class::is_served;
 use xebec_model::secret;
-use xebec_tls::ca_certificates;
+use xebec_user_certificates::ca_certificates;
 
 use super::COMPONENT;
 use super::certificates::{IngressCertificates, is_status_write, namespace_key};

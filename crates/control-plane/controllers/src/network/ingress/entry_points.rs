@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::built_in_ingress::{is_disabled, is_ingress_service};
 use xebec_service_routes::load_balancer::{TransportPort, declared_ports, granted_ports, pool_addresses};

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use xebec_json::{Value, json};
-use xebec_tls::fake;
+use xebec_user_certificates::fake;
 
 use super::certificates::IngressCertificates;
 use super::*;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use xebec_api::ip::{IpFamily, to_bits};
+use xebec_apimachinery::ip::{IpFamily, to_bits};
 
 /// The holder of an address claims it several times a second.
 const MAX_ADDRESSES: usize = 1024;

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_model::service::spec;
 use xebec_service_routes::load_balancer::{declared_ports, granted_ports, pool_addresses};
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::built_in_ingress::is_ingress_service;
 use xebec_model::messages::port_conflict::PortConflict;
 use xebec_service_routes::Protocol;

@@ -5,8 +5,8 @@
 //! Each node asks its own server first. With more nodes than replicas, a DaemonSet gives each one.
 
 use jiff::Timestamp;
-use xebec_api::ip::address_at;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::address_at;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_model::{Container, PodSpec, container, workload};

@@ -5,7 +5,7 @@
 //! a pod to every node: only a pod on the node that a client connects to sees its address.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::MEMORY_LIMIT_GIB;
 use xebec_json::json;
 use xebec_model::built_in_ingress::{DISABLED_BY_CONFIG, is_disabled, needs_true_peers};

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::ip::{IpFamily, address_at};
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::{IpFamily, address_at};
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{PodSpec, pod_spec};

@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::{node, pod};

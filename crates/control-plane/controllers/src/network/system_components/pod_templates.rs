@@ -3,7 +3,7 @@
 //! A pod runs the binary of its node, and leaders of two releases would undo each other's templates. So a template changes only
 //! while every ready node runs the leader's release.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{container, node, probe, workload};
 
 use crate::ensure::{ensure, merged};
@@ -38,7 +38,7 @@ fn keep_readiness_period(stored: &Object, desired: &mut Object) {
 }
 
 fn has_other_release(view: &dyn ClusterView) -> bool {
-    let own = xebec_api::release::version();
+    let own = xebec_apimachinery::release::version();
     view.scan(NODES, None).filter(node_health::is_ready).any(|node| {
         let version = node::status::node_info::KUBELET_VERSION.get(&node);
         version.contains("xebec") && version != own

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{CREATION_TIMESTAMP, OWNER_REFERENCES};
 use xebec_model::{owner_reference, pod};
 

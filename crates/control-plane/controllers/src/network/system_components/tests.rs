@@ -134,7 +134,7 @@ fn a_template_changes_only_while_all_nodes_run_the_leaders_release() {
     cluster.edit(DAEMON_SETS, "kube-system", "kube-proxy", |set| {
         set.set(&["spec", "template", "spec", "terminationGracePeriodSeconds"], 10);
     });
-    let own = xebec_api::release::version();
+    let own = xebec_apimachinery::release::version();
     for (version, expected) in [("v1.37.0+xebec.other", ""), (own.as_str(), "update DaemonSet kube-proxy\n")]
     {
         cluster.edit_unchecked(NODES, "", "n1", |node| {

@@ -1,7 +1,7 @@
 //! Whether another node could take a pod. If none could, an eviction from an unhealthy node gains nothing,
 //! and ends a pod that may still serve. Free resources are not checked: they change with every pod.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::TaintEffect;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::taint::{Taint, placement_tolerations, taints};

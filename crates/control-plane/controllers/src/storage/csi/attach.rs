@@ -3,7 +3,7 @@
 //! An attachment has a finalizer from before the first call until the second has succeeded.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::Field;
 use xebec_model::object::metadata;
 use xebec_model::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{AccessMode as RequestedMode, VolumeMode, persistent_volume as pv};
 
 /// Parameters, the context of a volume, or the segments of a topology.

@@ -1,8 +1,8 @@
 //! The parameters of a StorageClass. Those with the prefix `csi.storage.k8s.io/` are not for the driver: they
 //! name the file system and the Secrets.
 
-use xebec_api::name::{dns_label, dns_subdomain};
-use xebec_api::object::Object;
+use xebec_apimachinery::name::{dns_label, dns_subdomain};
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::field::Field;
 use xebec_model::{SecretReference, persistent_volume as pv, storage_class};

@@ -1,7 +1,7 @@
 //! Keeps a claim that is being cloned. Its volume must not be deleted while a driver copies it, and a repeated
 //! `CreateVolume` needs it too.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume_claim as pvc;
 
 use super::{CsiView, CsiWork, update_work, with_finalizer};

@@ -3,8 +3,8 @@
 //! The claim has a finalizer from before the call until its PersistentVolume exists or the driver has rejected
 //! the call. Even a deleted claim thus gets its PersistentVolume, whose reclaim policy then applies.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::storage::{PROVISIONED_BY, SELECTED_NODE, capacity_bytes, class_name, requested_bytes};

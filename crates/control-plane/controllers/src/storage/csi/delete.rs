@@ -2,7 +2,7 @@
 //!
 //! A volume with the policy `Delete` has a finalizer, so its data goes even if it is deleted before its claim.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::storage::PROVISIONED_BY;

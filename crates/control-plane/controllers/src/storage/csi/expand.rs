@@ -11,8 +11,8 @@
 //! expansions, or after the driver has said that it is infeasible.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::storage::{capacity_bytes, requested_bytes};
 use xebec_model::{ClaimPhase, persistent_volume as pv, persistent_volume_claim as pvc};

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;

@@ -1,7 +1,7 @@
 //! One call to a driver, with the objects as they were when it became due.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::storage::SELECTED_NODE;
 use xebec_model::{persistent_volume as pv, storage_class};

@@ -3,7 +3,7 @@
 //! Pods that run are disturbed only if their copy has failed, or if their node is lost and they can start on the other
 //! one. Otherwise the volume changes sides between two pods, as in a drain or a reboot.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container_status;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::spec::node_affinity::REQUIRED;

@@ -1,7 +1,7 @@
 //! Simulates the API server: resource versions, generations, finalizers and grace periods.
 
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_model::pod;
 

@@ -2,7 +2,7 @@
 //! terminating ones. Nodes without heartbeats do nothing. Pods with an image named `broken` never
 //! become ready.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_model::ConditionStatus::True;
 use xebec_model::pod;

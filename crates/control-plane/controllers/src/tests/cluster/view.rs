@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;

@@ -1,7 +1,7 @@
 //! `spec.behavior`: how soon and how fast the replicas follow a recommendation.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::horizontal_pod_autoscaler::spec::behavior;
 use xebec_model::{
     HpaScalingPolicy, HpaScalingRules, horizontal_pod_autoscaler as hpa, hpa_scaling_policy,

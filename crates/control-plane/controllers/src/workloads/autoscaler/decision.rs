@@ -2,7 +2,7 @@
 //!
 //! While a metric fails, the replicas may rise but do not fall.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::messages::autoscaler::CANNOT_COMPUTE;
 use xebec_model::pod::is_terminal;

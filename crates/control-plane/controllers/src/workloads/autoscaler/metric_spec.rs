@@ -1,7 +1,7 @@
 //! One entry of `spec.metrics`: its query, its target, and its entry in the status.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::{Value, json};
 use xebec_kinds::metric_query::{MetricQuery, MetricSubject};
 use xebec_model::field::{Field, Json};

@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::metric_query::{MetricQuery, MetricSample, MetricSubject};
 use xebec_model::ConditionStatus::False;
 use xebec_model::messages::autoscaler::MISSING_REQUEST;

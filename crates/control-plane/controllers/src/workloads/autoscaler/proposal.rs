@@ -1,7 +1,7 @@
 //! The replicas that one metric asks for: the current ones times the ratio of value to target.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::metric_query::MetricSample;
 use xebec_model::{horizontal_pod_autoscaler as hpa, hpa_scaling_rules, pod};
 

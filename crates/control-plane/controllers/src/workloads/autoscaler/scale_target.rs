@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::scale;

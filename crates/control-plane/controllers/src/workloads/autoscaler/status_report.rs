@@ -1,7 +1,7 @@
 //! Collects the status and the warnings of one reconcile of an autoscaler.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::autoscaler::CANNOT_UPDATE_SCALE;
 use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 

@@ -1,7 +1,7 @@
 //! Autoscalers in a simulated cluster, with a leader that measures from a table.
 
 use expect_test::expect;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSample};
 

@@ -1,8 +1,8 @@
 //! Starts the run that is due, as far as the deadline and the concurrency policy allow.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_model::cron_job::{spec, status};
 use xebec_model::object::metadata;
 use xebec_model::{ConcurrencyPolicy, job};

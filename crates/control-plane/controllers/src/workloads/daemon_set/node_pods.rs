@@ -2,7 +2,7 @@
 //! nothing about other nodes.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::pod;
 use xebec_model::proxy_pod::is_proxy_pod;

@@ -1,6 +1,6 @@
 //! On which nodes a DaemonSet runs pods, and the pod for a node.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;

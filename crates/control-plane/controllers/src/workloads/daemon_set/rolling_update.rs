@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::daemon_set::spec;
 use xebec_model::{DaemonSetUpdateType, pod};
 

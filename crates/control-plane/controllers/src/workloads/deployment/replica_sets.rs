@@ -2,7 +2,7 @@
 //! counts. Only [`ReplicaSets::write`] plans writes.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::{POD_TEMPLATE_HASH, REVISION};
 use xebec_model::workload;

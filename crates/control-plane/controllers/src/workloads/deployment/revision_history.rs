@@ -1,6 +1,6 @@
 //! Keeps up to `revisionHistoryLimit` (default 10) old ReplicaSets for rollbacks.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::workload;
 
 use super::replica_sets::ReplicaSets;

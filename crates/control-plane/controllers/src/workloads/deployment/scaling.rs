@@ -1,7 +1,7 @@
 //! Applies a change of `spec.replicas`. During a rollout, every ReplicaSet is scaled
 //! proportionally, so that the rollout keeps its progress.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::RolloutBounds;
 use super::replica_sets::{ReplicaSetState, ReplicaSets};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::{False, True, Unknown};
 use xebec_model::deployment::status;
 use xebec_model::field::{Field, Integer};

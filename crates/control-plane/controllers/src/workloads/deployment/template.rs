@@ -1,6 +1,6 @@
 //! Builds the ReplicaSet of a pod template: its name, labels, selector and annotations.
 
-use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_apimachinery::object::{LAST_APPLIED, Object};
 use xebec_json::Value;
 use xebec_model::object::metadata;
 use xebec_model::well_known::{POD_TEMPLATE_HASH, REVISION};

@@ -1,7 +1,7 @@
 //! The delay before a failed pod is replaced. It is computed from the pods, so a new leader keeps it.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::{container_status, pod};
 

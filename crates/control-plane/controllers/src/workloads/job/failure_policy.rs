@@ -1,6 +1,6 @@
 //! Applies a Job's `podFailurePolicy` to a failed pod. The first rule that matches decides.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::job::spec;
 use xebec_model::messages::failure_policy::{matched_condition, matched_exit_code};
 use xebec_model::{

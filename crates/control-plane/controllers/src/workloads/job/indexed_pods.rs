@@ -1,7 +1,7 @@
 //! The pods of an indexed Job. Each carries its index, and how often that index has failed before.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::job::spec;
 use xebec_model::object::metadata;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::job::{spec, status};
 use xebec_model::{condition, pod};

@@ -2,7 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::{prop_assert_eq, proptest};
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_model::pod;
 

@@ -1,6 +1,6 @@
 //! The finalizer that holds a pod until its Job has counted it.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::batch::{external_controller, final_condition};
 use xebec_model::owner_reference;
 

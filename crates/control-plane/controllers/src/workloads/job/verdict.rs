@@ -1,7 +1,7 @@
 //! Whether a Job succeeds or fails. A verdict in the status is final; until then, failure comes first.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::batch::IndexSet;
 use xebec_model::ConditionStatus::True;
 use xebec_model::job::{spec, status};

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::{pod, workload};
 

@@ -1,6 +1,6 @@
 //! Finds the workloads that may sleep behind a Service, and the Services in front of such a workload.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::sleep::{is_asleep, sleep_after};
 use xebec_model::workload::spec::template;
 use xebec_model::{TrafficPolicy, pod, service};

@@ -1,6 +1,6 @@
 //! What a pod of a StatefulSet gets from its ordinal: its name, labels, DNS name and claims.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::stateful_set::spec;
 use xebec_model::well_known::CONTROLLER_REVISION_HASH;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::{desired_ordinals, split_ordinal};
 use xebec_model::{PodPhase, pod};
 

@@ -1,7 +1,7 @@
 //! Which pods a StatefulSet creates and deletes next. An update only deletes: the gap is then filled
 //! like any other.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::updated_ordinals;
 use xebec_model::stateful_set::spec;
 use xebec_model::{PodManagementPolicy, StatefulSetUpdateType, pod};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::stateful_set::status;
 
 use super::members::SetMembers;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::updated_ordinals;
 use xebec_model::stateful_set::status;
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::object::metadata;
 use xebec_model::ordinals::split_ordinal;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::acme::DnsDomains;
 
 use self::cloudflare::{CloudflareApi, CloudflareError};

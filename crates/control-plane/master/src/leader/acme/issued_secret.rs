@@ -6,7 +6,7 @@ use rcgen::{KeyPair, PublicKeyData as _};
 use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_ingress_routes::acme::{WantedCertificate, belongs_to_cert_manager};
 use xebec_model::object::metadata;
 use xebec_model::secret;

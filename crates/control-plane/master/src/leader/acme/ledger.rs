@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn one_namespace_cannot_fill_the_record_of_hosts() {
         let [busy, quiet] = [("busy", MAX_HELD_HOSTS), ("quiet", 1)].map(|(namespace, count)| {
-            let mut owner = xebec_api::object::Object::default();
+            let mut owner = xebec_apimachinery::object::Object::default();
             owner.set(&["metadata", "namespace"], namespace);
             WantedCertificate {
                 owner,

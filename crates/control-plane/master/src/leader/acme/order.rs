@@ -7,7 +7,7 @@ use instant_acme::{
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use tokio::time::timeout;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_ingress_routes::acme::WantedCertificate;
 use xebec_json::json;
 

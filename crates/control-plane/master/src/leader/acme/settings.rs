@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use instant_acme::{ChallengeType, ExternalAccountKey};
 use rustls::pki_types::CertificateDer;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::secret;
 
 use super::dns::{self, DnsSolver};

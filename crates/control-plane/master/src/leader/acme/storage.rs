@@ -1,7 +1,7 @@
 //! The objects that orders read and write. Each write is fenced by the leader's term.
 
-use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::ApiError;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::Action;
 use xebec_ingress_routes::acme::{AcmeChallenge, CHALLENGES, WantedCertificate};

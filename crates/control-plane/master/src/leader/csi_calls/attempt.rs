@@ -1,6 +1,6 @@
 //! One attempt at what an object needs: find the driver, write, call, and write again.
 
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_controllers::csi::{self, CallFailure, CsiTask, CsiWork, PreparedCall};
 use xebec_controllers::{ObjectKey, Plan};
 

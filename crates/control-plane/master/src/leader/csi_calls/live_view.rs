@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_controllers::ObjectKey;
 use xebec_controllers::csi::{CsiView, clone_source};
 use xebec_model::volume_attachment;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::task::{JoinError, JoinSet};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_scheduler::{SchedulingDecision, SchedulingOutcome};
 use xebec_state::Key;
 

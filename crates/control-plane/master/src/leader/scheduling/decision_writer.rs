@@ -3,9 +3,9 @@
 use std::sync::{Arc, OnceLock};
 
 use tokio::time::Instant;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{Binding, RequestContext, Target};
 use xebec_controllers::message::shorten;

@@ -1,6 +1,6 @@
 //! What the scheduler writes to the status of a pod without a node.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::pod::status::{CONDITIONS, NOMINATED_NODE_NAME};
 use xebec_model::{Condition, ConditionStatus, condition};

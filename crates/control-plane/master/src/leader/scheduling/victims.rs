@@ -2,9 +2,9 @@
 //! controller can tell the deletion from a failure.
 
 use futures::future::join_all;
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
 use xebec_controllers::{EventRecord, EventType};
 use xebec_json::json;

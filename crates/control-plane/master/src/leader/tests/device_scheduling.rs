@@ -1,6 +1,6 @@
 //! Pods that share a ResourceClaim, beside the controller that keeps the claim's reservations.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::resource_claim::status;
 

@@ -1,6 +1,6 @@
 //! Objects that must not hold up the others: those that are refused, and those on which a controller panics.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_controllers::{Action, ClusterView, Controller, ObjectKey, Plan};
 use xebec_json::json;
 

@@ -1,6 +1,6 @@
 //! The changes between two states, when more has happened than the events can hold.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
 
 use super::{TestCluster, config_map};

@@ -1,6 +1,6 @@
 //! A preemption beside the controller that replaces its victim.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
 use xebec_json::json;
 use xebec_model::condition;

@@ -1,6 +1,6 @@
 //! A pod that waits for its volume, over a change of leader.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::{RequestContext, Target};
 use xebec_json::json;
 

@@ -5,9 +5,9 @@ use futures::StreamExt as _;
 use jiff::Timestamp;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
-use xebec_api::excerpt::shorten;
-use xebec_backup::file_names::{file_name, list_times};
-use xebec_backup::{BackupLocation, UnfinishedBackup};
+use xebec_apimachinery::excerpt::shorten;
+use xebec_cluster_backup::file_names::{file_name, list_times};
+use xebec_cluster_backup::{BackupLocation, UnfinishedBackup};
 use xebec_volume_backup::StorageAccess;
 
 use super::JobContext;

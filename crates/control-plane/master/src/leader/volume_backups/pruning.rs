@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use anyhow::Result;
-use xebec_api::excerpt::shorten;
-use xebec_api::object::Object;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_model::volume_restore::{BackupChoice, RestoreOrder, source_backup};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_controllers::EventType;
 use xebec_model::replicated::is_replicated;
 use xebec_model::volume_move::{MovePhase, MoveStatus, after_move};

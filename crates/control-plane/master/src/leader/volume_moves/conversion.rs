@@ -3,8 +3,8 @@
 //! The new volume has a name of its own, so no folder ever changes its kind, and the old one is set aside as after any
 //! move. The API lets nobody bind a claim anew. So one transaction exchanges the volumes and changes the claim.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::EventType;
 use xebec_kinds::local_path::find_unmet_demand;

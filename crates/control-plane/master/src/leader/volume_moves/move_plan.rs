@@ -1,6 +1,6 @@
 //! What the stored objects say about a move: whether it is possible, and which pods and volumes it concerns. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_model::local_disk::{disk_bytes, has_disk_on, is_local_disk, room_bytes};
 use xebec_model::persistent_volume::spec::claim_ref;

@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use xebec_api::error::Reason;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::Reason;
+use xebec_apimachinery::object::Object;
 use xebec_controllers::{EventType, is_node_ready};
 use xebec_model::storage::capacity_bytes;
 use xebec_model::volume_group::find_node_obstacle;

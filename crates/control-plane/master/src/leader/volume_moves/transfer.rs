@@ -3,7 +3,7 @@
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::Outbound;
 use xebec_model::local_disk::is_local_disk;
 use xebec_model::storage::folder_node;

@@ -3,7 +3,7 @@
 use std::fs;
 
 use tokio::runtime::{Builder, Runtime};
-use xebec_backup::{BackupContent, staging};
+use xebec_cluster_backup::{BackupContent, staging};
 use xebec_rpc::v1::cluster_server::Cluster as _;
 use xebec_state::State;
 

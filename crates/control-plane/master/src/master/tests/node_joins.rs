@@ -1,7 +1,7 @@
 //! Node names and join tokens on a running master.
 
 use rcgen::PublicKeyData as _;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::node_key::{NODE_KEY, bound_to, fingerprint};
 use xebec_apiserver::{DeleteOptions, Target};
 use xebec_json::json;

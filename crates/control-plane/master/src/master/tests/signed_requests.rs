@@ -7,7 +7,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::{Patch, Target};
 use xebec_json::json;
 use xebec_rpc::bundle_verifier::BundleVerifier;

@@ -1,7 +1,7 @@
 //! The end of an upgrade: by the command, by itself, and after a way back or a restore.
 
 use jiff::SignedDuration;
-use xebec_backup::{BackupContent, staging};
+use xebec_cluster_backup::{BackupContent, staging};
 use xebec_json::json;
 use xebec_rpc::v1::cluster_server::Cluster as _;
 use xebec_state::State;

@@ -1,7 +1,7 @@
 //! What a user may ask about the backups of a claim. Each request needs rights to the claim, and none of its own.
 
-use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_apimachinery::object::Object;
 use xebec_apiserver::{AccessRequest, RequestContext, Target};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;

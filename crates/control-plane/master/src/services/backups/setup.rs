@@ -4,8 +4,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow, ensure};
 use jiff::Timestamp;
-use xebec_api::error::{ApiError, Reason};
-use xebec_backup::s3::VARIABLES;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_cluster_backup::s3::VARIABLES;
 use xebec_kinds::batch::CronSchedule;
 use xebec_rpc::node::v1::OpenTask;
 use xebec_rpc::node::v1::worker_job::Task;

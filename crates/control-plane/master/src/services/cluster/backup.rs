@@ -3,8 +3,8 @@
 
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use tonic::Status;
-use xebec_api::error::ApiError;
-use xebec_backup::BackupContent;
+use xebec_apimachinery::error::ApiError;
+use xebec_cluster_backup::BackupContent;
 use xebec_history::HistoryQuery;
 use xebec_rpc::v1::BackupResponse;
 use xebec_rpc::v1::backup_response::{Part, Summary};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::well_known::SOURCE_RANGES;
 

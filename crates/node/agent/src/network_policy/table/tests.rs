@@ -5,7 +5,7 @@ use std::process::Command;
 use nix::sched::{CloneFlags, unshare};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_network_policy::{PodIdentity, PolicyCompiler};
 use xebec_tests::skips::root_or_skip;

@@ -1,6 +1,6 @@
 //! Decides which AppArmor profile a container gets. One that requests none is not confined by AppArmor. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, ProfileType, app_armor_profile, container, pod};
 use xebec_runtime::AppArmorProfile;
 

@@ -1,7 +1,7 @@
 //! Finds a field that has another type than the schema says. It would read as not set, so a container could
 //! run less confined than its pod requests. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Map, Value};
 use xebec_model::pod;
 use xebec_schema::schema_table::{self, Scalar, Shape, TypeSchema};

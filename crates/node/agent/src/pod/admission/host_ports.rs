@@ -1,6 +1,6 @@
 //! Rejects a pod whose host port is taken. Only pods that bypass the scheduler get this far.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::host_port::host_ports;
 use xebec_model::{PodPhase, pod};

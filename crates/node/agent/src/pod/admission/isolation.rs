@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{object, pod, pod_os};
 use xebec_runtime::host_has_app_armor;
 

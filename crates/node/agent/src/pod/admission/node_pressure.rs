@@ -1,6 +1,6 @@
 //! Decides whether a node under pressure admits a pod, with the rules of the kubelet. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::TaintEffect;
 use xebec_model::messages::eviction::node_had_conditions;
 use xebec_model::taint::{MEMORY_PRESSURE, Taint, placement_tolerations};

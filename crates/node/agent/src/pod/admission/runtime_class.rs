@@ -1,7 +1,7 @@
 //! Checks the RuntimeClass of a pod. This node has a single runtime handler, under the name that is usual on
 //! other nodes.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_model::{pod, runtime_class};
 

@@ -2,8 +2,8 @@
 //! a mount, requests to a master, or time that grows with the square of their number. So this check comes
 //! before anything else reads the spec. Pure.
 
-use xebec_api::json_size::ListItems;
-use xebec_api::object::Object;
+use xebec_apimachinery::json_size::ListItems;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Volume, VolumeProjection, pod, volume, volume_projection};
 
 use super::isolation::PodRejection;

@@ -1,7 +1,7 @@
 //! Checks the sysctls that a pod sets. Those that Kubernetes calls safe are allowed: they are
 //! namespaced, and do not affect other pods. The node's configuration can allow more namespaced ones. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{pod, sysctl};
 
 /// The supported kernels have all of them in each namespace.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::resources::{container_requests, qos_class};
 use xebec_model::{Container, QosClass, container, pod};
 

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 use tokio::time::Instant;
-use xebec_api::excerpt::shorten;
+use xebec_apimachinery::excerpt::shorten;
 use xebec_json::json;
 use xebec_runtime::image::{Credentials, ImageName};
 use xebec_shares::KeyedLocks;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, RestartPolicy, container, container_status};
 use xebec_runtime::{ContainerPhase, Sandbox};
 

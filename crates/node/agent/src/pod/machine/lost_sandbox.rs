@@ -1,7 +1,7 @@
 //! Decides whether a pod continues after its sandbox was lost, with its shim or with the whole host. The
 //! restart policy applies to the lost containers as to any others.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, RestartPolicy, container, container_status, pod};
 use xebec_runtime::Sandbox;
 

@@ -3,7 +3,7 @@
 use std::collections::btree_map::Entry;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::messages::probe::failed_check;
 use xebec_model::pod;
 

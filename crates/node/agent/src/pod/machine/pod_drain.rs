@@ -3,7 +3,7 @@
 //! back its `preStop` hook.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{container, pod};
 use xebec_runtime::Sandbox;
 

@@ -2,7 +2,7 @@
 //! first init container. It keeps its sandbox, and so its address and its volumes.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, container, container_restart_rule, container_status, pod};
 use xebec_runtime::{ContainerState, Sandbox};
 

@@ -1,7 +1,7 @@
 //! Whether a container restarts after it has exited. Its exit-code rules come first, then its own
 //! `restartPolicy`, then the policy of its pod.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::container_restart_rule::exit_codes;
 use xebec_model::{Container, ContainerRestartRule, RestartPolicy, container, container_restart_rule, pod};
 

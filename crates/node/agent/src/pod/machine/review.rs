@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use xebec_api::excerpt::shorten;
-use xebec_api::object::Object;
+use xebec_apimachinery::excerpt::shorten;
+use xebec_apimachinery::object::Object;
 use xebec_model::{ContainerStatus, RestartPolicy, container, container_status, pod};
 use xebec_runtime::{ContainerState, Sandbox};
 

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_runtime::Sandbox;
 

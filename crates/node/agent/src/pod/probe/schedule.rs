@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use xebec_model::messages::probe::{PROBE_FAILED, ProbeKind};
 use xebec_model::{Container, Probe, container, probe};
 
-use xebec_api::excerpt::shorten;
+use xebec_apimachinery::excerpt::shorten;
 
 use super::attempt::{ProbeError, ProbeTarget, seconds, try_once};
 use super::success::ProbeSuccess;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::Instant;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Client, Reason};
 use xebec_model::{config_map, secret};
 

@@ -1,7 +1,7 @@
 //! The downward API: fields of a pod and resources of its containers, as values for variables and files.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::{ResourceFieldSelector, container, object, pod, resource_field_selector};
 

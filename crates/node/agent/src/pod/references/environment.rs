@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::{
     Container, EnvVarSource, container, env_from_source, env_var, env_var_source, object_field_selector, pod,

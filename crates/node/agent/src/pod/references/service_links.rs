@@ -1,6 +1,6 @@
 //! The variables through which a container finds Services. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Protocol, service, service_port};
 
 /// The variables for the Services of a namespace, if the pod enables service links. Those for
@@ -27,7 +27,7 @@ fn variables_of(service: &Object) -> Vec<(String, String)> {
     for (index, port) in service::spec::PORTS.get(service).enumerate() {
         let number = service_port::PORT.get(port);
         let protocol = service_port::PROTOCOL.find(port).unwrap_or(Protocol::Tcp).as_str().to_lowercase();
-        let url = format!("{protocol}://{}", xebec_api::ip::join_host_port(address, number));
+        let url = format!("{protocol}://{}", xebec_apimachinery::ip::join_host_port(address, number));
         if index == 0 {
             env.push((format!("{name}_SERVICE_PORT"), number.to_string()));
             env.push((format!("{name}_PORT"), url.clone()));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::env_from_source::{self, config_map_ref, secret_ref};
 use xebec_model::env_var_source::{self, config_map_key_ref, secret_key_ref};
 use xebec_model::{

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::condition;
 use xebec_model::pod::{self, is_terminal};

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::resources::{qos_class, requests};
 use xebec_model::{QosClass, pod};
 

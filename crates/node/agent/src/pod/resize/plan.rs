@@ -1,7 +1,7 @@
 //! Plans the steps from a pod's actual size to its allocated size. Pure. The pod's cgroup has room for its
 //! containers at all times: it grows before them, and shrinks after them.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{
     Container, ResourceRequirements, container, container_resize_policy, pod, resource_requirements,
 };

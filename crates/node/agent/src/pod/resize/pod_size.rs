@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::field::{Field, Map};
 use xebec_model::{ResourceRequirements, container, container_status, pod, resource_requirements};
 

@@ -1,8 +1,8 @@
 //! The CPU and memory of a whole pod with its overhead: what the node reserves, and the limits of the pod's
 //! cgroup.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Map;
 use xebec_model::field::Entries;
 use xebec_model::pod::status;

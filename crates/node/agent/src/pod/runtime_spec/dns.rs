@@ -9,8 +9,8 @@
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
-use xebec_api::ip::IpFamily;
-use xebec_api::object::Object;
+use xebec_apimachinery::ip::IpFamily;
+use xebec_apimachinery::object::Object;
 use xebec_model::{DnsPolicy, PodDnsConfig, pod, pod_dns_config, pod_dns_config_option};
 use xebec_service_routes::host_resolver::relay_address;
 

@@ -1,7 +1,7 @@
 //! Computes `oom_score_adj`: which containers the kernel kills first when the host runs out of memory. The
 //! score follows the pod's QoS class and requests, as in the kubelet. Pure.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
 use xebec_model::{Container, QosClass, ResourceRequirements, container, pod, resource_requirements};
 

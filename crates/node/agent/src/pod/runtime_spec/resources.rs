@@ -1,8 +1,8 @@
 //! Converts requests and limits of containers and pods for the runtime. A container without a CPU request
 //! gets the smallest CPU share, as in the kubelet; the kernel's default would be the share of a whole core.
 
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::{Container, ResourceRequirements, container, pod, resource_requirements, resources};
 use xebec_runtime::{HugePageLimit, Resources};
 

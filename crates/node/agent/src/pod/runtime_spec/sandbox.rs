@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::{host_alias, pod, service};
 use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};

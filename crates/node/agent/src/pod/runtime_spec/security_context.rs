@@ -3,7 +3,7 @@
 
 use std::path::{Component, Path};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::container::security_context as own;
 use xebec_model::pod::spec::security_context as shared;

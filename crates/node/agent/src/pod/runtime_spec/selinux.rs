@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, Text};
 use xebec_model::se_linux_options::{LEVEL, ROLE, TYPE, USER};
 use xebec_model::{Container, SeLinuxOptions, container, pod};

@@ -7,7 +7,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::manifest::{MAX_MANIFEST_BYTES, parse_manifest};
 

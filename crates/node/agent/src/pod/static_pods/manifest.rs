@@ -1,8 +1,8 @@
 //! Turns the file of a static pod into the object that the API server would have stored. Pure.
 
 use sha2::{Digest as _, Sha256};
-use xebec_api::error::FieldError;
-use xebec_api::object::Object;
+use xebec_apimachinery::error::FieldError;
+use xebec_apimachinery::object::Object;
 use xebec_files::text_file;
 use xebec_json::{Value, json};
 use xebec_kinds::admission::pod_level_resources;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Cache, Client, DeleteParams, Reason};
 use xebec_json::json;
 use xebec_model::object::metadata;

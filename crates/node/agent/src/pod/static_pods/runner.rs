@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::object;
 use xebec_wakeups::next_tick;
 

@@ -1,6 +1,6 @@
 //! Builds the status of one container: its state, its last state and its readiness.
 
-use xebec_api::time::rfc3339;
+use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
 use xebec_model::container_status::{self, last_state, state};
 use xebec_model::messages::container_start::crash_loop;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::STATUS_LISTS;
 use xebec_model::{PodStatus, pod, pod_status};
 

@@ -10,8 +10,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use nix::mount::{MsFlags, mount};
-use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::resources::HUGE_PAGES_PREFIX;
 use xebec_model::volume::empty_dir::{MEDIUM, MODE, SIZE_LIMIT};
 use xebec_model::{Volume, container, pod};

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use xebec_api::quantity::QuantityError;
+use xebec_apimachinery::quantity::QuantityError;
 use xebec_client::ApiError;
 use xebec_model::messages::missing_data::MissingData;
 use xebec_runtime::RuntimeError;

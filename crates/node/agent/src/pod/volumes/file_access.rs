@@ -1,7 +1,7 @@
 //! The mode and the owner of a file from the API. An item's own settings override those of its volume.
 
 use bytes::Bytes;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{container, pod};
 
 use super::atomic_writer::VolumeFile;

@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::{fs, io};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod;
 
 use super::atomic_writer::VolumeFiles;

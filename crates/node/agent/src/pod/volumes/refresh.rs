@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::sync::{mpsc, watch};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{pod, volume};
 use xebec_wakeups::next_tick;
 

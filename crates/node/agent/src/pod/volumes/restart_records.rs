@@ -8,7 +8,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::if_found;
 use xebec_model::pod::regular_containers;
 use xebec_runtime::Runtime;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_json::json;
 use xebec_model::{pod, service_account, token_request};

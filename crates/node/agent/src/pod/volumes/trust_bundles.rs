@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pem::{EncodeConfig, LineEnding, Pem};
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_model::ClusterTrustBundleProjection;
 use xebec_model::cluster_trust_bundle::{KIND as BUNDLES, spec};

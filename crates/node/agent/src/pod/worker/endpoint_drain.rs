@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_apimachinery::object::Object;
+use xebec_apimachinery::selector::LabelSelector;
 use xebec_client::Cache;
 use xebec_model::service;
 

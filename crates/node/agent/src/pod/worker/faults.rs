@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::{ConditionStatus, PodPhase, PodStatus, pod_status};
 use xebec_runtime::RuntimeError;

@@ -1,7 +1,7 @@
 //! Gathers the facts for the machine's [review](crate::pod::machine::review), and carries out its effects.
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::is_active;
 use xebec_model::proxy_pod::is_proxy_pod;
 use xebec_runtime::Sandbox;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{container, pod};
 use xebec_runtime::{RuntimeError, Sandbox};
 

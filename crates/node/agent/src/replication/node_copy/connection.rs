@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_replication::{CopyMember, LinkState};
 use xebec_runtime::VolumeLink;
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::FolderContent;
 use xebec_replication::CopyMember;
 

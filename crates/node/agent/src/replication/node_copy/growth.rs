@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::{CopyError, NodeCopy};
 use crate::pod::volumes::local_disk;

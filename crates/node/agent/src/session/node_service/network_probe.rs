@@ -10,7 +10,7 @@ use hickory_proto::rr::{Name, RecordType};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 use tonic::Status;
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_rpc::v1::probe_response::Outcome;
 use xebec_rpc::v1::{ProbeRequest, ProbeResponse};
 

@@ -3,7 +3,7 @@
 //!
 //! The rule goes to the start of a chain, and stays where it is if somebody puts others before it.
 
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::{self, Family, Hook, ListedChain, NftTransaction, proxy_table};

@@ -1,6 +1,6 @@
 //! Keeps our rule in the `filter` table of iptables-legacy, which nftables does not see.
 
-use xebec_api::ip::IpFamily;
+use xebec_apimachinery::ip::IpFamily;
 
 use super::{ACCEPT_MARK, RULE_COMMENT, host_program};
 use crate::RuntimeError;

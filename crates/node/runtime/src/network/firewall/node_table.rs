@@ -34,7 +34,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
-use xebec_api::ip::{IpFamily, octets};
+use xebec_apimachinery::ip::{IpFamily, octets};
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PACKET_MARK;
 use xebec_netlink::nftables::PacketField::{Destination, Source};

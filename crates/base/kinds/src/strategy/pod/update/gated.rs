@@ -1,7 +1,7 @@
 //! Validates updates of a pod with scheduling gates: its node selection may become narrower, but
 //! not wider.
 
-use xebec_api::error::FieldError;
+use xebec_apimachinery::error::FieldError;
 use xebec_model::field::{Field, List};
 use xebec_model::pod_spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_NODES;
 use xebec_model::{

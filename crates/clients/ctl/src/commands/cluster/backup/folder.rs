@@ -4,8 +4,8 @@ use std::num::NonZeroUsize;
 
 use anyhow::{Context as _, Result};
 use jiff::Timestamp;
-use xebec_backup::BackupLocation;
-use xebec_backup::file_names::{file_name, list_times};
+use xebec_cluster_backup::BackupLocation;
+use xebec_cluster_backup::file_names::{file_name, list_times};
 
 use crate::output::Output;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use jiff::Timestamp;
-use xebec_backup::{BackupError, BackupFile, staging};
+use xebec_cluster_backup::{BackupError, BackupFile, staging};
 
 use super::{folder, parse_location};
 use crate::commands::cluster::passphrase::PassphraseArgs;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use tokio::time::{Instant, sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
+use xebec_ctl_core::diagnosis::{diagnose, fetch_status};
 use xebec_model::{condition, node, pod};
 use xebec_rpc::v1::ClusterStatusResponse;
-use xebec_session::diagnosis::{diagnose, fetch_status};
 
 use super::member::ClusterMember;
 use super::plan::HostUpgrade;

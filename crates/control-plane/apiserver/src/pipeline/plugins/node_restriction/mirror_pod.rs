@@ -2,7 +2,7 @@
 //!
 //! A node may read what its pods refer to, so a mirror pod refers to nothing.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::owner_reference::{API_VERSION, BLOCK_OWNER_DELETION, CONTROLLER, KIND, NAME, UID};
 use xebec_model::well_known::MIRROR_POD;

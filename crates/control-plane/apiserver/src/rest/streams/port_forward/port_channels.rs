@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::join_all;
 use tokio::sync::mpsc;
-use xebec_api::error::{ApiError, bad_request};
+use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_rpc::v1::port_forward_request::Message;
 
 use super::super::channels;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use xebec_api::error::ApiError;
+use xebec_apimachinery::error::ApiError;
 use xebec_rpc::v1::port_forward_request::Message as Outgoing;
 use xebec_rpc::v1::port_forward_response::Message as PortResponse;
 

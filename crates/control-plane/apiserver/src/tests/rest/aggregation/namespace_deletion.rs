@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use axum::routing::delete;
 use expect_test::expect;
 use http::{StatusCode, Uri};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 
 use super::*;
 use crate::tests::object;

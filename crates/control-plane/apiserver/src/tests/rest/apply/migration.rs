@@ -1,7 +1,7 @@
 //! Objects that were written before their first apply.
 
 use expect_test::expect;
-use xebec_api::object::LAST_APPLIED;
+use xebec_apimachinery::object::LAST_APPLIED;
 use xebec_json::{Value, json};
 use xebec_state::Transaction;
 

@@ -1,6 +1,6 @@
 //! Reports the node's step in the expansion of a claim: its new capacity, or why it has not grown.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, Patch};
 use xebec_json::{Value, json};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, status};

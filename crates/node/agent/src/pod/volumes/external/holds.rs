@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::{FolderContent, is_local_disk};
 use xebec_model::object::metadata::UID;
 use xebec_model::persistent_volume::KIND as VOLUMES;

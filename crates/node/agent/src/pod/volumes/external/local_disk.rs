@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use tokio::task::spawn_blocking;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Client, Patch};
 use xebec_files::if_found;
 use xebec_json::json;

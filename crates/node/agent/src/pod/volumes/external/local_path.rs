@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::{sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::messages::missing_data::MissingDataCause;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, Patch};
 use xebec_json::{Map, Value, json};
 use xebec_model::{node, object};

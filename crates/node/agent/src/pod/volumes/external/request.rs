@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::{self, spec};

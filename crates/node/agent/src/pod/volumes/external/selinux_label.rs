@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::{Container, container, persistent_volume, pod, se_linux_options, volume_mount};
 
 use super::records::VolumeLabel;

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::{create_folder, write_durably};
 use xebec_model::messages::missing_data::{MissingData, MissingDataCause};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Code;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
 use xebec_model::storage::attachment_name;
 use xebec_model::volume_attachment::{self, status};

@@ -1,7 +1,7 @@
 //! Writes the node's CSINode, from which the scheduler and the sidecars of drivers learn which drivers run here.
 //! A node that never had a driver has none.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Client};
 use xebec_json::{Map, Value, json};
 use xebec_model::csi_node::{KIND as CSI_NODES, spec};

@@ -1,7 +1,7 @@
 //! The node's step in the expansion of a claim: after the driver's resizer has grown the volume, the driver grows
 //! the file system, and the claim gets its new capacity.
 
-use xebec_api::quantity::Quantity;
+use xebec_apimachinery::quantity::Quantity;
 use xebec_model::persistent_volume;
 
 use super::CsiVolumes;

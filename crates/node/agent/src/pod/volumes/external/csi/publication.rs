@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::spec::{ACCESS_MODES, csi};
 use xebec_model::{AccessMode, csi_driver, pod};
 

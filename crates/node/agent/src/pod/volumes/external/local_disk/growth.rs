@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_model::local_disk::is_local_disk;
 use xebec_model::replicated::is_replicated;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use tokio::task::spawn_blocking;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_files::rename_durably;
 use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::local_disk::IMAGE_FILE;
 use xebec_model::persistent_volume::spec::MOUNT_OPTIONS;
 

@@ -1,6 +1,6 @@
 //! Finds the kind and the namespace of each document of a manifest.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_kinds::manifest::ParsedDocument;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use futures::future::join_all;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::Reason;
 use xebec_model::ResourceName;
 use xebec_rpc::v1::pods_client::PodsClient;

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, anyhow};
 use futures::future::BoxFuture;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
 use xebec_kinds::resource_table::find_review;
 use xebec_model::object;

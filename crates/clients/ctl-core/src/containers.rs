@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ApiError;
 use xebec_model::{container, pod};
 use xebec_rpc::error::from_status;

@@ -5,7 +5,7 @@ mod traffic_query;
 
 use anyhow::{Result, bail};
 use futures::future::BoxFuture;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_rpc::v1::TrafficRequest;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
 use futures::future::BoxFuture;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{DeleteParams, Reason, ResourceName};
 use xebec_history::answers::{ObjectName, UndoPlan, UndoStep, WriteAction};
 

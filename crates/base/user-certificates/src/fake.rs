@@ -1,7 +1,7 @@
 //! Certificates for tests, made by `fake/generate.sh` with openssl. Those of servers are for
 //! `a.test`. Their keys are public and protect nothing.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 use xebec_model::{object, secret};
 

@@ -2,7 +2,7 @@
 
 mod plan;
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, ListParams, Patch};
 use xebec_json::{Value, json};
 use xebec_model::persistent_volume::spec::claim_ref;

@@ -7,7 +7,7 @@ use rustls::crypto::KeyProvider as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use x509_parser::parse_x509_certificate;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::tls_secret::{self, TlsSecretError};
 
 use crate::key_type::KeyType;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use tokio::sync::broadcast::Receiver;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{
     ApiError, Cache, CacheSelection, Change, Client, ClientSettings, ListParams, ResourceName,
 };

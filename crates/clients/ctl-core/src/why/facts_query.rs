@@ -8,7 +8,7 @@ use futures::StreamExt as _;
 use futures::future::join_all;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, ListParams, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;

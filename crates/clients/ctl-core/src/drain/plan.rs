@@ -1,7 +1,7 @@
 //! Decides which pods `drain` evicts, which pods it ignores, and which pods need an explicit option. The
 //! messages are kubectl's.
 
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_model::pod::{is_terminal, spec};
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{object, owner_reference, volume};

@@ -18,7 +18,7 @@ pub fn restart<'a>(
     name: &'a str,
 ) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        let now = xebec_api::time::rfc3339(jiff::Timestamp::now());
+        let now = xebec_apimachinery::time::rfc3339(jiff::Timestamp::now());
         let annotations = json!({RESTARTED_AT: now});
         let patch = Patch::Merge(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}));
         session.client.patch(resource, &session.namespace, name, &patch).await?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
-use xebec_api::object::Object;
+use xebec_apimachinery::object::Object;
 use xebec_client::ApiError;
 use xebec_json::{Value, json};
 use xebec_kinds::custom::{self, CustomKind};
