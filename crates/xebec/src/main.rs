@@ -111,7 +111,7 @@ enum XebecCommand {
 fn main() -> ExitCode {
     disable_huge_pages();
     allocator::configure();
-    xebec_nss::use_builtin_services();
+    xebec_host::nss::use_builtin_services();
     let program = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     match program.file_name().and_then(|name| name.to_str()) {
         Some("xctl" | envtest::KUBECTL) => return xctl(std::env::args_os().skip(1).collect()),

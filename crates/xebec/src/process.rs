@@ -69,7 +69,7 @@ pub(crate) fn block_on(
     let log = tracing_subscriber::fmt().with_ansi(std::io::stderr().is_terminal());
     log.with_env_filter(filter).with_writer(std::io::stderr).with_target(false).init();
     xebec_rpc::tls::install_provider();
-    xebec_wakeups::align_ticks();
+    xebec_host::wakeups::align_ticks();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime =
         threads.runtime(cores).with_context(|| format!("{name}: failed to start the async runtime"))?;

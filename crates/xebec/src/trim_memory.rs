@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use nix::libc;
 use tokio::time::interval_at;
-use xebec_wakeups::next_tick_at;
+use xebec_host::wakeups::next_tick_at;
 
 use crate::allocator::release_free_memory;
 

@@ -8,7 +8,7 @@ const STACK_BYTES: usize = 8 << 20;
 
 fn main() -> ExitCode {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    xebec_nss::use_builtin_services();
+    xebec_host::nss::use_builtin_services();
     let run = || xebec_ctl::main(env::args_os());
     if cfg!(windows)
         && let Ok(thread) = thread::Builder::new().stack_size(STACK_BYTES).spawn(run)

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_apiserver::store::decode_entry;
+use xebec_host::wakeups::next_tick;
 use xebec_model::{container, env_var, workload};
 use xebec_raft::RaftNode;
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
-use xebec_wakeups::next_tick;
 
 use self::record::{SettingsRecord, unreadable_error};
 use crate::config::{ClusterConfig, MasterConfig};

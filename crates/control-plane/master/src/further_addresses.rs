@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use xebec_host::wakeups::next_tick;
 use xebec_netlink::{NetworkWatch, list_host_addresses};
 use xebec_raft::RaftNode;
 use xebec_state::{Key, Transaction};
-use xebec_wakeups::next_tick;
 
 use crate::config::MasterConfig;
 use crate::json_record::put_json;

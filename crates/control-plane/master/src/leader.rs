@@ -50,9 +50,9 @@ use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_apiserver::{ApiServer, RequestContext};
 use xebec_controllers::{ClusterSettings, Controller, EventRecord};
+use xebec_host::wakeups::next_tick;
 use xebec_model::built_in_part::BuiltInPart;
 use xebec_raft::Leadership;
-use xebec_wakeups::next_tick;
 
 use crate::agents::returned_nodes::ReturnedNodes;
 use crate::cluster_settings;

@@ -13,7 +13,7 @@ use nix::sys::socket::{
 };
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
-use xebec_datagram::{BATCH_SIZE, DatagramBatch};
+use xebec_host::datagram::{BATCH_SIZE, DatagramBatch};
 
 use crate::resolver::{AnswerOutcome, Resolver, Transport};
 

@@ -14,7 +14,7 @@ use nix::libc::{NETLINK_KOBJECT_UEVENT, NETLINK_NETFILTER, NETLINK_ROUTE};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use xebec_wakeups::next_tick_at;
+use xebec_host::wakeups::next_tick_at;
 
 /// Lets the other program finish, and bounds the rate of checks.
 const SETTLE_TIME: Duration = Duration::from_millis(500);

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::path::Path;
 
 use xebec_client::{Client, Server};
-use xebec_wakeups::FileWatch;
+use xebec_host::wakeups::FileWatch;
 
 const VOLUME: &str = "/run/xebec/masters";
 /// Its file with the masters, as `host:port,host:port`.

@@ -14,13 +14,13 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, Client};
+use xebec_host::wakeups::next_tick;
 use xebec_model::pod::{self, DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, is_terminal};
 use xebec_model::{
     Container, container, container_claim, container_extended_resource_request as mapping, resource_claim,
     resource_claim_consumer_reference as consumer,
 };
 use xebec_runtime::{ContainerSpec, Runtime, RuntimeError};
-use xebec_wakeups::next_tick;
 
 use self::claim_records::{ClaimRecord, ClaimRecords};
 use self::drivers::DeviceDrivers;

@@ -16,10 +16,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 use xebec_client::{Channel, Client};
+use xebec_host::wakeups::next_tick_at;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 use xebec_rpc::v1::session_down::Message;
-use xebec_wakeups::next_tick_at;
 
 use self::tunnel::TunnelServer;
 use crate::join::cluster_domain;

@@ -15,13 +15,13 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use tokio::sync::Mutex;
 use xebec_client::Cache;
+use xebec_host::wakeups::next_tick;
 use xebec_runtime::{Runtime, Sandbox};
 use xebec_service_routes::Protocol;
 use xebec_traffic::{
     COLLECT_SECONDS, ConnectionKey, ListeningSocket, LookupKey, NodeCoverage, PodSockets, ServerCounts,
     TrafficHistory, TrafficQuery, TrafficReport,
 };
-use xebec_wakeups::next_tick;
 
 use self::address_book::AddressBook;
 use self::usage_meter::UsageMeter;

@@ -31,9 +31,9 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::service::Routes;
+use xebec_host::wakeups::next_tick_at;
 use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
-use xebec_wakeups::next_tick_at;
 
 use crate::disk::data_dir_error::DataDirError;
 use crate::disk::{generation, rebuild};

@@ -10,10 +10,10 @@ use anyhow::{Context as _, Result};
 use tokio::time::{Instant, sleep};
 use xebec_agent::{AgentConfig, NodeMembership, check_membership, needs_token};
 use xebec_client::{Channel, Client, Credentials, Identity, Trust};
+use xebec_host::wakeups::next_tick;
 use xebec_master::{AdminCredentials, MasterConfig, MasterError};
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_wakeups::next_tick;
 
 use super::POLL_INTERVAL;
 use crate::node_name;

@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use xebec_apimachinery::error::ApiError;
+use xebec_host::wakeups::next_tick;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, UID};
 use xebec_state::{Key, State, json_scan};
-use xebec_wakeups::next_tick;
 
 use super::certificate_revocation::{CertificateExpiry, REPLACED_CAS, REVOCATIONS};
 use super::node_lock::{self, NodeLock};

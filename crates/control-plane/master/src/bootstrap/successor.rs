@@ -12,9 +12,9 @@ use futures::future::join_all;
 use tokio::time::timeout;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
+use xebec_host::wakeups::next_tick;
 use xebec_raft::{MemberAnswer, RaftNode};
 use xebec_rpc::epoch::epoch_in;
-use xebec_wakeups::next_tick;
 
 use crate::config::MasterConfig;
 use crate::error::MasterError;

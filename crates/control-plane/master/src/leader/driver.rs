@@ -17,8 +17,8 @@ use xebec_controllers::{
     Action, ClusterView as _, Controller, EventRecord, EventType, MetricMeasurement, ObjectKey, Plan,
     is_node_ready,
 };
+use xebec_host::wakeups::next_tick_at;
 use xebec_model::fencing::renews_lease;
-use xebec_wakeups::next_tick_at;
 
 use crate::leader::execute::execute;
 use crate::leader::metric_fetches::MetricFetches;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use tokio::time::Instant;
 use xebec_apiserver::RequestContext;
+use xebec_host::wakeups::next_tick;
 use xebec_model::{event, object};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
-use xebec_wakeups::next_tick;
 
 use crate::leader::LeaderTerm;
 

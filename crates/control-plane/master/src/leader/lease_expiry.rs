@@ -11,12 +11,12 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{Action, EventRecord, EventType};
+use xebec_host::wakeups::next_tick;
 use xebec_json::json;
 use xebec_model::fencing::{FENCED, fence_delay};
 use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_state::json_scan;
-use xebec_wakeups::next_tick;
 
 use crate::leader::execute::execute;
 use crate::leader::{LeaderTerm, time_before};

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_apimachinery::error::ApiError;
+use xebec_host::wakeups::next_tick;
 use xebec_raft::{FeatureLevel, RaftNode};
 use xebec_state::{Transaction, TransactionReply};
-use xebec_wakeups::next_tick;
 
 use crate::master::MasterContext;
 use crate::pki::check_clock;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_apiserver::authentication::certificate_revocation::REVOCATIONS;
-use xebec_wakeups::next_tick_at;
+use xebec_host::wakeups::next_tick_at;
 
 use crate::master::MasterContext;
 use crate::{admin, bootstrap};

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
+use xebec_host::wakeups::next_tick;
 use xebec_raft::ProposeError;
-use xebec_wakeups::next_tick;
 
 use crate::master::MasterContext;
 

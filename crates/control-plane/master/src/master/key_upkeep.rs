@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use tokio::sync::watch;
+use xebec_host::wakeups::next_tick;
 use xebec_state::State;
-use xebec_wakeups::next_tick;
 
 use crate::error::MasterError;
 use crate::further_addresses::FurtherAddresses;

@@ -15,13 +15,13 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_announcer::AddressAnnouncer;
 use xebec_apimachinery::ip::IpFamily;
+use xebec_host::wakeups::next_tick;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::matches::{TCP, UDP, destination, has_host_socket, tcp_syn, to_port, transport};
 use xebec_netlink::nftables::{
     Chain, Hook, NftSet, NftTransaction, PacketField, TableVersion, VIRTUAL_IP_TABLE,
 };
-use xebec_wakeups::next_tick;
 
 use crate::master::MasterContext;
 

@@ -12,10 +12,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::time::rfc3339;
+use xebec_host::wakeups::next_tick;
 use xebec_raft::{FeatureLevel, MemberAnswer, MemberStatus, ProposeError, RaftNode};
 use xebec_rpc::v1;
 use xebec_state::State;
-use xebec_wakeups::next_tick;
 
 pub(crate) use self::awaited_hosts::AwaitedHosts;
 pub(crate) use self::countdown::{Countdown, CountdownStep, HostReadiness};

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use xebec_wakeups::FileWatch;
+use xebec_host::wakeups::FileWatch;
 
 use super::Forwarder;
 use crate::config::DnsConfig;

@@ -14,7 +14,7 @@ use lru::LruCache;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use socket2::SockRef;
-use xebec_datagram::DatagramBatch;
+use xebec_host::datagram::DatagramBatch;
 use xebec_service_routes::Protocol;
 use xebec_traffic::ConnectionOutcome;
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
+use xebec_host::wakeups::next_tick;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, RuntimeError};
-use xebec_wakeups::next_tick;
 
 use super::pod_usage::pod_disk_usage;
 use super::{CHECK_INTERVAL, storage_limits};

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use xebec_client::{ApiError, Cache, Client, Patch};
+use xebec_host::wakeups::next_tick;
 use xebec_json::json;
 use xebec_model::node;
 use xebec_netlink::nftables::matches::{TCP, UDP};
 use xebec_netlink::{NetlinkError, list_host_sockets};
 use xebec_service_routes::load_balancer::TransportPort;
 use xebec_service_routes::{HOST_SOCKETS, NodeNetwork, PeerPorts, Protocol};
-use xebec_wakeups::next_tick;
 
 use super::run_blocking;
 

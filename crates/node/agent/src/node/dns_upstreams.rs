@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_client::Cache;
+use xebec_host::wakeups::next_tick;
 use xebec_runtime::{Runtime, host_resolv_conf};
-use xebec_wakeups::next_tick;
 
 use crate::pod::runtime_spec::dns::is_dns_server;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;

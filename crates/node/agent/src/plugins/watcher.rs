@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use xebec_client::Backoff;
-use xebec_wakeups::next_tick;
+use xebec_host::wakeups::next_tick;
 
 use super::kubelet_dir::KubeletDir;
 use super::proto::registration::registration_client::RegistrationClient;

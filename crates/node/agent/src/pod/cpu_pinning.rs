@@ -15,9 +15,9 @@ use tokio_util::sync::CancellationToken;
 use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
 use xebec_files::write_durably;
+use xebec_host::wakeups::next_tick;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, Sandbox};
-use xebec_wakeups::next_tick;
 
 pub(crate) use self::assignments::exclusive_requests;
 use self::assignments::{CpuAssignments, PodCpus};

@@ -10,8 +10,8 @@ use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic::Status;
+use xebec_host::wakeups::next_tick_at;
 use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
-use xebec_wakeups::next_tick_at;
 
 use crate::disk::record_cipher::random_bytes;
 use crate::disk::{rebuild, space};

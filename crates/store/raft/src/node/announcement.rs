@@ -15,9 +15,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::time::timeout;
 use tonic::{Code, Response, Status};
+use xebec_host::wakeups::next_tick;
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
-use xebec_wakeups::next_tick;
 
 use crate::node::raft_handle::RaftHandle;
 use crate::transport::channels::TrafficClass;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::Fatal;
 use tokio::time::{Instant, timeout, timeout_at};
-use xebec_wakeups::next_tick_at;
+use xebec_host::wakeups::next_tick_at;
 
 use crate::log::segments::SEGMENT_BYTES;
 use crate::node::raft_handle::RaftHandle;

@@ -11,8 +11,8 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, Instant as _, RaftMetrics, ServerState};
 use tokio::time::timeout;
+use xebec_host::wakeups::next_tick;
 use xebec_rpc::raft::v1;
-use xebec_wakeups::next_tick;
 
 use crate::node::leadership::has_lost_quorum;
 use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_majority_error};

@@ -8,8 +8,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apimachinery::object::Object;
+use xebec_host::wakeups::next_tick;
 use xebec_model::object;
-use xebec_wakeups::next_tick;
 
 use super::folder::ManifestFolder;
 use super::is_static_uid;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use futures::FutureExt;
 use tokio::sync::{mpsc, watch};
 use xebec_apimachinery::object::Object;
+use xebec_host::wakeups::next_tick;
 use xebec_model::{pod, volume};
-use xebec_wakeups::next_tick;
 
 use super::bounded_files::ContentsError;
 use super::secret_memory::TOKEN_VOLUME;

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
+use xebec_host::wakeups::next_tick;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::Runtime;
-use xebec_wakeups::next_tick;
 
 use super::ExternalVolumes;
 use super::records::VolumeBackend;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use xebec_apimachinery::object::Object;
 use xebec_client::{Cache, CacheSelection};
+use xebec_host::wakeups::next_tick;
 use xebec_model::csi_driver;
-use xebec_wakeups::next_tick;
 
 use super::CsiVolumes;
 

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 
-use crate::syscalls::{self, BATCH_SIZE, ControlBuffer, DatagramAddresses, ReceivedDatagram};
+use super::syscalls::{self, BATCH_SIZE, ControlBuffer, DatagramAddresses, ReceivedDatagram};
 
 /// The size limit of a segmented message.
 const MAX_SEGMENTED_BYTES: usize = 60_000;

@@ -6,5 +6,5 @@
 mod file_watch;
 mod ticks;
 
-pub use file_watch::FileWatch;
-pub use ticks::{align_ticks, next_tick, next_tick_at};
+pub use self::file_watch::FileWatch;
+pub use self::ticks::{align_ticks, next_tick, next_tick_at};

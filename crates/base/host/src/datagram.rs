@@ -9,5 +9,5 @@ mod syscalls;
 #[cfg(test)]
 mod tests;
 
-pub use batch::DatagramBatch;
-pub use syscalls::{BATCH_SIZE, DatagramAddresses};
+pub use self::batch::DatagramBatch;
+pub use self::syscalls::{BATCH_SIZE, DatagramAddresses};

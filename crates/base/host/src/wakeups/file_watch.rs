@@ -13,7 +13,7 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::time::{sleep, timeout_at};
 
-use crate::ticks::{next_tick, next_tick_at};
+use super::ticks::{next_tick, next_tick_at};
 
 /// Lets the writer finish, and bounds the rate of checks.
 const SETTLE_TIME: Duration = Duration::from_millis(100);

@@ -18,7 +18,7 @@ const UNSPECIFIED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED
 const EMPTY_HEADER: libc::mmsghdr = unsafe { zeroed() };
 
 /// Aligned space for one control message with a [`SocketName`].
-pub(crate) type ControlBuffer = [u64; 6];
+pub(super) type ControlBuffer = [u64; 6];
 
 /// A socket address of either family. All of its bytes are initialized.
 #[derive(Clone, Copy)]
@@ -36,27 +36,27 @@ const EMPTY_NAME: SocketName = unsafe { zeroed() };
 pub struct DatagramAddresses {
     /// The sender.
     pub source: SocketAddr,
-    /// The destination before any redirect. Only [`crate::DatagramBatch::try_receive`] reports it,
+    /// The destination before any redirect. Only [`super::DatagramBatch::try_receive`] reports it,
     /// on a socket with `IP_RECVORIGDSTADDR`.
     pub destination: Option<SocketAddr>,
 }
 
 /// What the kernel reports about a datagram.
 #[derive(Clone, Copy)]
-pub(crate) struct ReceivedDatagram {
-    pub(crate) addresses: DatagramAddresses,
+pub(super) struct ReceivedDatagram {
+    pub(super) addresses: DatagramAddresses,
     /// The length of the payload; zero if it was truncated.
-    pub(crate) length: u16,
+    pub(super) length: u16,
 }
 
 impl ReceivedDatagram {
-    pub(crate) const EMPTY: Self =
+    pub(super) const EMPTY: Self =
         Self { addresses: DatagramAddresses { source: UNSPECIFIED, destination: None }, length: 0 };
 }
 
 /// Receives into [`BATCH_SIZE`] equal parts of `buffers`, and describes each part in `datagrams`.
 /// Returns the number of datagrams. `controls` is empty if original destinations are not needed.
-pub(crate) fn receive(
+pub(super) fn receive(
     socket: BorrowedFd<'_>,
     flags: libc::c_int,
     buffers: &mut [u8],
@@ -113,7 +113,7 @@ unsafe fn original_destination(header: &libc::msghdr) -> Option<SocketAddr> {
 
 /// Sends up to [`BATCH_SIZE`] datagrams without blocking, and returns how many were sent. `receiver`
 /// maps an index to an address, or to `None` for the peer of a connected socket.
-pub(crate) fn send(
+pub(super) fn send(
     socket: BorrowedFd<'_>,
     payloads: &[IoSlice<'_>],
     receiver: impl Fn(usize) -> Option<SocketAddr>,
@@ -135,7 +135,7 @@ pub(crate) fn send(
 }
 
 /// Sends one message without blocking, which the kernel splits into datagrams of `segment_bytes`.
-pub(crate) fn send_segmented(
+pub(super) fn send_segmented(
     socket: BorrowedFd<'_>,
     payloads: &[IoSlice<'_>],
     segment_bytes: u16,
