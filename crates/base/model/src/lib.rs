@@ -35,7 +35,6 @@ pub mod image_push;
 pub mod ingress_class;
 pub mod json_schema;
 pub mod local_disk;
-pub mod messages;
 pub mod node_affinity;
 pub mod node_labels;
 pub mod ordinals;

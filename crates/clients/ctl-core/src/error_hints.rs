@@ -2,7 +2,7 @@
 //! do.
 
 use xebec_client::{ApiError, Reason};
-use xebec_model::messages::request_refusal::RefusalCause;
+use xebec_messages::request_refusal::RefusalCause;
 
 /// Formats any error.
 pub fn format_error(error: &anyhow::Error) -> String {

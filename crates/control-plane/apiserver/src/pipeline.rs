@@ -25,26 +25,25 @@ use std::future::ready;
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 
+pub use authentication::Authentication;
+pub(crate) use authorization::{AccessControl, Selectors, attributes, refused};
+pub use dynamic_admission::WebhookFailure;
+pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 use futures::FutureExt as _;
+pub(crate) use plugins::token_volume;
+pub(crate) use propose::{Proposer, WriteDecision};
+pub(crate) use received_body::ReceivedBody;
 use tracing::Instrument as _;
+pub(crate) use user_slots::{UserSlots, too_many_requests};
+pub use write_request::AdmissionControl;
+pub(crate) use write_request::{AdmissionContext, WriteRequest};
 use xebec_admission::Operation;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_kinds::warnings::deprecated_version;
-use xebec_model::messages::pod_rejection::IS_FORBIDDEN;
-
-pub use authentication::Authentication;
-pub(crate) use authorization::{AccessControl, Selectors, attributes, refused};
-pub use dynamic_admission::WebhookFailure;
-pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
-pub(crate) use plugins::token_volume;
-pub(crate) use propose::{Proposer, WriteDecision};
-pub(crate) use received_body::ReceivedBody;
-pub(crate) use user_slots::{UserSlots, too_many_requests};
-pub use write_request::AdmissionControl;
-pub(crate) use write_request::{AdmissionContext, WriteRequest};
+use xebec_messages::pod_rejection::IS_FORBIDDEN;
 
 use self::plugins::{
     device_access, earlier_claim, external_ips, ingress_class, limits, node_restriction, param_access,

@@ -26,7 +26,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::task::AbortOnDropHandle;
 use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
-use xebec_model::messages::oversized_claim::OversizedClaim;
+use xebec_messages::oversized_claim::OversizedClaim;
 use xebec_model::pod::is_terminal;
 use xebec_runtime::Runtime;
 

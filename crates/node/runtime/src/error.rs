@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
-use xebec_model::messages::image_pull::NOT_ON_NODE;
-use xebec_model::messages::probe::COMMAND_TIMED_OUT;
+use xebec_messages::image_pull::NOT_ON_NODE;
+use xebec_messages::probe::COMMAND_TIMED_OUT;
 
 /// An error of the runtime. Its message is suitable for an event.
 #[derive(Debug, thiserror::Error)]

@@ -5,8 +5,8 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
+use xebec_messages::pod_rejection::USAGE_PER;
 use xebec_model::field::{Entries, Field, List};
-use xebec_model::messages::pod_rejection::USAGE_PER;
 use xebec_model::{
     Container, LimitRangeItem, ResourceRequirements, container, limit_range, limit_range_item as item,
     object, persistent_volume_claim, pod, resource_requirements as requirements,

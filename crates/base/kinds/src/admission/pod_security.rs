@@ -6,7 +6,7 @@ mod baseline;
 mod restricted;
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::pod_rejection::POD_SECURITY;
+use xebec_messages::pod_rejection::POD_SECURITY;
 use xebec_model::{Container, SecurityContext, container, object, pod, pod_spec, pod_template_spec};
 
 /// The prefix of the namespace labels. The mode follows, such as `enforce`.

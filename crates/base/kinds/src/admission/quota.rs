@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
 use xebec_json::json;
-use xebec_model::messages::pod_rejection::MUST_SPECIFY;
+use xebec_messages::pod_rejection::MUST_SPECIFY;
 use xebec_model::pod::is_terminal;
 use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
 use xebec_model::resource_requirements::{LIMITS, REQUESTS};

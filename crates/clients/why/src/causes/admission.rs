@@ -2,7 +2,7 @@
 //! missing object.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::pod_rejection::{self, PodRejection};
+use xebec_messages::pod_rejection::{self, PodRejection};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

@@ -2,7 +2,7 @@
 //! relevant, not the exit codes of its containers.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::eviction::EvictionCause;
+use xebec_messages::eviction::EvictionCause;
 use xebec_model::pod;
 
 use crate::explanation::Explanation;

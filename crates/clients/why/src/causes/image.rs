@@ -1,7 +1,7 @@
 //! Explains a container whose image is not available.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::image_pull::{self, ImageProblem, PullErrorKind};
+use xebec_messages::image_pull::{self, ImageProblem, PullErrorKind};
 use xebec_model::{event, local_object_reference, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;

@@ -1,8 +1,8 @@
 //! Explains a bound claim whose data is not on its node. Only the status of a waiting pod shows this.
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::missing_data::{MissingData, MissingDataCause};
 use xebec_model::local_disk::{FORMATTED, IMAGE_FILE};
-use xebec_model::messages::missing_data::{MissingData, MissingDataCause};
 use xebec_model::pod::spec::NODE_NAME;
 
 use crate::evidence::container::in_start_order;

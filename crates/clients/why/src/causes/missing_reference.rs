@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::container_start::StartProblem;
+use xebec_messages::container_start::StartProblem;
 use xebec_model::pod::phase;
 use xebec_model::{PodPhase, event};
 

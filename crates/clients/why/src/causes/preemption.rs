@@ -1,8 +1,8 @@
 //! Explains both sides of a preemption: the nominated pod that waits, and its victims.
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::preemption::preemptor_uid;
 use xebec_model::event::involved_object;
-use xebec_model::messages::preemption::preemptor_uid;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::{ConditionStatus, condition, event, pod};
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
+use xebec_messages::probe::{ProbeKind, ProbeResult, output};
 use xebec_model::field::IntOrString;
-use xebec_model::messages::probe::{ProbeKind, ProbeResult, output};
 use xebec_model::{Probe, event, pod, probe};
 use xebec_traffic::Protocol;
 

@@ -6,8 +6,8 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
+use xebec_messages::probe::{ProbeKind, ProbeResult};
 use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, REASON, STARTED_AT};
-use xebec_model::messages::probe::{ProbeKind, ProbeResult};
 use xebec_model::{Probe, event, pod, probe};
 
 use super::probe::{

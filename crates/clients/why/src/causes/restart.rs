@@ -4,8 +4,8 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
+use xebec_messages::container_start::{StartProblem, crash_loop_pause};
 use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, MESSAGE, REASON, SIGNAL, STARTED_AT};
-use xebec_model::messages::container_start::{StartProblem, crash_loop_pause};
 use xebec_model::pod::phase;
 use xebec_model::{ContainerStateTerminated, PodPhase, RestartPolicy, container, pod};
 

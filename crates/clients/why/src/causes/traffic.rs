@@ -19,7 +19,7 @@ pub(crate) mod turned_away;
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
-use xebec_model::messages::probe::ProbeResult;
+use xebec_messages::probe::ProbeResult;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_traffic::{
     COLLECT_SECONDS, ContainerKey, FailureSpan, ResourceUsage, Series, TrafficReport, Workload,

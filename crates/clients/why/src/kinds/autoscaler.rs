@@ -1,9 +1,9 @@
 //! Explains a HorizontalPodAutoscaler from its conditions: why it does not scale, or what holds it back.
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::autoscaler::{self, MetricProblem};
 use xebec_model::horizontal_pod_autoscaler::spec::scale_target_ref;
 use xebec_model::horizontal_pod_autoscaler::status;
-use xebec_model::messages::autoscaler::{self, MetricProblem};
 use xebec_model::sleep::TARGET_ASLEEP;
 use xebec_model::{ConditionStatus, condition};
 

@@ -2,9 +2,9 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_kinds::batch::external_controller;
+use xebec_messages::failure_policy::matched_pod;
 use xebec_model::field::{Field, Integer};
 use xebec_model::job::{spec, status};
-use xebec_model::messages::failure_policy::matched_pod;
 use xebec_model::pod::{is_terminal, phase};
 use xebec_model::{Condition, ConditionStatus, PodPhase, RestartPolicy, condition, event, object};
 

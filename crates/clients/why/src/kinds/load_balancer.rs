@@ -1,7 +1,7 @@
 //! Explains the external addresses of a Service. Clients inside the cluster do not depend on them.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::port_conflict::PortConflict;
+use xebec_messages::port_conflict::PortConflict;
 use xebec_model::service::{spec, status};
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{ConditionStatus, condition, event, load_balancer_ingress};

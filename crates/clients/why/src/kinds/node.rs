@@ -1,7 +1,7 @@
 //! Explains a node: whether its agent is connected, and whether it accepts pods.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::oversized_claim::OversizedClaim;
+use xebec_messages::oversized_claim::OversizedClaim;
 use xebec_model::pod::is_active;
 use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::taints;

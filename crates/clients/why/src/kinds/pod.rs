@@ -2,10 +2,10 @@
 //! image, start, probes.
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::container_start::blames_manifest;
 use xebec_model::container::is_sidecar;
 use xebec_model::container_state_terminated::{EXIT_CODE, REASON};
 use xebec_model::container_status::state;
-use xebec_model::messages::container_start::blames_manifest;
 use xebec_model::pod::{is_ready, node_name, phase, spec};
 use xebec_model::{PodPhase, condition, event, object};
 

@@ -6,7 +6,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use xebec_apimachinery::name;
 use xebec_json::Value;
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSubject};
-use xebec_model::messages::autoscaler::{adapter_name, missing_adapter};
+use xebec_messages::autoscaler::{adapter_name, missing_adapter};
 
 use super::RemoteApi;
 use crate::outbound::Outbound;

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::pod_rejection::{IS_FORBIDDEN, missing_account};
+use xebec_messages::pod_rejection::{IS_FORBIDDEN, missing_account};
 use xebec_model::object::metadata::OWNER_REFERENCES;
 use xebec_model::pod::spec;
 use xebec_state::Key;

@@ -12,7 +12,7 @@ use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
 use xebec_kinds::admission::quota::{self, QuotaMeter, sum_usage};
 use xebec_kinds::admission::resource_list::ResourceList;
-use xebec_model::messages::pod_rejection::EXCEEDED_QUOTA;
+use xebec_messages::pod_rejection::EXCEEDED_QUOTA;
 use xebec_state::{Key, Precondition};
 
 pub(crate) use self::measured_objects::MeasuredObjects;

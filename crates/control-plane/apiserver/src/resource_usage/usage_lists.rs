@@ -3,7 +3,7 @@
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
-use xebec_model::messages::autoscaler::METRICS_SWITCHED_OFF;
+use xebec_messages::autoscaler::METRICS_SWITCHED_OFF;
 use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 
 use super::{node_metrics, pod_metrics};

@@ -21,7 +21,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
-use xebec_model::messages::autoscaler::CANNOT_GET_SCALE;
+use xebec_messages::autoscaler::CANNOT_GET_SCALE;
 
 use self::decision::{ScalingDecision, ScalingRound};
 pub use self::memory::{

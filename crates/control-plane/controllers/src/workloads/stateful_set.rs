@@ -13,7 +13,7 @@ mod volume_claims;
 
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::pod_rejection;
+use xebec_messages::pod_rejection;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::pod;
 use xebec_model::sleep::is_asleep;

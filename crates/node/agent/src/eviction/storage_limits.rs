@@ -2,7 +2,7 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
-use xebec_model::messages::eviction::{container_over_limit, pod_over_limit};
+use xebec_messages::eviction::{container_over_limit, pod_over_limit};
 use xebec_model::resources::sum_containers;
 use xebec_model::{Container, container, pod};
 

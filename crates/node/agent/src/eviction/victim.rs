@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
-use xebec_model::messages::eviction::low_on_resource;
-use xebec_model::messages::oversized_claim::OversizedClaim;
+use xebec_messages::eviction::low_on_resource;
+use xebec_messages::oversized_claim::OversizedClaim;
 use xebec_model::{Container, container, pod, resources};
 
 use super::monitor::ResourceShortage;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-pub use xebec_model::messages::image_pull::PullErrorKind;
+pub use xebec_messages::image_pull::PullErrorKind;
 
 use crate::RuntimeError;
 

@@ -4,8 +4,8 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time;
+use xebec_messages::eviction::EvictionCause;
 use xebec_model::event::{self, involved_object};
-use xebec_model::messages::eviction::EvictionCause;
 
 use crate::causes::failed_pod::eviction_fix;
 use crate::causes::restart::RECOVERED_SECONDS;

@@ -9,7 +9,7 @@ use tokio::sync::broadcast;
 use tokio::time::Instant;
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
-use xebec_model::messages::request_refusal::failed_webhook;
+use xebec_messages::request_refusal::failed_webhook;
 
 use super::configuration::WebhookEndpoint;
 use crate::pipeline::AdmissionControl;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use xebec_admission::{RequestView, Webhook};
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_json::Value;
-use xebec_model::messages::request_refusal::failed_webhook;
+use xebec_messages::request_refusal::failed_webhook;
 
 use super::DynamicAdmission;
 use super::configuration::WebhookEndpoint;

@@ -3,7 +3,7 @@
 
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::pod_rejection::{IS_FORBIDDEN, missing_priority_class};
+use xebec_messages::pod_rejection::{IS_FORBIDDEN, missing_priority_class};
 use xebec_model::pod::{SYSTEM_PRIORITIES, spec};
 use xebec_model::{PreemptionPolicy, priority_class};
 

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::port_conflict::PortConflict;
 use xebec_model::built_in_ingress::is_ingress_service;
-use xebec_model::messages::port_conflict::PortConflict;
 use xebec_service_routes::Protocol;
 use xebec_service_routes::load_balancer::{IN_USE_SINCE, TransportPort, declared_ports, granted_ports};
 

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_kinds::metric_query::{MetricQuery, MetricSample, MetricSubject};
+use xebec_messages::autoscaler::MISSING_REQUEST;
 use xebec_model::ConditionStatus::False;
-use xebec_model::messages::autoscaler::MISSING_REQUEST;
 use xebec_model::{PodPhase, condition, container, pod};
 
 use super::memory::is_within;

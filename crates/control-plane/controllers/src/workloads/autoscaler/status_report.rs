@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::autoscaler::CANNOT_UPDATE_SCALE;
+use xebec_messages::autoscaler::CANNOT_UPDATE_SCALE;
 use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 
 use crate::conditions::{self, NewCondition};

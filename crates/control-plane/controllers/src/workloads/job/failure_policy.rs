@@ -1,8 +1,8 @@
 //! Applies a Job's `podFailurePolicy` to a failed pod. The first rule that matches decides.
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::failure_policy::{matched_condition, matched_exit_code};
 use xebec_model::job::spec;
-use xebec_model::messages::failure_policy::{matched_condition, matched_exit_code};
 use xebec_model::{
     ConditionStatus, PodFailureAction, PodFailurePolicyRule, condition, container_status, pod,
     pod_failure_policy_on_pod_conditions_pattern as pattern, pod_failure_policy_rule as rule,

@@ -8,7 +8,7 @@ use xebec_apimachinery::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
 use xebec_controllers::{EventRecord, EventType};
 use xebec_json::json;
-use xebec_model::messages::preemption::preempted_by;
+use xebec_messages::preemption::preempted_by;
 use xebec_model::{ConditionStatus, condition};
 use xebec_scheduler::{Nomination, PodReference};
 use xebec_state::Key;

@@ -1,8 +1,8 @@
 //! Decides whether a node under pressure admits a pod, with the rules of the kubelet. Pure.
 
 use xebec_apimachinery::object::Object;
+use xebec_messages::eviction::node_had_conditions;
 use xebec_model::TaintEffect;
-use xebec_model::messages::eviction::node_had_conditions;
 use xebec_model::taint::{MEMORY_PRESSURE, Taint, placement_tolerations};
 
 use crate::node::pressure::NodePressure;

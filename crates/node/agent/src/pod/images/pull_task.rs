@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_model::messages::image_pull;
+use xebec_messages::image_pull;
 use xebec_runtime::image::{ImageName, PullError};
 use xebec_runtime::{Runtime, RuntimeError};
 use xebec_shares::SharedLimit;

@@ -4,7 +4,7 @@ use std::collections::btree_map::Entry;
 
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
-use xebec_model::messages::probe::failed_check;
+use xebec_messages::probe::failed_check;
 use xebec_model::pod;
 
 use super::history::{PendingStop, PodFailure, PodHistory, PreStopState};

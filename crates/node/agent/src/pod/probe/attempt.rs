@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::{TcpSocket, TcpStream};
+use xebec_messages::probe::{NO_ANSWER, NO_SUCH_PORT};
 use xebec_model::field::IntOrString;
-use xebec_model::messages::probe::{NO_ANSWER, NO_SUCH_PORT};
 use xebec_model::{
     Container, ExecAction, HttpGetAction, Probe, container, container_port, exec_action, grpc_action,
     http_get_action, probe,

@@ -10,7 +10,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use url::{Position, Url};
-use xebec_model::messages::probe::bad_status;
+use xebec_messages::probe::bad_status;
 use xebec_model::{HttpGetAction, UriScheme, http_get_action, http_header};
 
 use super::success::ProbeSuccess;

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
-use xebec_model::messages::probe::{PROBE_FAILED, ProbeKind};
-use xebec_model::{Container, Probe, container, probe};
-
 use xebec_apimachinery::excerpt::shorten;
+use xebec_messages::probe::{PROBE_FAILED, ProbeKind};
+use xebec_model::{Container, Probe, container, probe};
 
 use super::attempt::{ProbeError, ProbeTarget, seconds, try_once};
 use super::success::ProbeSuccess;

@@ -1,6 +1,6 @@
 //! Why a container did not start, with the reasons and event messages of Kubernetes.
 
-use xebec_model::messages::image_pull;
+use xebec_messages::image_pull;
 use xebec_model::{Container, container};
 use xebec_runtime::RuntimeError;
 use xebec_runtime::image::NameError;

@@ -2,8 +2,8 @@
 
 use xebec_apimachinery::time::rfc3339;
 use xebec_json::{Value, json};
+use xebec_messages::container_start::crash_loop;
 use xebec_model::container_status::{self, last_state, state};
-use xebec_model::messages::container_start::crash_loop;
 use xebec_model::{
     Container, ContainerStateTerminated, ContainerStatus, VolumeMount, VolumeMountStatus, container,
     container_state, container_state_terminated, pod, volume_mount, volume_mount_status,

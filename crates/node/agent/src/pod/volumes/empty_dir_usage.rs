@@ -1,7 +1,7 @@
 //! Checks `emptyDir` volumes on the disk against their `sizeLimit`. The kernel enforces the limit of volumes
 //! in memory.
 
-use xebec_model::messages::eviction::empty_dir_over_limit;
+use xebec_messages::eviction::empty_dir_over_limit;
 use xebec_model::{Volume, volume};
 use xebec_runtime::disk_usage;
 

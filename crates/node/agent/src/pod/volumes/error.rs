@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use xebec_apimachinery::quantity::QuantityError;
 use xebec_client::ApiError;
-use xebec_model::messages::missing_data::MissingData;
+use xebec_messages::missing_data::MissingData;
 use xebec_runtime::RuntimeError;
 use xebec_shares::ShareExceeded;
 

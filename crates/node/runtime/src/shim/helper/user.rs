@@ -5,7 +5,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use xebec_model::messages::container_start::{IMAGE_USER, RUNS_AS_ROOT};
+use xebec_messages::container_start::{IMAGE_USER, RUNS_AS_ROOT};
 
 use crate::image::RootedDir;
 use crate::{ContainerSecurity, MAX_ID};

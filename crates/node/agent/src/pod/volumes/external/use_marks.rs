@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use xebec_apimachinery::object::Object;
 use xebec_files::{create_folder, write_durably};
-use xebec_model::messages::missing_data::{MissingData, MissingDataCause};
+use xebec_messages::missing_data::{MissingData, MissingDataCause};
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;

@@ -1,7 +1,8 @@
 //! The messages of the events `Unhealthy` and `Killing` about a probe.
 
+use xebec_model::{Container, Probe, container};
+
 use super::after;
-use crate::{Container, Probe, container};
 
 /// Stands between the kind of a probe and its output.
 pub const PROBE_FAILED: &str = "probe failed: ";
