@@ -11,7 +11,8 @@ use futures::future::try_join_all;
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 use xebec_client::Client;
-use xebec_model::sleep::{DRAIN_TIME, REPORT_INTERVAL, SleepState, unused_time};
+use xebec_service_routes::waking::REPORT_INTERVAL;
+use xebec_sleep::{DRAIN_TIME, SleepState, unused_time};
 
 use self::application::{SLEEP_TIME, SleepingApplication};
 use crate::masters::MasterGroup;

@@ -9,8 +9,10 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use xebec_client::{Client, ListParams};
 use xebec_json::json;
-use xebec_model::sleep::{MAX_WAIT, SLEEP_AFTER, SleepState};
+use xebec_model::sleep_names::SLEEP_AFTER;
 use xebec_model::{deployment, pod, service};
+use xebec_service_routes::waking::MAX_WAIT;
+use xebec_sleep::SleepState;
 
 use crate::node::IMAGE;
 use crate::objects;

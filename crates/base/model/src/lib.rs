@@ -46,7 +46,7 @@ mod resource_name;
 pub mod resources;
 mod selector;
 pub mod service;
-pub mod sleep;
+pub mod sleep_names;
 pub mod storage;
 pub mod taint;
 pub mod tls_secret;

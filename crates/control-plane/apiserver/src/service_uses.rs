@@ -1,4 +1,4 @@
-//! Records in a workload that may sleep that one of its Services is in use. [`xebec_model::sleep`] has the states.
+//! Records in a workload that may sleep that one of its Services is in use. [`xebec_sleep`] has the states.
 
 mod client_verdict;
 
@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 use futures::future::{BoxFuture, join_all};
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apimachinery::object::Object;
-use xebec_model::sleep::{MAX_REPORTED_USES, SLEEPERS, SleepState, sleep_after};
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_rpc::v1::report_uses_response::Outcome;
 use xebec_rpc::v1::{ReportUsesRequest, ReportUsesResponse, ServiceUse};
+use xebec_service_routes::waking::{MAX_REPORTED_USES, SLEEPERS};
+use xebec_sleep::{SleepState, sleep_after};
 use xebec_state::{Key, State};
 
 use self::client_verdict::{ClientJudge, ClientVerdict};

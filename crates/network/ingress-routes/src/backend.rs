@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use xebec_model::sleep::MAX_WAIT;
+use xebec_service_routes::waking::MAX_WAIT;
 
 use crate::access::AccessPolicy;
 use crate::pattern::BoundedRegex;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, sleep_until};
-use xebec_model::sleep::{MAX_REPORTED_USES, MAX_WAIT};
+use xebec_service_routes::waking::{MAX_REPORTED_USES, MAX_WAIT};
 use xebec_shares::{SharedLimit, TenantShare};
 use xebec_traffic::ConnectionOutcome;
 

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use xebec_apimachinery::object::Object;
 use xebec_model::endpoint_conditions::{READY, SERVING, TERMINATING};
 use xebec_model::field::IntOrString;
-use xebec_model::sleep::SLEEPERS;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{
     EndpointConditions, ServicePort, container, container_port, endpoint, endpoint_port, endpoint_slice,
@@ -19,6 +18,7 @@ use xebec_model::{
 };
 
 use crate::load_balancer::TransportPort;
+use crate::waking::SLEEPERS;
 
 /// The protocol of a port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -22,6 +22,7 @@ mod service_catalog;
 mod service_pods;
 mod source_ranges;
 pub mod trimming;
+pub mod waking;
 
 pub use endpoints::{Endpoint, Protocol};
 pub use host_port_routes::{HOST_PORTS, HostPortRoute};

@@ -7,11 +7,11 @@ use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::built_in_ingress::{AUTH_NAMESPACES, TRAEFIK_SERVICE_PREFIX, is_ingress_service};
 use xebec_model::field::{Field, Map, Parent as _, Text};
-use xebec_model::sleep::SLEEPERS;
 use xebec_model::well_known::{SERVICE_NAME, SOURCE_RANGES};
 use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, object, object_meta, service};
 
 use crate::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES};
+use crate::waking::SLEEPERS;
 
 const TRAEFIK_SETTINGS: [&str; 10] = [
     "nativelb",

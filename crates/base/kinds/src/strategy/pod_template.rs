@@ -4,12 +4,13 @@ use xebec_apimachinery::error::FieldError;
 use xebec_apimachinery::name;
 use xebec_apimachinery::object::Object;
 use xebec_model::field::{Field, IntOrText, Items, Parent};
-use xebec_model::sleep;
+use xebec_model::sleep_names::{SLEEP_AFTER, is_asleep};
 use xebec_model::{
     Container, LabelSelectorSpec, PodTemplateSpec, container, label_selector_requirement,
     label_selector_spec, object, pod_template, pod_template_spec, workload,
 };
 use xebec_schema::equality::is_same_selector;
+use xebec_sleep::parse_sleep_after;
 
 use super::cell_format::label_list;
 use super::pod_spec::{self, PodOwner};
@@ -82,10 +83,9 @@ pub(super) fn validate_workload(object: &Object) -> Vec<FieldError> {
 
 /// Checks the annotation by which a workload sleeps.
 pub(super) fn validate_sleep_after(object: &Object, errors: &mut Vec<FieldError>) {
-    let annotation =
-        FieldRef::in_object(object, xebec_model::object::metadata::ANNOTATIONS).key(sleep::SLEEP_AFTER);
+    let annotation = FieldRef::in_object(object, xebec_model::object::metadata::ANNOTATIONS).key(SLEEP_AFTER);
     if annotation.is_set()
-        && let Err(rule) = sleep::parse_sleep_after(annotation.text())
+        && let Err(rule) = parse_sleep_after(annotation.text())
     {
         errors.push(annotation.invalid(rule));
     }
@@ -93,10 +93,7 @@ pub(super) fn validate_sleep_after(object: &Object, errors: &mut Vec<FieldError>
 
 /// The column `READY` of a workload that may sleep.
 pub(super) fn ready_column(object: &Object, ready: i64, desired: i64) -> Column {
-    Column::new(
-        "READY",
-        if sleep::is_asleep(object) { "asleep".to_owned() } else { format!("{ready}/{desired}") },
-    )
+    Column::new("READY", if is_asleep(object) { "asleep".to_owned() } else { format!("{ready}/{desired}") })
 }
 
 /// Checks that the `selector` matches the labels of the `template`.

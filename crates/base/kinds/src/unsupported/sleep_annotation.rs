@@ -1,7 +1,7 @@
 //! Finds the annotation for sleep where nothing reads it. It is easily put on a template or a Service.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::sleep::SLEEP_AFTER;
+use xebec_model::sleep_names::SLEEP_AFTER;
 use xebec_model::{pod, pod_template_spec};
 
 /// The warning for a write that misplaces it.

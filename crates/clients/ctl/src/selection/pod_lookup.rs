@@ -6,7 +6,7 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_client::ListParams;
 use xebec_ctl_core::containers::{DEFAULT_CONTAINER, default_container};
-use xebec_model::sleep::is_asleep;
+use xebec_model::sleep_names::is_asleep;
 use xebec_model::{PodPhase, container, pod, service, workload};
 
 use crate::output::Output;

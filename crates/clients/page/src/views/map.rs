@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use xebec_apimachinery::object::Object;
-use xebec_model::sleep::is_asleep;
+use xebec_model::sleep_names::is_asleep;
 use xebec_model::{node, pod, service, service_port};
 
 use super::calls::{self, NamespaceCalls};

@@ -4,7 +4,7 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::service::is_headless;
 use xebec_model::service::spec::SELECTOR;
-use xebec_model::sleep::{ASLEEP, CANNOT_SLEEP, CANNOT_WAKE, SLEEP_AFTER, is_asleep};
+use xebec_model::sleep_names::{ASLEEP, CANNOT_SLEEP, CANNOT_WAKE, SLEEP_AFTER, is_asleep};
 use xebec_model::workload::spec::template;
 use xebec_model::{condition, event};
 

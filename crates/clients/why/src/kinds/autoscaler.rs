@@ -4,7 +4,7 @@ use xebec_apimachinery::object::Object;
 use xebec_messages::autoscaler::{self, MetricProblem};
 use xebec_model::horizontal_pod_autoscaler::spec::scale_target_ref;
 use xebec_model::horizontal_pod_autoscaler::status;
-use xebec_model::sleep::TARGET_ASLEEP;
+use xebec_model::sleep_names::TARGET_ASLEEP;
 use xebec_model::{ConditionStatus, condition};
 
 use crate::evidence::cluster_facts::ClusterFacts;

@@ -10,20 +10,18 @@ mod slices;
 mod traffic_hints;
 mod zone_shares;
 
+pub(crate) use endpoint::endpoint_for_pod;
 use jiff::Timestamp;
+pub(crate) use port_groups::{PortGroup, PortGroups};
+pub(crate) use slices::{SliceContents, SliceSet};
+pub(crate) use traffic_hints::{has_automatic_hints, zone};
 use xebec_apimachinery::ip::IpFamily;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::object::metadata;
-use xebec_model::sleep::sleep_after;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ServiceType, service};
-
-pub(crate) use endpoint::endpoint_for_pod;
-pub(crate) use traffic_hints::{has_automatic_hints, zone};
-
-pub(crate) use port_groups::{PortGroup, PortGroups};
-pub(crate) use slices::{SliceContents, SliceSet};
+use xebec_sleep::sleep_after;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;

@@ -17,10 +17,11 @@ mod template;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use replica_sets::ReplicaSets;
 use xebec_apimachinery::object::Object;
 use xebec_model::deployment::spec::strategy;
 use xebec_model::object::metadata;
-use xebec_model::sleep::is_asleep;
+use xebec_model::sleep_names::is_asleep;
 use xebec_model::{DeploymentUpdateType, deployment, well_known};
 
 use crate::controller::{Controller, ObjectKey};
@@ -30,8 +31,6 @@ use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
 use crate::view::ClusterView;
 use crate::workloads::replica_set::owner_keys;
 use crate::workloads::{self, PercentRounding};
-
-use replica_sets::ReplicaSets;
 
 const COMPONENT: &str = "deployment-controller";
 

@@ -11,8 +11,9 @@ use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_model::ConditionStatus::True;
 use xebec_model::replica_set::status;
-use xebec_model::sleep::{SLEEP_AFTER, SleepState};
+use xebec_model::sleep_names::SLEEP_AFTER;
 use xebec_model::{deployment, pod};
+use xebec_sleep::SleepState;
 
 use self::replica_counts::ReplicaCounts;
 use crate::api::namespace::is_namespace_terminating;

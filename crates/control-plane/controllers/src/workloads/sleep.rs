@@ -1,4 +1,4 @@
-//! Puts unused Deployments and StatefulSets to sleep, and wakes them. [`xebec_model::sleep`] has the states.
+//! Puts unused Deployments and StatefulSets to sleep, and wakes them. [`xebec_sleep`] has the states.
 //!
 //! Falling asleep has two steps. First the pods leave their Services, and new connections wait. The pods end only some
 //! seconds later. A connection that has slipped in before the first step is reported by then, and wakes the workload
@@ -12,11 +12,10 @@ use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::service::{is_headless, spec};
-use xebec_model::sleep::{
-    ASLEEP, CANNOT_SLEEP, CANNOT_WAKE, DRAIN_TIME, SLEEP_AFTER, SleepState, sleep_after, unused_time,
-};
+use xebec_model::sleep_names::{ASLEEP, CANNOT_SLEEP, CANNOT_WAKE, SLEEP_AFTER};
 use xebec_model::workload::status;
 use xebec_model::{TrafficPolicy, pod, service_port, stateful_set};
+use xebec_sleep::{DRAIN_TIME, SleepState, sleep_after, unused_time};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::endpoint_slice::selector;

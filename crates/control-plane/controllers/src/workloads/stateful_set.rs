@@ -16,7 +16,7 @@ use xebec_apimachinery::object::Object;
 use xebec_messages::pod_rejection;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::pod;
-use xebec_model::sleep::is_asleep;
+use xebec_model::sleep_names::is_asleep;
 
 use self::members::SetMembers;
 use self::pod_changes::PodChanges;

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use xebec_client::Client;
-use xebec_model::sleep::{MAX_REPORTED_USES, REPORT_INTERVAL};
 use xebec_rpc::v1::report_uses_response::Outcome;
 use xebec_rpc::v1::sleep_client::SleepClient;
 use xebec_rpc::v1::{ReportUsesRequest, ServiceUse, service_use};
 use xebec_service_routes::ServicePortName;
 use xebec_service_routes::ipv6_edge::client_as_seen_by;
+use xebec_service_routes::waking::{MAX_REPORTED_USES, REPORT_INTERVAL};
 use xebec_traffic::ClientAddress;
 
 use super::WaitingClient;

@@ -6,7 +6,7 @@ use xebec_apimachinery::object::Object;
 use xebec_client::ListParams;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::sleep::{SLEEP_AFTER, is_asleep};
+use xebec_model::sleep_names::{SLEEP_AFTER, is_asleep};
 use xebec_model::storage::uses_claim;
 use xebec_model::volume_group::VolumeGroup;
 use xebec_model::{deployment, pod, stateful_set};

@@ -2,7 +2,7 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
-use xebec_model::sleep::is_asleep;
+use xebec_model::sleep_names::is_asleep;
 use xebec_model::{Endpoint, endpoint, pod, service};
 
 use super::IpFamily;

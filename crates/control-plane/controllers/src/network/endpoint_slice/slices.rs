@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use xebec_apimachinery::json_size::{object_tree_bytes, tree_bytes};
 use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
-use xebec_model::sleep::SLEEPERS;
 use xebec_model::well_known::{HEADLESS_SERVICE, SERVICE_NAME};
 use xebec_model::{AddressType, Endpoint, endpoint, endpoint_slice};
+use xebec_service_routes::waking::SLEEPERS;
 
 use super::{IpFamily, MANAGED_BY, PortGroup};
 use crate::hash::{Fnv, suffix};

@@ -6,7 +6,7 @@ use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_messages::autoscaler::CANNOT_COMPUTE;
 use xebec_model::pod::is_terminal;
-use xebec_model::sleep::TARGET_ASLEEP;
+use xebec_model::sleep_names::TARGET_ASLEEP;
 use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 
 use super::behavior::{ScalingBehavior, replica_bounds};

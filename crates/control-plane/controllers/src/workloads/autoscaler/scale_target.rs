@@ -8,7 +8,7 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::scale;
 use xebec_model::scale::{spec, status};
-use xebec_model::sleep::is_asleep;
+use xebec_model::sleep_names::is_asleep;
 use xebec_model::{
     CrossVersionObjectReference, cross_version_object_reference as reference,
     horizontal_pod_autoscaler as hpa,

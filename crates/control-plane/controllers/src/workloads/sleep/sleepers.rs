@@ -1,9 +1,10 @@
 //! Finds the workloads that may sleep behind a Service, and the Services in front of such a workload.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::sleep::{is_asleep, sleep_after};
+use xebec_model::sleep_names::is_asleep;
 use xebec_model::workload::spec::template;
 use xebec_model::{TrafficPolicy, pod, service};
+use xebec_sleep::sleep_after;
 
 use crate::network::endpoint_slice::selector;
 use crate::object_link::ObjectLink;

@@ -64,7 +64,7 @@ impl SleepingShop {
         let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).into_iter().flatten();
         format!(
             "{}, {} pods, {} endpoints, {} ready in the status",
-            if xebec_model::sleep::is_asleep(&workload) { "asleep" } else { "awake" },
+            if xebec_model::sleep_names::is_asleep(&workload) { "asleep" } else { "awake" },
             self.pod_uids().len(),
             endpoints.filter(|endpoint| endpoint["conditions"]["serving"] == true).count(),
             status::READY_REPLICAS.get(&workload)

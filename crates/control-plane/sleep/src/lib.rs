@@ -9,35 +9,20 @@
 //!
 //! Any master records a use, but only the leader leaves `Waking`. It does so after all deletions that it has begun, so a
 //! waiting client is never sent to a pod that is about to be deleted.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
 
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_apimachinery::object::Object;
+use xebec_model::sleep_names::{ASLEEP, SLEEP_AFTER};
+use xebec_model::{Condition, ConditionStatus, condition, object};
+use xebec_service_routes::waking::REPORT_INTERVAL;
 
-use crate::{Condition, ConditionStatus, condition, object};
-
-/// The annotation of a Deployment or StatefulSet with the time without a connection after which it sleeps.
-pub const SLEEP_AFTER: &str = "xebec.io/sleep-after";
-/// The condition that holds a workload's [`SleepState`].
-pub const ASLEEP: &str = "xebec.io/Asleep";
-/// The annotation of an EndpointSlice with the Service's workloads that may sleep: `Deployment/web,StatefulSet/db`.
-pub const SLEEPERS: &str = "xebec.io/sleepers";
-/// The reason of an autoscaler's condition `ScalingActive` while its target sleeps.
-pub const TARGET_ASLEEP: &str = "TargetAsleep";
-/// The reason of the warning that a workload stays awake.
-pub const CANNOT_SLEEP: &str = "CannotSleep";
-/// The reason of the warning that some clients of a workload neither wake it nor keep it awake.
-pub const CANNOT_WAKE: &str = "CannotWake";
-/// How long a connection waits for a pod that accepts it.
-pub const MAX_WAIT: Duration = Duration::from_secs(60);
-/// How often a proxy reports the Services that are in use.
-pub const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the pods run on after they have left their Services. A stored time has whole seconds, so it may be one
 /// second less.
 pub const DRAIN_TIME: Duration = Duration::from_secs(4);
-/// The most uses in one report.
-pub const MAX_REPORTED_USES: usize = 1024;
 
 const WAKING: &str = "Waking";
 const MAX_RECORD_INTERVAL: Duration = Duration::from_secs(30);
@@ -113,12 +98,6 @@ impl SleepState {
             Self::Waking => None,
         }
     }
-}
-
-/// Whether a workload is asleep or waking.
-#[must_use]
-pub fn is_asleep(workload: &Object) -> bool {
-    condition::is_true(workload, ASLEEP)
 }
 
 /// The time in a workload's annotation, if it is valid.
