@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tonic::Status;
 use xebec_client::{CacheSelection, Client, Reason};
-use xebec_model::storage::LOCAL_PATH_NODE;
 use xebec_model::{csi_driver, persistent_volume};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::resources_client::ResourcesClient;
 use xebec_rpc::v1::{Encoding, ListRequest, Target, WatchRequest};
+use xebec_volume_records::local_path::LOCAL_PATH_NODE;
 
 /// As in the client's cache.
 const PAGE_SIZE: u32 = 500;

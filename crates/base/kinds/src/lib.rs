@@ -16,7 +16,6 @@ pub mod custom;
 pub mod decoding;
 mod field_ref;
 pub mod field_selector;
-pub mod local_path;
 pub mod manifest;
 pub mod metadata;
 pub mod metric_query;

@@ -34,14 +34,12 @@ pub mod host_port;
 pub mod image_push;
 pub mod ingress_class;
 pub mod json_schema;
-pub mod local_disk;
 pub mod node_affinity;
 pub mod node_labels;
 pub mod ordinals;
 pub mod pod;
 pub mod policy_rule;
 pub mod proxy_pod;
-pub mod replicated;
 mod resource_name;
 pub mod resources;
 mod selector;
@@ -51,10 +49,6 @@ pub mod storage;
 pub mod taint;
 pub mod tls_secret;
 pub mod trusted_proxies;
-pub mod volume_backup;
-pub mod volume_group;
-pub mod volume_move;
-pub mod volume_restore;
 pub mod well_known;
 
 #[allow(

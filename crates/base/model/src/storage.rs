@@ -1,6 +1,5 @@
-//! The names and accessors of claims, volumes and their classes that masters and nodes must agree on.
-
-use std::cmp::Reverse;
+//! Kubernetes' names and accessors of claims, volumes and their classes. Those of the built-in classes are in
+//! `xebec-volume-records`.
 
 use sha2::{Digest as _, Sha256};
 use xebec_apimachinery::object::Object;
@@ -8,22 +7,9 @@ use xebec_apimachinery::quantity::Quantity;
 
 use crate::field::Entries;
 use crate::{
-    ReclaimPolicy, Volume, VolumePhase, node_selector, node_selector_requirement, node_selector_term, object,
-    owner_reference, persistent_volume, persistent_volume_claim, pod, volume,
+    ReclaimPolicy, Volume, VolumePhase, object, owner_reference, persistent_volume, persistent_volume_claim,
+    pod, volume,
 };
-
-/// The name of the built-in StorageClass.
-pub const LOCAL_PATH_CLASS: &str = "local-path";
-/// The built-in provisioner of folders on nodes.
-pub const LOCAL_PATH_PROVISIONER: &str = "xebec.io/local-path";
-/// The provisioner of k3s. The built-in one stands in for it, unless it is installed.
-pub const RANCHER_PROVISIONER: &str = "rancher.io/local-path";
-/// The label of a local-path volume with its node, see [`local_path_node_label`].
-pub const LOCAL_PATH_NODE: &str = "xebec.io/local-path-node";
-/// The annotation of a claim, and then of its volume, with the uid of the deleted claim whose data it gets.
-pub const EARLIER_CLAIM: &str = "xebec.io/earlier-claim";
-/// The annotation of a local-path volume that says with `false` that its folder goes at once with its claim.
-pub const KEEP_AFTER_DELETION: &str = "xebec.io/keep-after-deletion";
 
 /// The annotation of the default StorageClass.
 pub const IS_DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
@@ -51,37 +37,6 @@ pub const CSI_VOLUME_PREFIX: &str = "kubernetes.io/csi/";
 /// The annotation that named the class before the field did. It still wins.
 pub const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const BETA_IS_DEFAULT_CLASS: &str = "storageclass.beta.kubernetes.io/is-default-class";
-const MAX_LABEL_BYTES: usize = 63;
-
-/// The value of [`LOCAL_PATH_NODE`] for a node: its name, or a hash of a name that is too long for a label.
-/// No node has a `_` in its name.
-#[must_use]
-pub fn local_path_node_label(node: &str) -> String {
-    if node.len() <= MAX_LABEL_BYTES {
-        return node.to_owned();
-    }
-    // FNV-1a with 128 bits.
-    let hash = node.bytes().fold(0x6c62_272e_07bb_0142_62b8_2175_6295_c58d_u128, |hash, byte| {
-        (hash ^ u128::from(byte)).wrapping_mul(0x0100_0000_0000_0000_0000_013b)
-    });
-    format!("{}_{hash:032x}", node.chars().take(30).collect::<String>())
-}
-
-/// The [`LOCAL_PATH_NODE`] of a volume; empty unless a built-in provisioner has made it.
-#[must_use]
-pub fn node_label(volume: &Object) -> &str {
-    object::metadata::LABELS.get(volume).text(LOCAL_PATH_NODE)
-}
-
-/// The node that has the folder of a built-in volume.
-#[must_use]
-pub fn folder_node(volume: &Object) -> Option<&str> {
-    let selector = persistent_volume::spec::node_affinity::REQUIRED.find(volume)?;
-    let term = node_selector::NODE_SELECTOR_TERMS.get(selector).next()?;
-    let requirement = node_selector_term::MATCH_FIELDS.get(term).next()?;
-    let node = node_selector_requirement::VALUES.get(requirement).next()?;
-    (local_path_node_label(node) == node_label(volume)).then_some(node)
-}
 
 /// Whether the provisioner of a volume is to delete its data.
 #[must_use]
@@ -115,14 +70,6 @@ pub fn class_name(object: &Object) -> Option<&str> {
 #[must_use]
 pub fn is_default_class(class: &Object) -> bool {
     [IS_DEFAULT_CLASS, BETA_IS_DEFAULT_CLASS].iter().any(|key| class.annotation(key) == Some("true"))
-}
-
-/// The default among StorageClasses. Of several, the newest counts, and the built-in class only if it is alone.
-pub fn default_class(classes: impl IntoIterator<Item = Object>) -> Option<Object> {
-    classes.into_iter().filter(is_default_class).max_by_key(|class| {
-        let created = object::metadata::CREATION_TIMESTAMP.find(class);
-        (class.name() != LOCAL_PATH_CLASS, created, Reverse(class.name().to_owned()))
-    })
 }
 
 /// The name of the claim behind one of a pod's volumes, if it has one.
@@ -177,60 +124,4 @@ pub fn capacity_bytes(object: &Object) -> i128 {
 
 fn bytes(resources: &Entries<'_, Quantity>) -> i128 {
     resources.get("storage").map_or(0, |quantity| quantity.value())
-}
-
-/// Why a volume cannot serve a claim, such as `is too small`. Class and selector do not count: they only choose
-/// among free volumes.
-#[must_use]
-pub fn find_mismatch(volume: &Object, claim: &Object) -> Option<&'static str> {
-    use persistent_volume::spec as offered;
-    use persistent_volume_claim::spec as asked;
-    let is_offered = |mode| offered::ACCESS_MODES.get(volume).texts().any(|offered| offered == mode);
-    let mismatches = [
-        (volume.is_terminating(), "is being deleted"),
-        (capacity_bytes(volume) < requested_bytes(claim), "is too small"),
-        (!asked::ACCESS_MODES.get(claim).texts().all(is_offered), "lacks an access mode"),
-        (offered::VOLUME_MODE.text(volume) != asked::VOLUME_MODE.text(claim), "has another volumeMode"),
-        (
-            offered::VOLUME_ATTRIBUTES_CLASS_NAME.get(volume)
-                != asked::VOLUME_ATTRIBUTES_CLASS_NAME.get(claim),
-            "has another volumeAttributesClassName",
-        ),
-    ];
-    mismatches.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
-}
-
-#[cfg(test)]
-mod tests {
-    use xebec_json::json;
-
-    use super::*;
-
-    fn class(name: &str, created: &str, is_default: bool) -> Object {
-        let annotations = json!({IS_DEFAULT_CLASS: is_default.to_string()});
-        let mut class = Object::default();
-        class.set(
-            &["metadata"],
-            json!({"name": name, "creationTimestamp": created, "annotations": annotations}),
-        );
-        class
-    }
-
-    #[test]
-    fn a_default_of_the_user_wins_over_the_built_in_class() {
-        let mut classes = vec![class("plain", "4", false), class(LOCAL_PATH_CLASS, "3", true)];
-        let name = |classes: &[Object]| default_class(classes.to_vec()).map(|class| class.name().to_owned());
-        assert_eq!(name(&classes).as_deref(), Some(LOCAL_PATH_CLASS));
-        classes.extend([class("old", "1", true), class("b", "2", true), class("a", "2", true)]);
-        assert_eq!(name(&classes).as_deref(), Some("a"));
-    }
-
-    #[test]
-    fn long_node_names_fit_a_label_and_stay_distinct() {
-        assert_eq!(local_path_node_label("n1"), "n1");
-        let [first, second] =
-            ["a", "b"].map(|end| local_path_node_label(&format!("{}{end}", "n".repeat(70))));
-        assert_eq!(first.len(), MAX_LABEL_BYTES);
-        assert_ne!(first, second);
-    }
 }

@@ -6,9 +6,9 @@ use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, ListParams, Patch};
 use xebec_json::{Value, json};
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::replicated::copy_selector;
 use xebec_model::{VolumePhase, eviction, node, persistent_volume, pod};
-use xebec_replication::ReplicatedVolume;
+use xebec_volume_records::replicated::copy_selector;
+use xebec_volume_records::replication::ReplicatedVolume;
 
 pub use self::plan::{DrainOptions, DrainPlan, plan_drain};
 use crate::Session;

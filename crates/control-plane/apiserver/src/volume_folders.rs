@@ -11,15 +11,16 @@ use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::rfc3339;
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
-use xebec_model::storage::{capacity_bytes, local_path_node_label, node_label};
-use xebec_model::volume_backup::BackupStatus;
+use xebec_model::storage::capacity_bytes;
 use xebec_model::{VolumePhase, node, persistent_volume_claim};
-use xebec_replication::{CopyState, ReplicatedVolume};
 use xebec_rpc::node::v1::ListFoldersRequest;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::v1::volume_folder::State as FolderState;
 use xebec_rpc::v1::{ListVolumesResponse, PurgeVolumeRequest, VolumeCopy, VolumeFolder};
 use xebec_state::State;
+use xebec_volume_records::local_path::{local_path_node_label, node_label};
+use xebec_volume_records::replication::{CopyState, ReplicatedVolume};
+use xebec_volume_records::volume_backup::BackupStatus;
 
 use crate::pipeline::refused;
 use crate::store::lookup;
@@ -254,7 +255,7 @@ impl ApiServer {
 #[cfg(test)]
 mod tests {
     use xebec_json::json;
-    use xebec_model::storage::LOCAL_PATH_NODE;
+    use xebec_volume_records::local_path::LOCAL_PATH_NODE;
 
     use super::*;
 

@@ -7,9 +7,9 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::host_port::host_ports;
 use xebec_model::pod::{device_claims, node_name};
-use xebec_model::replicated::is_replicated;
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb, resource_slice};
+use xebec_volume_records::replicated::is_replicated;
 
 use crate::network::endpoint_slice::{has_automatic_hints, zone};
 use crate::network::load_balancer::is_edge_service;

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use xebec_apimachinery::object::Object;
 use xebec_model::host_port::HostPort;
-use xebec_model::replicated::ReplicationSupport;
 use xebec_model::resources::Resources;
 use xebec_model::taint::{Taint, taints};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
-use xebec_model::{local_disk, node, object};
+use xebec_model::{node, object};
+use xebec_volume_records::replicated::ReplicationSupport;
+use xebec_volume_rules::disk_room::room_bytes;
 
 use crate::pod_info::PodInfo;
 
@@ -53,7 +54,7 @@ impl NodeInfo {
             labels: node.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             zone: object::metadata::LABELS.get(node).text("topology.kubernetes.io/zone").to_owned(),
             has_local_path: node.annotation(LOCAL_PATH_ROOT).is_some(),
-            disk_room_bytes: local_disk::room_bytes(node),
+            disk_room_bytes: room_bytes(node),
             replication: ReplicationSupport::from_node(node),
             taints: taints(node),
             unschedulable: node::spec::UNSCHEDULABLE.get(node),

@@ -33,8 +33,8 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 use xebec_client::{Cache, CacheSelection, Change, Client};
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_model::replicated::{ReplicationSupport, copy_selector};
 use xebec_runtime::{NodeNetwork, Runtime};
+use xebec_volume_records::replicated::{ReplicationSupport, copy_selector};
 
 use self::drbd::DrbdEvents;
 use self::driver::CopyDriver;

@@ -30,11 +30,11 @@ use xebec_apimachinery::quantity::Quantity;
 use xebec_client::{Cache, CacheSelection, Client, DeleteParams, ListParams, Reason};
 use xebec_files::create_folder;
 use xebec_messages::oversized_claim::OversizedClaim;
-use xebec_model::local_disk::FolderContent;
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_model::replicated::copy_selector;
-use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
-use xebec_replication::ReplicatedVolume;
+use xebec_volume_records::local_disk::FolderContent;
+use xebec_volume_records::local_path::{LOCAL_PATH_NODE, local_path_node_label};
+use xebec_volume_records::replicated::copy_selector;
+use xebec_volume_records::replication::ReplicatedVolume;
 
 use self::disk_room::DiskRoom;
 use self::moves::NewestArrivals;

@@ -2,10 +2,11 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, OWNER_REFERENCES};
-use xebec_model::storage::{EARLIER_CLAIM, SELECTED_NODE, is_ephemeral_claim};
-use xebec_model::volume_restore::source_backup;
+use xebec_model::storage::{SELECTED_NODE, is_ephemeral_claim};
 use xebec_model::{persistent_volume, persistent_volume_claim, pod};
 use xebec_state::State;
+use xebec_volume_records::local_path::EARLIER_CLAIM;
+use xebec_volume_records::volume_restore::source_backup;
 
 use crate::record::NAMESPACES;
 use crate::without_server_fields;

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! The agent of each copy asks again after each step, and remembers nothing. The leader only names the primary,
-//! and the node of the other copy. A [`ReplicatedVolume`] is the record as a PersistentVolume stores it.
+//! and the node of the other copy. A [`ReplicatedVolume`](xebec_volume_records::replication::ReplicatedVolume) is the record as a PersistentVolume stores it.
 //!
 //! # Rules
 //! The model checker in `tests` finds a lost write without any one of them.
@@ -43,18 +43,10 @@
 //! - Rule 14 needs the record. If the host goes down before it has reported its disk, or the record is set back,
 //!   only a comparison of the copies finds what the disk has dropped.
 
-mod comparison;
 mod device;
-mod placement;
-mod record;
 mod step;
-mod stored_volume;
 #[cfg(test)]
 mod tests;
 
-pub use comparison::{ComparisonTask, CopyComparison};
 pub use device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
-pub use placement::{CopyPlacement, PlacementError};
-pub use record::{CopySide, CopyStanding, NotCurrent, VolumeRecord};
-pub use step::{CopyCommand, CopyFacts, CopyStep, CopyWait, decide_step};
-pub use stored_volume::{CopyMember, CopyReport, CopyState, LossRefusal, REPLICATION, ReplicatedVolume};
+pub use step::{CopyCommand, CopyFacts, CopyStep, decide_step};

@@ -1,9 +1,8 @@
 //! The next step for one copy. The numbers in the comments are those of [the rules](crate#rules).
 
-use serde::{Deserialize, Serialize};
+use xebec_volume_records::replication::{CopySide, CopyStanding, CopyWait, VolumeRecord};
 
 use crate::device::{DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
-use crate::record::{CopySide, CopyStanding, VolumeRecord};
 
 /// All that a decision depends on.
 #[derive(Clone, Copy, Debug)]
@@ -80,23 +79,6 @@ pub enum CopyCommand {
     EndStall,
     /// Unmounts the volume, and gives up the role of the primary.
     Demote,
-}
-
-/// Why a copy has nothing to do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CopyWait {
-    /// It is current, and has the role that it should have.
-    Nothing,
-    /// It is the primary, and goes on alone if its peer does not connect or step down.
-    PeerToFollow,
-    /// Only its peer can tell whether it lacks writes. If that is gone for good, a person must accept the loss.
-    PeerToReturn,
-    /// One copy gets the other's writes, or waits for the peer to confirm that it has them.
-    Resync,
-    /// It is missing, damaged, or a stalled primary that was deposed. It rejoins once its peer is alone.
-    PeerToGoOnAlone,
-    /// It had the only current data and has lost it, or both copies are damaged.
-    LostData,
 }
 
 /// Decides what happens to a copy next.

@@ -7,11 +7,11 @@ mod recovery;
 
 use expect_test::expect;
 use stateright::{Checker as _, HasDiscoveries, Model, Property};
+use xebec_volume_records::replication::CopySide;
 
 use self::broken_rules::BrokenRule;
 use self::cluster::{AGENT_EVENTS, ClusterEvent, InjectedFault, KERNEL_EVENTS, ModelCluster, TIMEOUT};
 use self::recovery::{fails_over, heals};
-use crate::CopySide;
 
 const NO_LOSS: &str = "no confirmed write is lost";
 /// A number, or `any`. That takes minutes, and is for the release check.

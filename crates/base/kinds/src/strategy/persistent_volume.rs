@@ -8,15 +8,16 @@ use xebec_apimachinery::quantity::Quantity;
 use xebec_json::{Value, json};
 use xebec_model::field::{Field, Map, Parent};
 use xebec_model::persistent_volume::{self, spec, status};
-use xebec_model::replicated::is_replicated;
-use xebec_model::storage::{VOLUME_PROTECTION, class_name, folder_node};
-use xebec_model::volume_move::closed_for;
-use xebec_model::volume_restore::RestoreOrder;
+use xebec_model::storage::{VOLUME_PROTECTION, class_name};
 use xebec_model::{
     PersistentVolumeSpec, ReclaimPolicy, SecretReference, VolumeMode, VolumePhase, node_selector_term,
     object, persistent_volume_spec, secret_reference, volume_node_affinity,
 };
-use xebec_replication::{REPLICATION, ReplicatedVolume};
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::replication::{REPLICATION, ReplicatedVolume};
+use xebec_volume_records::volume_move::closed_for;
+use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::cell_format::or_none;
 use super::csi::driver_name;

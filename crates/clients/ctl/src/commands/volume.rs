@@ -19,10 +19,10 @@ use xebec_json::{Value, json};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_replication::{CopyState, ReplicatedVolume};
 use xebec_rpc::v1::volume_folder::State;
 use xebec_rpc::v1::volumes_client::VolumesClient;
 use xebec_rpc::v1::{ListVolumesRequest, PurgeVolumeRequest, VolumeCopy, VolumeFolder};
+use xebec_volume_records::replication::{CopyState, ReplicatedVolume};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;

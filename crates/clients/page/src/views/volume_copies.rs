@@ -5,7 +5,7 @@ use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::{node, persistent_volume};
-use xebec_replication::{CopyComparison, CopyState, ReplicatedVolume};
+use xebec_volume_records::replication::{CopyComparison, CopyState, ReplicatedVolume};
 
 use super::widgets::Tone;
 use crate::frame::{PageFrame, built_in};

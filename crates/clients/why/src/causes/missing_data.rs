@@ -2,8 +2,8 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_messages::missing_data::{MissingData, MissingDataCause};
-use xebec_model::local_disk::{FORMATTED, IMAGE_FILE};
 use xebec_model::pod::spec::NODE_NAME;
+use xebec_volume_records::local_disk::{FORMATTED, IMAGE_FILE};
 
 use crate::evidence::container::in_start_order;
 use crate::explanation::Explanation;

@@ -4,7 +4,7 @@ use xebec_apimachinery::object::Object;
 use xebec_model::condition;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::storage::claim_names;
-use xebec_replication::{CopySide, CopyState, CopyWait, ReplicatedVolume};
+use xebec_volume_records::replication::{CopySide, CopyState, CopyWait, ReplicatedVolume};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

@@ -1,17 +1,16 @@
 //! Explains what keeps a claim from getting a volume, and a pod that waits for such a claim.
 
 use xebec_apimachinery::object::Object;
-use xebec_kinds::local_path::find_unmet_demand;
-use xebec_model::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::status::PHASE as VOLUME_PHASE;
 use xebec_model::persistent_volume_claim::{spec, status};
-use xebec_model::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER};
-use xebec_model::storage::{
-    LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
-    claim_names, class_name, find_mismatch,
-};
+use xebec_model::storage::{NO_PROVISIONER, SELECTED_NODE, claim_names, class_name};
 use xebec_model::{ClaimPhase, VolumeBindingMode, VolumePhase, event, storage_class};
+use xebec_volume_records::local_disk::{LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER};
+use xebec_volume_records::local_path::{LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, RANCHER_PROVISIONER};
+use xebec_volume_records::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER};
+use xebec_volume_rules::binding::find_mismatch;
+use xebec_volume_rules::unmet_demand::find_unmet_demand;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

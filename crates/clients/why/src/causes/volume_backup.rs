@@ -2,8 +2,9 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::human_duration;
-use xebec_model::volume_backup::{BackupStatus, is_scheduled};
-use xebec_model::volume_restore::{RestoreOrder, RestorePhase};
+use xebec_volume_records::volume_backup::BackupStatus;
+use xebec_volume_records::volume_restore::{RestoreOrder, RestorePhase};
+use xebec_volume_rules::backup_policy::is_scheduled;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

@@ -5,7 +5,7 @@ use xebec_model::ClaimPhase;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::pod::is_active;
 use xebec_model::storage::claim_names;
-use xebec_model::volume_restore::RestoreOrder;
+use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::pod;
 use crate::causes::{missing_data, replicated_volume, unbound_claim, volume_backup};

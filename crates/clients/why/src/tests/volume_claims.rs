@@ -2,7 +2,7 @@
 
 use expect_test::{Expect, expect};
 use xebec_json::{Value, json};
-use xebec_model::volume_restore::{BackupChoice, RESTORE, RestoreOrder, RestorePhase};
+use xebec_volume_records::volume_restore::{BackupChoice, RESTORE, RestoreOrder, RestorePhase};
 
 use super::{Situation, node, owned_by, pod, pod_with_state};
 

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use xebec_apimachinery::object::Object;
 use xebec_history::{ClaimFolder, data_owner_uid};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::storage::{EARLIER_CLAIM, EXTERNAL_PROVISIONER, SELECTED_NODE, local_path_node_label};
+use xebec_model::storage::{EXTERNAL_PROVISIONER, SELECTED_NODE};
 use xebec_rpc::node::v1::ListFoldersRequest;
 use xebec_rpc::v1::VolumeFolder;
 use xebec_rpc::v1::volume_folder::State as FolderState;
 use xebec_state::{Key, State};
+use xebec_volume_records::local_path::{EARLIER_CLAIM, local_path_node_label};
 
 use super::reader::{HistoryReader, RewoundObjects};
 use crate::volume_folders::{FolderListings, HostVolumes, node_names};

@@ -6,19 +6,18 @@
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
-use xebec_model::local_disk::is_local_disk;
 use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
-use xebec_model::replicated::is_replicated;
-use xebec_model::storage::{
-    BIND_COMPLETED, BOUND_BY_CONTROLLER, EARLIER_CLAIM, SELECTED_NODE, capacity_bytes, class_name,
-    find_mismatch, folder_node,
-};
-use xebec_model::volume_move::count_moves;
+use xebec_model::storage::{BIND_COMPLETED, BOUND_BY_CONTROLLER, SELECTED_NODE, capacity_bytes, class_name};
 use xebec_model::{
     ClaimPhase, ReclaimPolicy, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
     persistent_volume_claim as pvc, storage_class,
 };
+use xebec_volume_records::local_disk::is_local_disk;
+use xebec_volume_records::local_path::{EARLIER_CLAIM, folder_node};
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::volume_move::count_moves;
+use xebec_volume_rules::binding::find_mismatch;
 
 use super::claim_events::{COMPONENT, warn};
 use super::{claim_key, claim_keys, expansion, is_reserved_for, local_path, object_keys, provisioning};

@@ -8,9 +8,10 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
 use xebec_model::ConditionStatus::True;
-use xebec_model::local_disk::is_local_disk;
-use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes};
+use xebec_model::storage::{PROVISIONED_BY, capacity_bytes, requested_bytes};
 use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc};
+use xebec_volume_records::local_disk::is_local_disk;
+use xebec_volume_records::local_path::LOCAL_PATH_PROVISIONER;
 
 use super::claim_events::{COMPONENT, inform};
 use super::{csi, local_disk, requested_size};

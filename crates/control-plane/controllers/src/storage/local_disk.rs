@@ -4,13 +4,13 @@ use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
 use xebec_json::Value;
-use xebec_model::local_disk::{FORMATTED, disk_bytes, image_bytes, room_bytes};
 use xebec_model::object::metadata;
-use xebec_model::storage::{
-    EARLIER_CLAIM, capacity_bytes, folder_node, local_path_node_label, requested_bytes,
-};
+use xebec_model::storage::{capacity_bytes, requested_bytes};
 use xebec_model::{VolumeMode, persistent_volume as pv, persistent_volume_claim as pvc, storage_class};
-use xebec_replication::ReplicatedVolume;
+use xebec_volume_records::local_disk::FORMATTED;
+use xebec_volume_records::local_path::{EARLIER_CLAIM, folder_node, local_path_node_label};
+use xebec_volume_records::replication::ReplicatedVolume;
+use xebec_volume_rules::disk_room::{disk_bytes, image_bytes, room_bytes};
 
 use super::claim_events::{COMPONENT, warn};
 use super::expansion::{self, STORAGE};

@@ -7,24 +7,27 @@
 use jiff::Timestamp;
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
-use xebec_kinds::local_path::find_unmet_demand;
 use xebec_model::built_in_part::BuiltInPart;
-use xebec_model::local_disk::{
-    LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, image_bytes, is_local_disk, makes_local_disks,
-};
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_active, node_name};
-use xebec_model::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER, is_replicated};
 use xebec_model::storage::{
-    EARLIER_CLAIM, IS_DEFAULT_CLASS, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER,
-    PROVISIONED_BY, SELECTED_NODE, default_class, is_ephemeral_claim, requested_bytes,
+    IS_DEFAULT_CLASS, PROVISIONED_BY, SELECTED_NODE, is_ephemeral_claim, requested_bytes,
 };
-use xebec_model::volume_move::place_on_node;
-use xebec_model::volume_restore::{BackupChoice, RestoreOrder, source_backup};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{
     container, persistent_volume as pv, persistent_volume_claim as pvc, storage_class, workload,
 };
+use xebec_volume_records::local_disk::{
+    LOCAL_DISK_CLASS, LOCAL_DISK_PROVISIONER, is_local_disk, makes_local_disks,
+};
+use xebec_volume_records::local_path::{
+    EARLIER_CLAIM, KEEP_AFTER_DELETION, LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, default_class,
+};
+use xebec_volume_records::replicated::{REPLICATED_CLASS, REPLICATED_PROVISIONER, is_replicated};
+use xebec_volume_records::volume_move::place_on_node;
+use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder, source_backup};
+use xebec_volume_rules::disk_room::image_bytes;
+use xebec_volume_rules::unmet_demand::find_unmet_demand;
 
 use super::claim_binder::claim_reference;
 use super::claim_events::{COMPONENT, warn};

@@ -2,14 +2,12 @@
 //! that an external one watches for.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::LOCAL_DISK_PROVISIONER;
 use xebec_model::object::metadata;
-use xebec_model::replicated::REPLICATED_PROVISIONER;
-use xebec_model::storage::{
-    EXTERNAL_PROVISIONER, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, RANCHER_PROVISIONER, SELECTED_NODE,
-    class_name, default_class,
-};
+use xebec_model::storage::{EXTERNAL_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, class_name};
 use xebec_model::{persistent_volume_claim as pvc, storage_class};
+use xebec_volume_records::local_disk::LOCAL_DISK_PROVISIONER;
+use xebec_volume_records::local_path::{LOCAL_PATH_PROVISIONER, RANCHER_PROVISIONER, default_class};
+use xebec_volume_records::replicated::REPLICATED_PROVISIONER;
 
 use super::claim_binder::waits_for_consumer;
 use super::claim_events::{inform, warn};

@@ -13,10 +13,12 @@ use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::spec::VOLUME_NAME;
 use xebec_model::pod::{all_container_statuses, is_terminal, node_name};
-use xebec_model::replicated::{REBUILD_AFTER, is_replicated};
-use xebec_model::storage::{claim_names, class_name, local_path_node_label};
+use xebec_model::storage::{claim_names, class_name};
 use xebec_model::{container_status, storage_class};
-use xebec_replication::{CopyMember, CopyPlacement, PlacementError, ReplicatedVolume};
+use xebec_volume_records::local_path::local_path_node_label;
+use xebec_volume_records::replicated::{REBUILD_AFTER, is_replicated};
+use xebec_volume_records::replication::{CopyMember, ReplicatedVolume};
+use xebec_volume_rules::copy_placement::{CopyPlacement, PlacementError};
 
 use self::primary_choice::HandoverCause;
 use super::claim_events::{COMPONENT, warn};

@@ -1,11 +1,11 @@
 //! The relations by which the storage controllers find objects without a scan. The driver indexes them.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::disk_node_labels;
 use xebec_model::storage::{SELECTED_NODE, claim_names, class_name};
 use xebec_model::{
     event, persistent_volume as pv, persistent_volume_claim as pvc, volume_attachment as attachment,
 };
+use xebec_volume_records::local_disk::disk_node_labels;
 
 use crate::resources::{EVENTS, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 

@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use anyhow::{Context as _, Result, bail};
 use jiff::Timestamp;
 use tokio::sync::Mutex;
-use xebec_model::volume_restore::BackupChoice;
 use xebec_rpc::node::v1::DescribeTask;
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::v1::VolumeBackup;
 use xebec_volume_backup::StorageAccess;
+use xebec_volume_records::volume_restore::BackupChoice;
 
 use super::target::BackupTarget;
 

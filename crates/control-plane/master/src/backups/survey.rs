@@ -8,11 +8,12 @@ use xebec_model::object::metadata::CREATION_TIMESTAMP;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::storage::{EARLIER_CLAIM, folder_node};
-use xebec_model::volume_backup::{BACKUP, BackupStatus, is_scheduled};
 use xebec_model::{namespace, node};
 use xebec_rpc::v1::{self, BackupOverview};
 use xebec_state::{Key, State};
+use xebec_volume_records::local_path::{EARLIER_CLAIM, folder_node};
+use xebec_volume_records::volume_backup::BackupStatus;
+use xebec_volume_rules::backup_policy::{BACKUP, is_scheduled};
 
 use super::settings::{BackupSettings, DueTime};
 use super::upkeep_record::UpkeepRecord;
@@ -160,9 +161,9 @@ pub(crate) fn overview(state: &State, now: Timestamp) -> BackupOverview {
 #[cfg(test)]
 mod tests {
     use xebec_json::{Value, json};
-    use xebec_model::volume_backup::LastBackup;
-    use xebec_model::volume_move::place_on_node;
     use xebec_state::{Operation, Transaction};
+    use xebec_volume_records::volume_backup::LastBackup;
+    use xebec_volume_records::volume_move::place_on_node;
 
     use super::*;
     use crate::json_record::put_json;

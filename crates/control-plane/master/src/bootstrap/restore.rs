@@ -15,8 +15,8 @@ use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_model::{config_map, persistent_volume};
 use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
-use xebec_replication::ReplicatedVolume;
 use xebec_state::{Key, State, Transaction};
+use xebec_volume_records::replication::ReplicatedVolume;
 
 use super::{member_from_config, random_id, successor, write_founder_files};
 use crate::admin;

@@ -18,11 +18,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::storage::folder_node;
-use xebec_model::volume_move::MOVE_TO;
-use xebec_model::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
 use xebec_state::State;
 use xebec_volume_backup::FENCED_TIME;
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::volume_move::MOVE_TO;
+use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
 
 use self::claims::ClaimGroup;
 use crate::backups::RECORDS;

@@ -1,4 +1,4 @@
-//! Carries out the moves that PersistentVolumes ask for. See [`xebec_model::volume_move`].
+//! Carries out the moves that PersistentVolumes ask for. See [`xebec_volume_records::volume_move`].
 //!
 //! The data passes through the leader and the tunnels of both nodes. So it is authenticated and encrypted, and needs no
 //! connection between the nodes. The leader stores no progress: its successor begins anew.
@@ -19,8 +19,8 @@ use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
 use xebec_controllers::EventType;
 use xebec_model::object::metadata::ANNOTATIONS;
-use xebec_model::volume_move::{MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
-use xebec_replication::PlacementError;
+use xebec_volume_records::volume_move::{MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
+use xebec_volume_rules::copy_placement::PlacementError;
 
 use crate::leader::LeaderTerm;
 use crate::leader::volume_tasks::{VolumeWriter, run_for_each};

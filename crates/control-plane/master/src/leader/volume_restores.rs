@@ -1,4 +1,4 @@
-//! Carries out the restores that PersistentVolumes ask for. See [`xebec_model::volume_restore`].
+//! Carries out the restores that PersistentVolumes ask for. See [`xebec_volume_records::volume_restore`].
 
 mod placement;
 
@@ -12,18 +12,19 @@ use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
 use xebec_controllers::EventType;
-use xebec_model::local_disk::FolderContent;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::storage::{capacity_bytes, folder_node};
-use xebec_model::volume_backup::BackupStatus;
-use xebec_model::volume_restore::{RESTORE, RestoreOrder, RestorePhase};
-use xebec_replication::ReplicatedVolume;
+use xebec_model::storage::capacity_bytes;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::node::v1::{FindDataRequest, JobStep, RestoreTask, StepOutcome};
 use xebec_rpc::v1::VolumeBackup;
 use xebec_volume_backup::{JobEvent, RunningJob, StorageAccess};
+use xebec_volume_records::local_disk::FolderContent;
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::replication::ReplicatedVolume;
+use xebec_volume_records::volume_backup::BackupStatus;
+use xebec_volume_records::volume_restore::{RESTORE, RestoreOrder, RestorePhase};
 
 use crate::backups::catalog::BackupScope;
 use crate::backups::survey::{BoundClaim, find_namespace_uid, find_node};

@@ -12,8 +12,8 @@ use xebec_model::VolumePhase;
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
-use xebec_replication::{CopySide, CopyState, REPLICATION, ReplicatedVolume};
 use xebec_state::{State, json_scan};
+use xebec_volume_records::replication::{CopySide, CopyState, REPLICATION, ReplicatedVolume};
 
 struct BoundVolume {
     namespace: String,

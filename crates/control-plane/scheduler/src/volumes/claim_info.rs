@@ -4,8 +4,8 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::persistent_volume_claim::{spec, status};
 use xebec_model::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
-use xebec_model::volume_restore::source_backup;
 use xebec_model::{AccessMode, ClaimPhase, Volume, VolumeMode, object, pod, volume};
+use xebec_volume_records::volume_restore::source_backup;
 
 use super::ClaimProblem;
 use crate::{NamespacedName, PodInfo};

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_model::local_disk::image_bytes;
-use xebec_model::storage::local_path_node_label;
+use xebec_volume_records::local_path::local_path_node_label;
+use xebec_volume_rules::disk_room::image_bytes;
 
 use super::claim_info::ClaimInfo;
 use super::inventory::VolumeGroup;

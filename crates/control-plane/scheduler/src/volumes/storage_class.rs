@@ -4,11 +4,12 @@ use xebec_apimachinery::object::Object;
 use xebec_apimachinery::quantity::Quantity;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_model::csi_storage_capacity::{CAPACITY, MAXIMUM_VOLUME_SIZE, NODE_TOPOLOGY, STORAGE_CLASS_NAME};
-use xebec_model::local_disk::{LOCAL_DISK_PROVISIONER, makes_local_disks};
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::replicated::REPLICATED_PROVISIONER;
-use xebec_model::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
+use xebec_model::storage::NO_PROVISIONER;
 use xebec_model::{LabelSelectorSpec, VolumeBindingMode, storage_class};
+use xebec_volume_records::local_disk::{LOCAL_DISK_PROVISIONER, makes_local_disks};
+use xebec_volume_records::local_path::LOCAL_PATH_PROVISIONER;
+use xebec_volume_records::replicated::REPLICATED_PROVISIONER;
 
 use super::claim_info::ClaimInfo;
 use crate::node_info::NodeInfo;

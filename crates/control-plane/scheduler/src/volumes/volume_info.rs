@@ -3,12 +3,12 @@
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::VolumePhase;
-use xebec_model::local_disk::disk_node_labels;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
-use xebec_model::volume_move::closed_for;
+use xebec_volume_records::local_disk::disk_node_labels;
+use xebec_volume_records::volume_move::closed_for;
 
 use super::claim_info::{ClaimInfo, StorageTerms};
 use crate::NamespacedName;

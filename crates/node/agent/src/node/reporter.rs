@@ -15,15 +15,15 @@ use xebec_files::boot_id;
 use xebec_json::{Value, json};
 use xebec_messages::oversized_claim::OversizedClaim;
 use xebec_model::abilities::{self, ABILITIES_ANNOTATION, RUNTIME_VERSION};
-use xebec_model::local_disk::LOCAL_DISK_ROOM;
 use xebec_model::node_labels::is_set_by_agents;
-use xebec_model::replicated::REPLICATION_SUPPORT;
 use xebec_model::taint::taints;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, TaintSpec, condition, node, object};
 use xebec_service_routes::host_resolver::HOST_RESOLVER;
 use xebec_service_routes::ipv6_edge::PUBLISHES_IPV6;
 use xebec_service_routes::load_balancer::LINK_NETWORKS;
+use xebec_volume_records::local_disk::LOCAL_DISK_ROOM;
+use xebec_volume_records::replicated::REPLICATION_SUPPORT;
 
 use super::RUNTIME_HANDLER;
 use super::addresses::{describe_link_networks, find_secondary, internal_ips};

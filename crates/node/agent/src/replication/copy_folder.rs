@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use tokio::task::spawn_blocking;
 use xebec_files::{if_found, sync_folder, write_durably};
-use xebec_model::local_disk::IMAGE_FILE;
+use xebec_volume_records::local_disk::IMAGE_FILE;
 
 use crate::replicated_devices::{CopyIdentity, ReplicatedDevice};
 

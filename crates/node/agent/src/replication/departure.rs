@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use xebec_apimachinery::object::Object;
-use xebec_replication::{CopyStanding, ReplicatedVolume};
+use xebec_volume_records::replication::{CopyStanding, ReplicatedVolume};
 
 use super::drbd::{BlockTransfer, KernelStatus};
 use crate::replicated_devices::ReplicatedDevices;

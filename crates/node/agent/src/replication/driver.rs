@@ -10,16 +10,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
 use xebec_client::{Backoff, Cache, Reason};
-use xebec_model::local_disk::{FORMATTED, awaits_format};
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::awaits_deletion;
-use xebec_model::volume_move::{MovePhase, move_phase};
-use xebec_model::volume_restore::RestoreOrder;
-use xebec_replication::{
-    CopyCommand, CopyFacts, CopyReport, CopyStep, CopyWait, LinkState, ReplicatedVolume, VolumeRecord,
-    decide_step,
-};
+use xebec_replication::{CopyCommand, CopyFacts, CopyStep, LinkState, decide_step};
+use xebec_volume_records::local_disk::{FORMATTED, awaits_format};
+use xebec_volume_records::replication::{CopyReport, CopyWait, ReplicatedVolume, VolumeRecord};
+use xebec_volume_records::volume_move::{MovePhase, move_phase};
+use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::drbd::BlockCounter;
 use super::node_copy::{CopyError, NodeCopy};

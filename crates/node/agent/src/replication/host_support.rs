@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use xebec_model::replicated::ReplicationSupport;
+use xebec_volume_records::replicated::ReplicationSupport;
 
 use super::copy_folder::NUMBERS;
 use super::drbd::{self, KernelStatus};

@@ -9,8 +9,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ipnet::IpNet;
 use xebec_apimachinery::object::Object;
 use xebec_model::node::spec::POD_CIDRS;
-use xebec_replication::CopyMember;
 use xebec_runtime::{NodeNetwork, VolumeLink, WireGuardKey};
+use xebec_volume_records::replication::CopyMember;
 
 use crate::node::addresses::internal_ips;
 use crate::replicated_devices::CopyIdentity;

@@ -9,7 +9,8 @@ mod roles;
 use std::io;
 
 use xebec_apimachinery::object::Object;
-use xebec_replication::{CopyCommand, CopyMember};
+use xebec_replication::CopyCommand;
+use xebec_volume_records::replication::CopyMember;
 
 pub(super) use self::attachment::{end_stall, is_stalled, remove_device};
 use super::copy_folder::CopyFolder;

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use xebec_apimachinery::object::Object;
-use xebec_replication::{
-    CopyMember, CopyReport, CopySide, CopyWait, DeviceStatus, DiskState, LocalCopy, ReplicatedVolume,
-};
+use xebec_replication::{DeviceStatus, DiskState, LocalCopy};
+use xebec_volume_records::replication::{CopyMember, CopyReport, CopySide, CopyWait, ReplicatedVolume};
 
 use super::drbd::{BlockTransfer, KernelDevice, KernelStatus};
 use super::node_copy::{CopyError, NodeCopy};

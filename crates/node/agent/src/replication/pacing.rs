@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use xebec_client::Backoff;
-use xebec_replication::{CopyCommand, CopyStep, CopyWait, LinkState, LocalCopy};
+use xebec_replication::{CopyCommand, CopyStep, LinkState, LocalCopy};
+use xebec_volume_records::replication::CopyWait;
 
 use super::drbd::BlockCounter;
 

@@ -9,9 +9,10 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use xebec_apimachinery::object::Object;
 use xebec_json::{Value, json};
-use xebec_model::storage::{EARLIER_CLAIM, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_model::storage::PROVISIONED_BY;
 use xebec_runtime::fake::Behavior;
 use xebec_tests::skips::root_or_skip;
+use xebec_volume_records::local_path::{EARLIER_CLAIM, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER};
 
 use super::test_cluster::TestCluster;
 use super::volumes::{mounts, run_pod, source, spec_with_volume};

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use xebec_file_tree::write_archive;
 use xebec_files::rename_durably;
-use xebec_model::local_disk::is_local_disk;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_runtime::image::unpack_volume;
+use xebec_volume_records::local_disk::is_local_disk;
 
 use super::{VolumeFolders, blocking, create_scratch};
 use crate::pod::volumes::VolumeError;

@@ -6,7 +6,7 @@
 use std::io;
 
 use xebec_apimachinery::quantity::Quantity;
-use xebec_model::local_disk::FolderContent;
+use xebec_volume_records::local_disk::FolderContent;
 
 use super::VolumeFolders;
 use super::plan::{FolderInventory, LocalVolume};

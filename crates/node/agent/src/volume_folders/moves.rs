@@ -1,4 +1,4 @@
-//! A node's two parts in the move of a volume. The leader connects them, see [`xebec_model::volume_move`].
+//! A node's two parts in the move of a volume. The leader connects them, see [`xebec_volume_records::volume_move`].
 //!
 //! Neither part decides which copy is valid. The source changes no file, and is set aside once the volume has left
 //! this node. The target puts a whole copy in place, where it is an orphan until the volume names this node.
@@ -16,12 +16,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_apimachinery::object::Object;
 use xebec_file_tree::{TreeReceiver, TreeSender};
-use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_rpc::node::v1::{
     ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse, TreeChanges,
 };
 use xebec_runtime::disk_usage;
+use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
 use super::plan::{FolderInventory, FolderStep, LocalVolume};
 use super::store::{FolderOwner, VolumeFolder};

@@ -13,12 +13,13 @@ use std::collections::HashSet;
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::{FolderContent, awaits_format};
 use xebec_model::persistent_volume::{spec, status};
-use xebec_model::storage::{EARLIER_CLAIM, KEEP_AFTER_DELETION, awaits_deletion, capacity_bytes};
-use xebec_model::volume_move::{MovePhase, closed_for, count_moves, move_phase};
-use xebec_model::volume_restore::RestoreOrder;
-use xebec_replication::ReplicatedVolume;
+use xebec_model::storage::{awaits_deletion, capacity_bytes};
+use xebec_volume_records::local_disk::{FolderContent, awaits_format};
+use xebec_volume_records::local_path::{EARLIER_CLAIM, KEEP_AFTER_DELETION};
+use xebec_volume_records::replication::ReplicatedVolume;
+use xebec_volume_records::volume_move::{MovePhase, closed_for, count_moves, move_phase};
+use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::store::{FolderOwner, VolumeFolder};
 

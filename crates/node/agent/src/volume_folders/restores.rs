@@ -10,9 +10,9 @@ use anyhow::Context as _;
 use tokio::time::{sleep, timeout};
 use xebec_apimachinery::object::Object;
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_model::replicated::is_replicated;
-use xebec_model::volume_restore::RestoreOrder;
-use xebec_replication::ReplicatedVolume;
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::replication::ReplicatedVolume;
+use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::VolumeFolders;
 use super::plan::{FolderInventory, LocalVolume};

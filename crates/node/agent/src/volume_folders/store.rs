@@ -18,7 +18,7 @@ use std::{fs, io};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use xebec_files::{create_folder, if_found, rename_durably, sync_folder, write_durably};
-use xebec_model::local_disk::FolderContent;
+use xebec_volume_records::local_disk::FolderContent;
 
 use crate::host_mounts;
 

@@ -1,8 +1,8 @@
 //! Breaks one rule of the crate at a time, from outside. The code of the decisions has no switches for that.
 
-use crate::{
-    CopyCommand, CopyFacts, CopyStanding, CopyStep, CopyWait, DiskState, LinkState, LocalCopy, decide_step,
-};
+use xebec_volume_records::replication::{CopyStanding, CopyWait};
+
+use crate::{CopyCommand, CopyFacts, CopyStep, DiskState, LinkState, LocalCopy, decide_step};
 
 /// In the order of [the rules](crate#rules). The cluster itself breaks those that are not the agent's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! The masters, two agents that run the real decisions, and all that can go wrong with them.
 
+use xebec_volume_records::replication::{CopyRecord, CopySide, CopyStanding, VolumeRecord};
+
 use super::broken_rules::{BrokenRule, decide_without};
 use super::drbd::{DevicePair, KernelEvent};
-use crate::record::CopyRecord;
-use crate::{CopyCommand, CopyFacts, CopySide, CopyStanding, CopyStep, VolumeRecord};
+use crate::{CopyCommand, CopyFacts, CopyStep};
 
 /// More than the epochs that a cluster holds at one time.
 const MAX_EPOCHS: usize = 16;

@@ -5,7 +5,9 @@
 
 mod handshake;
 
-use crate::{CopyCommand, CopySide, DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
+use xebec_volume_records::replication::CopySide;
+
+use crate::{CopyCommand, DeviceRole, DeviceStatus, DiskState, LinkState, LocalCopy};
 
 /// What DRBD's identifiers say of a copy, beside those of its peer. The greater one is the source of a resync.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,9 +1,10 @@
 //! What a cluster reaches once its faults end, and by which steps.
 
 use expect_test::expect;
+use xebec_volume_records::replication::{CopySide, CopyStanding, CopyWait};
 
 use super::cluster::{AGENT_EVENTS, ClusterEvent, InjectedFault, KERNEL_EVENTS, ModelCluster, TIMEOUT};
-use crate::{CopySide, CopyStanding, CopyStep, CopyWait, DiskState, decide_step};
+use crate::{CopyStep, DiskState, decide_step};
 
 const PRIMARY: CopySide = CopySide::First;
 const SECONDARY: CopySide = CopySide::Second;

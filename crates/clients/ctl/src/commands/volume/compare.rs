@@ -8,7 +8,7 @@ use indicatif::HumanBytes;
 use tokio::time::sleep;
 use xebec_client::Reason;
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_replication::ComparisonTask;
+use xebec_volume_records::replication::ComparisonTask;
 
 use super::{fetch_replicated_volume, parse_claim_name};
 use crate::output::Output;

@@ -12,10 +12,10 @@ use xebec_json::json;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::storage::{LOCAL_PATH_NODE, folder_node};
-use xebec_model::volume_group::VolumeGroup;
-use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
 use xebec_model::{node, pod};
+use xebec_volume_records::local_path::{LOCAL_PATH_NODE, folder_node};
+use xebec_volume_records::volume_move::{MOVE_STATUS, MOVE_TO, MOVE_TO_CLASS, MovePhase, MoveStatus};
+use xebec_volume_rules::volume_group::VolumeGroup;
 
 use super::parse_claim_name;
 use super::sleeping_users::refuse_sleeping_user;

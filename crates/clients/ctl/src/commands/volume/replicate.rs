@@ -8,9 +8,9 @@ use xebec_json::json;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::replicated::{REPLICATED_CLASS, is_replicated};
 use xebec_model::storage::class_name;
-use xebec_model::volume_move::{MOVE_STATUS, MOVE_TO, MOVE_TO_CLASS};
+use xebec_volume_records::replicated::{REPLICATED_CLASS, is_replicated};
+use xebec_volume_records::volume_move::{MOVE_STATUS, MOVE_TO, MOVE_TO_CLASS};
 
 use super::move_to_node::{
     ClaimSurroundings, check_controllers, claim_title, describe_failure, wait_for_end,

@@ -10,9 +10,9 @@ use xebec_client::{ListParams, Reason};
 use xebec_json::json;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_model::storage::uses_claim;
-use xebec_model::volume_restore::{SOURCE_GROUP, SOURCE_KIND};
 use xebec_model::{namespace, pod};
 use xebec_rpc::v1::{ClaimBackupState, ClaimName, ListBackupsRequest, RestoreVolumeRequest, VolumeBackup};
+use xebec_volume_records::volume_restore::{SOURCE_GROUP, SOURCE_KIND};
 
 use super::archive::{find_only_node, provide_volume};
 use super::backup::{fetch_backups, fetch_state, start_time};

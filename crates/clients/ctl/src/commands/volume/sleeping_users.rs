@@ -8,8 +8,8 @@ use xebec_model::ordinals::split_ordinal;
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::sleep_names::{SLEEP_AFTER, is_asleep};
 use xebec_model::storage::uses_claim;
-use xebec_model::volume_group::VolumeGroup;
 use xebec_model::{deployment, pod, stateful_set};
+use xebec_volume_rules::volume_group::VolumeGroup;
 
 use crate::session::Session;
 

@@ -2,14 +2,13 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_model::field::Field;
-use xebec_model::local_disk::{awaits_format, has_disk_on};
 use xebec_model::persistent_volume::spec::{claim_ref, csi};
-use xebec_model::replicated::{HAS_COPY, copy_label, is_replicated};
-use xebec_model::storage::{
-    LOCAL_PATH_NODE, awaits_deletion, claim_names, local_path_node_label, node_label,
-};
+use xebec_model::storage::{awaits_deletion, claim_names};
 use xebec_model::{SecretReference, persistent_volume_claim, secret_reference};
 use xebec_state::State;
+use xebec_volume_records::local_disk::{awaits_format, has_disk_on};
+use xebec_volume_records::local_path::{LOCAL_PATH_NODE, local_path_node_label, node_label};
+use xebec_volume_records::replicated::{HAS_COPY, copy_label, is_replicated};
 
 use super::{AccessRequest, pods_naming};
 use crate::store::{codec, lookup};

@@ -9,7 +9,7 @@ use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 use xebec_history::{HistoryQuery, HistoryRecord, RecordSelection, namespace_uid};
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::storage::EARLIER_CLAIM;
+use xebec_volume_records::local_path::EARLIER_CLAIM;
 
 use crate::AccessRequest;
 use crate::pipeline::{AdmissionContext, forbidden};

@@ -14,11 +14,11 @@ use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
 use xebec_json::Value;
 use xebec_model::field::{Field, Json};
-use xebec_model::local_disk::FORMATTED;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::object::metadata;
 use xebec_model::{node, persistent_volume_claim, pod, resource_slice};
-use xebec_replication::{REPLICATION, ReplicatedVolume};
+use xebec_volume_records::local_disk::FORMATTED;
+use xebec_volume_records::replication::{REPLICATION, ReplicatedVolume};
 
 use crate::authentication::node_key::{self, NODE_KEY};
 use crate::pipeline::{AdmissionContext, forbidden};

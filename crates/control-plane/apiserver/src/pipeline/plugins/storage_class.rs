@@ -3,8 +3,9 @@
 
 use xebec_apimachinery::error::ApiError;
 use xebec_apimachinery::object::Object;
-use xebec_model::storage::{class_name, default_class, requested_bytes};
+use xebec_model::storage::{class_name, requested_bytes};
 use xebec_model::{persistent_volume_claim, storage_class};
+use xebec_volume_records::local_path::default_class;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::lookup;

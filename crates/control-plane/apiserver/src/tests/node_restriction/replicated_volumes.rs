@@ -3,7 +3,7 @@
 use xebec_apimachinery::error::Reason;
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
-use xebec_replication::{CopyMember, CopySide, REPLICATION, ReplicatedVolume};
+use xebec_volume_records::replication::{CopyMember, CopySide, REPLICATION, ReplicatedVolume};
 
 use super::{node, refusal};
 use crate::tests::{TestServer, api, object, target};

@@ -8,11 +8,11 @@ use xebec_model::container_status;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::spec::node_affinity::REQUIRED;
 use xebec_model::pod::all_container_statuses;
-use xebec_model::replicated::is_replicated;
-use xebec_model::storage::folder_node;
-use xebec_model::volume_group::{find_node_obstacle, find_pod_obstacle};
-use xebec_model::volume_move::MOVE_TO;
-use xebec_replication::{CopyStanding, ReplicatedVolume};
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::replication::{CopyStanding, ReplicatedVolume};
+use xebec_volume_records::volume_move::MOVE_TO;
+use xebec_volume_rules::volume_group::{find_node_obstacle, find_pod_obstacle};
 
 use super::{VolumeFacts, volumes_of_pod};
 use crate::nodes::node_health::is_heard;

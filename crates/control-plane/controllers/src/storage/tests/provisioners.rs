@@ -1,6 +1,6 @@
 //! Volumes that are made for claims: local-path, external provisioners and ephemeral volumes.
 
-use xebec_model::storage::EARLIER_CLAIM;
+use xebec_volume_records::local_path::EARLIER_CLAIM;
 
 use super::*;
 use crate::resources::{PODS, STORAGE_CLASSES};

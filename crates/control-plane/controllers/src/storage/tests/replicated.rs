@@ -1,7 +1,7 @@
 //! Where the copies of a replicated volume go, and when the other one takes over.
 
 use expect_test::expect;
-use xebec_replication::ReplicatedVolume;
+use xebec_volume_records::replication::ReplicatedVolume;
 
 use super::*;
 use crate::resources::PODS;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use xebec_json::json;
-use xebec_model::volume_move::MOVE_TO;
+use xebec_volume_records::volume_move::MOVE_TO;
 
 use super::{TestCluster, leading};
 

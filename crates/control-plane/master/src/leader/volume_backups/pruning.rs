@@ -7,11 +7,11 @@ use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::volume_restore::{BackupChoice, RestoreOrder, source_backup};
 use xebec_rpc::node::v1::PruneTask;
 use xebec_rpc::node::v1::worker_job::Task;
 use xebec_rpc::v1::VolumeBackup;
 use xebec_state::{Key, State};
+use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder, source_backup};
 
 use super::JobContext;
 use crate::backups::catalog::{BackupScope, start_time};

@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use xebec_apimachinery::object::Object;
 use xebec_controllers::EventType;
-use xebec_model::replicated::is_replicated;
-use xebec_model::volume_move::{MovePhase, MoveStatus, after_move};
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::volume_move::{MovePhase, MoveStatus, after_move};
 
 use super::move_plan::MovePlan;
 use super::transfer::FolderTransfer;

@@ -2,18 +2,20 @@
 
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
-use xebec_model::local_disk::{disk_bytes, has_disk_on, is_local_disk, room_bytes};
 use xebec_model::persistent_volume::spec::claim_ref;
 use xebec_model::persistent_volume::{KIND as VOLUMES, status};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
-use xebec_model::replicated::is_replicated;
-use xebec_model::storage::{capacity_bytes, class_name, folder_node};
-use xebec_model::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
-use xebec_model::volume_restore::RestoreOrder;
+use xebec_model::storage::{capacity_bytes, class_name};
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{VolumePhase, node, pod, volume};
-use xebec_replication::CopyPlacement;
 use xebec_state::{Key, State};
+use xebec_volume_records::local_disk::{has_disk_on, is_local_disk};
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::volume_move::{MOVE_TO, MovePhase, MoveStatus, closed_for};
+use xebec_volume_records::volume_restore::RestoreOrder;
+use xebec_volume_rules::copy_placement::CopyPlacement;
+use xebec_volume_rules::disk_room::{disk_bytes, room_bytes};
 
 use super::{MoveError, MoveRequest};
 use crate::leader::volume_tasks::pods_using;

@@ -13,10 +13,10 @@ use xebec_apimachinery::error::Reason;
 use xebec_apimachinery::object::Object;
 use xebec_controllers::{EventType, is_node_ready};
 use xebec_model::storage::capacity_bytes;
-use xebec_model::volume_group::find_node_obstacle;
-use xebec_model::volume_move::{MovePhase, MoveStatus, end_move, move_phase};
-use xebec_replication::{CopyMember, CopyState, CopyWait, ReplicatedVolume};
 use xebec_state::State;
+use xebec_volume_records::replication::{CopyMember, CopyState, CopyWait, ReplicatedVolume};
+use xebec_volume_records::volume_move::{MovePhase, MoveStatus, end_move, move_phase};
+use xebec_volume_rules::volume_group::find_node_obstacle;
 
 use super::move_plan::{MovePlan, with_placement};
 use super::{MoveError, VolumeMove};

@@ -5,12 +5,12 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::Outbound;
-use xebec_model::local_disk::is_local_disk;
-use xebec_model::storage::folder_node;
 use xebec_rpc::node::v1::folders_client::FoldersClient;
 use xebec_rpc::node::v1::{
     ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
 };
+use xebec_volume_records::local_disk::is_local_disk;
+use xebec_volume_records::local_path::folder_node;
 
 use super::MoveError;
 

@@ -9,13 +9,13 @@ use xebec_apimachinery::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::{claim_ref, local};
-use xebec_model::storage::folder_node;
-use xebec_model::volume_group::VolumeGroup;
-use xebec_model::volume_move::after_move;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{node, pod};
-use xebec_replication::{CopyMember, ReplicatedVolume};
 use xebec_state::State;
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::replication::{CopyMember, ReplicatedVolume};
+use xebec_volume_records::volume_move::after_move;
+use xebec_volume_rules::volume_group::VolumeGroup;
 
 use crate::backups::survey::find_node;
 

@@ -5,16 +5,16 @@ use xebec_apimachinery::object::Object;
 use xebec_apiserver::{AccessRequest, RequestContext, Target};
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
-use xebec_model::replicated::ReplicationSupport;
-use xebec_model::storage::folder_node;
-use xebec_model::volume_backup::BackupStatus;
-use xebec_model::volume_move::MOVE_TO;
-use xebec_model::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
 use xebec_model::{condition, pod};
-use xebec_replication::{CopySide, ReplicatedVolume};
 use xebec_rpc::v1::{
     ClaimBackupState, ClaimName, ListBackupsRequest, ListBackupsResponse, RestoreVolumeRequest, VolumeBackup,
 };
+use xebec_volume_records::local_path::folder_node;
+use xebec_volume_records::replicated::ReplicationSupport;
+use xebec_volume_records::replication::{CopySide, ReplicatedVolume};
+use xebec_volume_records::volume_backup::BackupStatus;
+use xebec_volume_records::volume_move::MOVE_TO;
+use xebec_volume_records::volume_restore::{BackupChoice, RestoreOrder, RestorePhase};
 
 use super::{check_enabled, refusal};
 use crate::backups::catalog::BackupScope;

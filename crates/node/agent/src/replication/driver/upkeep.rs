@@ -3,7 +3,8 @@
 use jiff::Timestamp;
 use tokio::time::Instant;
 use xebec_model::object::metadata::CREATION_TIMESTAMP;
-use xebec_replication::{ComparisonTask, CopyCommand, CopyComparison, CopyWait, DeviceRole};
+use xebec_replication::{CopyCommand, DeviceRole};
+use xebec_volume_records::replication::{ComparisonTask, CopyComparison, CopyWait};
 
 use super::{AfterStep, BUSY_INTERVAL, CopyDriver, IDLE_INTERVAL};
 use crate::pod::volumes::local_disk::size_bytes;

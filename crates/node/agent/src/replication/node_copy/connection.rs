@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use xebec_apimachinery::object::Object;
-use xebec_replication::{CopyMember, LinkState};
+use xebec_replication::LinkState;
 use xebec_runtime::VolumeLink;
+use xebec_volume_records::replication::CopyMember;
 
 use super::{CopyError, NodeCopy};
 use crate::replicated_devices::{CopyIdentity, ReplicatedDevice};

@@ -3,8 +3,8 @@
 use std::io;
 
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::FolderContent;
-use xebec_replication::CopyMember;
+use xebec_volume_records::local_disk::FolderContent;
+use xebec_volume_records::replication::CopyMember;
 
 use super::{CopyError, NodeCopy, check_host};
 use crate::pod::volumes::local_disk::loop_device::LoopDevice;

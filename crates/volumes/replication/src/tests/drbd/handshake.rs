@@ -1,7 +1,9 @@
 //! What two devices do when they connect: they refuse each other, or one may overwrite the other.
 
+use xebec_volume_records::replication::CopySide;
+
 use super::{CopyFile, DataGeneration, DevicePair};
-use crate::{CopySide, DeviceRole, DiskState, LinkState};
+use crate::{DeviceRole, DiskState, LinkState};
 
 enum HandshakeOutcome {
     /// Both sides stand alone afterwards.

@@ -11,14 +11,14 @@ use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{sleep, timeout};
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::{FolderContent, is_local_disk};
 use xebec_model::object::metadata::UID;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::replicated::is_replicated;
-use xebec_model::volume_move::{MOVE_TO, closed_for};
-use xebec_model::volume_restore::RestoreOrder;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
+use xebec_volume_records::local_disk::{FolderContent, is_local_disk};
+use xebec_volume_records::replicated::is_replicated;
+use xebec_volume_records::volume_move::{MOVE_TO, closed_for};
+use xebec_volume_records::volume_restore::RestoreOrder;
 
 use super::records::VolumeLabel;
 use super::request::VolumeRequest;

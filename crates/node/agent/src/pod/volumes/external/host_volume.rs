@@ -9,9 +9,9 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_model::Volume;
-use xebec_model::local_disk::is_local_disk;
 use xebec_model::persistent_volume::{SPEC, spec};
-use xebec_model::replicated::is_replicated;
+use xebec_volume_records::local_disk::is_local_disk;
+use xebec_volume_records::replicated::is_replicated;
 
 use super::ExternalVolumes;
 use super::mount_program::HostMount;

@@ -26,11 +26,11 @@ use xebec_client::{Client, Patch};
 use xebec_files::if_found;
 use xebec_json::json;
 use xebec_messages::missing_data::MissingDataCause;
-use xebec_model::local_disk::{FORMATTED, FolderContent, IMAGE_FILE, awaits_format};
 use xebec_model::persistent_volume::{KIND as VOLUMES, spec};
-use xebec_model::replicated::is_replicated;
 use xebec_model::storage::capacity_bytes;
 use xebec_shares::KeyedLocks;
+use xebec_volume_records::local_disk::{FORMATTED, FolderContent, IMAGE_FILE, awaits_format};
+use xebec_volume_records::replicated::is_replicated;
 
 pub(crate) use self::disk_image::{DATA_FOLDER, reserve, reserved_bytes};
 pub(super) use self::growth::SettledSizes;

@@ -12,12 +12,12 @@ use tokio::time::{sleep, timeout};
 use xebec_apimachinery::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
 use xebec_messages::missing_data::MissingDataCause;
-use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
 use xebec_model::object;
 use xebec_model::persistent_volume::spec;
-use xebec_model::storage::EARLIER_CLAIM;
-use xebec_model::volume_backup::BackupStatus;
-use xebec_model::volume_move::count_moves;
+use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
+use xebec_volume_records::local_path::EARLIER_CLAIM;
+use xebec_volume_records::volume_backup::BackupStatus;
+use xebec_volume_records::volume_move::count_moves;
 
 use super::use_marks::{UseMarks, missing_data};
 use crate::data_dir::DataDir;

@@ -12,7 +12,7 @@ use nix::fcntl::{FallocateFlags, fallocate};
 use tokio::process::Command;
 use tokio::task::spawn_blocking;
 use xebec_files::{if_found, rename_durably};
-use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
+use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::pod::volumes::external::host_program;

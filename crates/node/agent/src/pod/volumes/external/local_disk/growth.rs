@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use xebec_apimachinery::object::Object;
 use xebec_client::Cache;
-use xebec_model::local_disk::is_local_disk;
-use xebec_model::replicated::is_replicated;
 use xebec_model::storage::{capacity_bytes, uses_volume};
+use xebec_volume_records::local_disk::is_local_disk;
+use xebec_volume_records::replicated::is_replicated;
 
 use super::loop_device::LoopDevice;
 use super::{LocalDisks, disk_image, size_bytes};

@@ -6,7 +6,7 @@ use std::{fs, io};
 use tokio::task::spawn_blocking;
 use xebec_apimachinery::object::Object;
 use xebec_files::rename_durably;
-use xebec_model::local_disk::{FolderContent, IMAGE_FILE};
+use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE};
 
 use super::{DATA_FOLDER, disk_image, size_bytes};
 use crate::host_mounts;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::IMAGE_FILE;
 use xebec_model::persistent_volume::spec::MOUNT_OPTIONS;
+use xebec_volume_records::local_disk::IMAGE_FILE;
 
 use super::{LocalDisks, disk_image, size_bytes};
 use crate::pod::volumes::error::VolumeError;

@@ -30,7 +30,9 @@ impl CopySide {
         }
     }
 
-    pub(crate) fn index(self) -> usize {
+    /// Its place in [`Self::BOTH`].
+    #[must_use]
+    pub fn index(self) -> usize {
         self as usize
     }
 }
@@ -50,21 +52,28 @@ pub enum CopyStanding {
     Alone,
 }
 
+/// What the masters know of one copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct CopyRecord {
-    pub(crate) standing: CopyStanding,
+pub struct CopyRecord {
+    /// How far it is trusted.
+    pub standing: CopyStanding,
     /// The copy that was opened last has the higher one. Each copy also keeps its own, which outlasts a restore.
-    pub(crate) epoch: u64,
+    pub epoch: u64,
     /// Its disk has failed, or its data is given up. It can still show which copy is newer, but never becomes current.
-    pub(crate) is_damaged: bool,
+    pub is_damaged: bool,
 }
 
 /// The one record of a replicated volume.
+///
+/// Its fields and the `with_…` methods allow any value. Only the steps of `xebec-replication` and their model checker
+/// use that freedom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct VolumeRecord {
-    pub(crate) primary: CopySide,
-    pub(crate) copies: [CopyRecord; 2],
+    /// The copy that pods use, or are to use.
+    pub primary: CopySide,
+    /// By [`CopySide::index`].
+    pub copies: [CopyRecord; 2],
 }
 
 /// The refusal to make a copy the primary.
@@ -74,7 +83,8 @@ pub struct NotCurrent;
 
 impl VolumeRecord {
     /// For a volume that has no copy yet.
-    pub(crate) fn new_volume() -> Self {
+    #[must_use]
+    pub fn new_volume() -> Self {
         let copy = CopyRecord { standing: CopyStanding::Out, epoch: 0, is_damaged: false };
         Self { primary: CopySide::First, copies: [copy; 2] }
     }
@@ -133,36 +143,52 @@ impl VolumeRecord {
         CopySide::BOTH.into_iter().fold(self, |record, side| record.with_standing(side, CopyStanding::Out))
     }
 
-    pub(crate) fn epoch(&self, side: CopySide) -> u64 {
+    /// See [`CopyRecord::epoch`].
+    #[must_use]
+    pub fn epoch(&self, side: CopySide) -> u64 {
         self.copies[side.index()].epoch
     }
 
-    pub(crate) fn is_damaged(&self, side: CopySide) -> bool {
+    /// See [`CopyRecord::is_damaged`].
+    #[must_use]
+    pub fn is_damaged(&self, side: CopySide) -> bool {
         self.copies[side.index()].is_damaged
     }
 
-    pub(crate) fn with_damage(mut self, side: CopySide, is_damaged: bool) -> Self {
+    /// Sets whether a copy is damaged.
+    #[must_use]
+    pub fn with_damage(mut self, side: CopySide, is_damaged: bool) -> Self {
         self.copies[side.index()].is_damaged = is_damaged;
         self
     }
 
-    /// A copy whose data was given up may have had the higher epoch.
-    pub(crate) fn with_blank_copy(mut self, side: CopySide) -> Self {
+    /// Starts a copy over, also its epoch: one whose data was given up may have had the higher epoch.
+    #[must_use]
+    pub fn with_blank_copy(mut self, side: CopySide) -> Self {
         self.copies[side.index()] = CopyRecord { standing: CopyStanding::Out, epoch: 0, is_damaged: false };
         self
     }
 
-    pub(crate) fn with_standing(mut self, side: CopySide, standing: CopyStanding) -> Self {
+    /// Sets how far a copy is trusted.
+    #[must_use]
+    pub fn with_standing(mut self, side: CopySide, standing: CopyStanding) -> Self {
         self.copies[side.index()].standing = standing;
         self
     }
 
-    pub(crate) fn with_epoch_at_least(mut self, side: CopySide, epoch: u64) -> Self {
+    /// Raises a copy's epoch, and never lowers it.
+    #[must_use]
+    pub fn with_epoch_at_least(mut self, side: CopySide, epoch: u64) -> Self {
         self.copies[side.index()].epoch = self.epoch(side).max(epoch);
         self
     }
 
-    pub(crate) fn with_primary_alone(self) -> Self {
+    /// Lets the primary go on without its peer.
+    ///
+    /// # Panics
+    /// If the primary is not current.
+    #[must_use]
+    pub fn with_primary_alone(self) -> Self {
         assert!(self.is_current(self.primary), "only a current copy goes on alone");
         self.with_standing(self.primary, CopyStanding::Alone)
             .with_standing(self.primary.peer(), CopyStanding::Out)

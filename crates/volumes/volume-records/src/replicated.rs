@@ -1,11 +1,12 @@
 //! The built-in class `replicated`, as far as it is a [local disk](crate::local_disk) with a second copy.
 //!
 //! The volume's node affinity and its node label name the node of the *primary* copy, and follow each failover. So pods,
-//! backups and exports find it like any other local disk. The crate `xebec-replication` has the record of the copies.
+//! backups and exports find it like any other local disk. [`replication`](crate::replication) has the record of the copies.
 
 use xebec_apimachinery::object::Object;
+use xebec_model::storage::PROVISIONED_BY;
 
-use crate::storage::{PROVISIONED_BY, local_path_node_label};
+use crate::local_path::local_path_node_label;
 
 /// The name of the StorageClass.
 pub const REPLICATED_CLASS: &str = "replicated";

@@ -1,15 +1,12 @@
 //! What the built-in provisioners cannot give. Their volumes are folders or disk images, for pods on one node.
 
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::makes_local_disks;
-use xebec_model::replicated::{REBUILD_AFTER, REPLICATED_PROVISIONER};
-use xebec_model::volume_restore::source_backup;
-use xebec_model::{
-    VolumeBindingMode, VolumeMode, persistent_volume_claim, persistent_volume_claim_spec as spec,
-    storage_class,
-};
-
-use crate::field_ref::FieldRef;
+use xebec_model::field::{self, Field, Json};
+use xebec_model::persistent_volume_claim::spec;
+use xebec_model::{VolumeBindingMode, VolumeMode, storage_class};
+use xebec_volume_records::local_disk::makes_local_disks;
+use xebec_volume_records::replicated::{REBUILD_AFTER, REPLICATED_PROVISIONER};
+use xebec_volume_records::volume_restore::source_backup;
 
 /// Something that a claim or its class asks for in vain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +20,6 @@ pub struct UnmetDemand {
 /// The first demand of a claim or its class that a built-in provisioner cannot meet.
 #[must_use]
 pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> {
-    let spec = FieldRef::in_object(claim, persistent_volume_claim::SPEC);
     let provisioner = storage_class::PROVISIONER.get(class);
     let is_disk = makes_local_disks(provisioner);
     let is_replicated = provisioner == REPLICATED_PROVISIONER;
@@ -38,10 +34,10 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
             fix: format!("create the {object} again {change}, or use the class of a CSI driver"),
         })
     };
-    if let Some(mode) = spec.items(spec::ACCESS_MODES).iter().find(|mode| mode.text().ends_with("Many")) {
-        return unmet(&format!("the access mode {}", mode.text()), "claim", "with ReadWriteOnce");
+    if let Some(mode) = spec::ACCESS_MODES.get(claim).texts().find(|mode| mode.ends_with("Many")) {
+        return unmet(&format!("the access mode {mode}"), "claim", "with ReadWriteOnce");
     }
-    if (!is_disk || is_replicated) && spec::VOLUME_MODE.is(spec.part(), VolumeMode::Block) {
+    if (!is_disk || is_replicated) && spec::VOLUME_MODE.is(claim, VolumeMode::Block) {
         return unmet("the volumeMode Block", "claim", "with Filesystem or the class local-disk");
     }
     if storage_class::VOLUME_BINDING_MODE.is(class, VolumeBindingMode::Immediate) {
@@ -52,7 +48,6 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
         of_claim.extend([spec::DATA_SOURCE.untyped(), spec::DATA_SOURCE_REF.untyped()]);
     }
     of_claim.push(spec::VOLUME_ATTRIBUTES_CLASS_NAME.untyped());
-    let of_claim = of_claim.into_iter().map(|field| (spec.at(field), "claim"));
     let mut of_class = Vec::new();
     if !is_replicated {
         of_class.push(storage_class::PARAMETERS.untyped());
@@ -63,9 +58,14 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
     if !is_disk {
         of_class.push(storage_class::MOUNT_OPTIONS.untyped());
     }
-    let of_class = of_class.into_iter().map(|field| (FieldRef::in_object(class, field), "class"));
-    let (field, object) = of_claim.chain(of_class).find(|(field, _)| !field.is_empty())?;
-    unmet(&field.path.to_string(), object, "without that field")
+    if let Some(field) = find_filled_field(claim, of_claim) {
+        return unmet(&field.to_string(), "claim", "without that field");
+    }
+    unmet(&find_filled_field(class, of_class)?.to_string(), "class", "without that field")
+}
+
+fn find_filled_field(object: &Object, fields: Vec<Field<Object, Json>>) -> Option<Field<Object, Json>> {
+    fields.into_iter().find(|it| it.json(object).is_some_and(|value| !field::is_empty(value)))
 }
 
 fn find_unknown_parameter(class: &Object) -> Option<&str> {

@@ -11,11 +11,11 @@
 use serde::{Deserialize, Serialize};
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
+use xebec_model::object::metadata::{ANNOTATIONS, LABELS};
+use xebec_model::persistent_volume::spec;
 
 use crate::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};
-use crate::object::metadata::{ANNOTATIONS, LABELS};
-use crate::persistent_volume::spec;
-use crate::storage::{LOCAL_PATH_NODE, local_path_node_label};
+use crate::local_path::{LOCAL_PATH_NODE, local_path_node_label};
 
 /// The annotation by which a user asks for a move, with the name of the node. Removing it cancels the move.
 pub const MOVE_TO: &str = "xebec.io/move-to";

@@ -8,14 +8,13 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata::{ANNOTATIONS, LABELS};
-use xebec_model::replicated::{COPY_LABEL_PREFIX, HAS_COPY, REPLICATED_PROVISIONER, copy_label};
 use xebec_model::storage::PROVISIONED_BY;
-use xebec_model::volume_move::place_on_node;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 
-use crate::comparison::CopyComparison;
-use crate::record::{CopySide, CopyStanding, VolumeRecord};
-use crate::step::CopyWait;
+use super::comparison::CopyComparison;
+use super::record::{CopySide, CopyStanding, VolumeRecord};
+use crate::replicated::{COPY_LABEL_PREFIX, HAS_COPY, REPLICATED_PROVISIONER, copy_label};
+use crate::volume_move::place_on_node;
 
 /// The annotation of a PersistentVolume with its [`ReplicatedVolume`].
 pub const REPLICATION: &str = "xebec.io/replication";
@@ -94,6 +93,23 @@ pub enum LossRefusal {
     /// It would replace the other copy with nothing.
     #[error("the copy on that node is missing or incomplete: use the other one, or restore a backup")]
     NotUsable,
+}
+
+/// Why a copy has nothing to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CopyWait {
+    /// It is current, and has the role that it should have.
+    Nothing,
+    /// It is the primary, and goes on alone if its peer does not connect or step down.
+    PeerToFollow,
+    /// Only its peer can tell whether it lacks writes. If that is gone for good, a person must accept the loss.
+    PeerToReturn,
+    /// One copy gets the other's writes, or waits for the peer to confirm that it has them.
+    Resync,
+    /// It is missing, damaged, or a stalled primary that was deposed. It rejoins once its peer is alone.
+    PeerToGoOnAlone,
+    /// It had the only current data and has lost it, or both copies are damaged.
+    LostData,
 }
 
 impl fmt::Display for CopyState {
@@ -290,11 +306,11 @@ impl ReplicatedVolume {
 #[cfg(test)]
 mod tests {
     use xebec_json::json;
-    use xebec_model::local_disk::disk_node_labels;
     use xebec_model::object::metadata::RESOURCE_VERSION;
-    use xebec_model::storage::folder_node;
 
     use super::*;
+    use crate::local_disk::disk_node_labels;
+    use crate::local_path::folder_node;
 
     fn redundant() -> ReplicatedVolume {
         let mut stored = ReplicatedVolume::new(CopyMember::new("n1", "/a"), CopyMember::new("n2", "/b"));

@@ -12,9 +12,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use xebec_apimachinery::object::Object;
-
-use crate::object::metadata::ANNOTATIONS;
-use crate::persistent_volume_claim::spec::data_source_ref;
+use xebec_model::object::metadata::ANNOTATIONS;
+use xebec_model::persistent_volume_claim::spec::data_source_ref;
 
 /// The annotation of a volume with a [`RestoreOrder`]. Only masters write it.
 pub const RESTORE: &str = "xebec.io/restore";

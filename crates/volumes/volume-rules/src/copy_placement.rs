@@ -7,15 +7,16 @@ use std::cmp::Reverse;
 
 use sha2::{Digest as _, Sha256};
 use xebec_apimachinery::object::Object;
-use xebec_model::local_disk::{disk_bytes, has_disk_on, room_bytes};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata::LABELS;
 use xebec_model::persistent_volume::spec::claim_ref;
-use xebec_model::replicated::ReplicationSupport;
 use xebec_model::storage::{capacity_bytes, claim_names};
-use xebec_model::volume_group::{find_node_obstacle, find_pod_obstacle};
+use xebec_volume_records::local_disk::has_disk_on;
+use xebec_volume_records::replicated::ReplicationSupport;
+use xebec_volume_records::replication::CopyMember;
 
-use crate::stored_volume::CopyMember;
+use crate::disk_room::{disk_bytes, room_bytes};
+use crate::volume_group::{find_node_obstacle, find_pod_obstacle};
 
 const ZONE: &str = "topology.kubernetes.io/zone";
 

@@ -1,15 +1,17 @@
 //! The built-in volumes that move and are backed up together, because pods connect them.
 
 use xebec_apimachinery::object::Object;
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::persistent_volume::status;
+use xebec_model::storage::uses_volume;
+use xebec_model::taint::{placement_tolerations, taints};
+use xebec_model::{TaintEffect, VolumePhase, condition, node};
+use xebec_volume_records::local_disk::has_disk_on;
+use xebec_volume_records::local_path::{KEEP_AFTER_DELETION, folder_node};
+use xebec_volume_records::replicated::{ReplicationSupport, is_replicated};
 
-use crate::local_disk::{disk_bytes, has_disk_on, room_bytes};
-use crate::node_affinity::NodeAffinity;
-use crate::persistent_volume::spec::claim_ref;
-use crate::persistent_volume::status;
-use crate::replicated::{ReplicationSupport, is_replicated};
-use crate::storage::{KEEP_AFTER_DELETION, folder_node, uses_volume};
-use crate::taint::{placement_tolerations, taints};
-use crate::{TaintEffect, VolumePhase, condition, node};
+use crate::disk_room::{disk_bytes, room_bytes};
 
 /// Volumes of one node that no pod shares with any other volume.
 pub struct VolumeGroup<'a> {
@@ -96,9 +98,9 @@ fn is_scratch_of(pod: &Object, volume: &Object) -> bool {
 #[cfg(test)]
 mod tests {
     use xebec_json::{Value, json};
+    use xebec_volume_records::volume_move::place_on_node;
 
     use super::*;
-    use crate::volume_move::place_on_node;
 
     fn volume(claim: &str, node: &str) -> Object {
         let mut volume =

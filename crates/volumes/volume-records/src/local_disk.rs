@@ -5,13 +5,11 @@
 
 use serde::{Deserialize, Serialize};
 use xebec_apimachinery::object::Object;
-use xebec_apimachinery::quantity::Quantity;
+use xebec_model::storage::PROVISIONED_BY;
+use xebec_model::{VolumeMode, persistent_volume};
 
+use crate::local_path::{LOCAL_PATH_PROVISIONER, local_path_node_label, node_label};
 use crate::replicated::{COPY_LABEL_PREFIX, REPLICATED_PROVISIONER, is_replicated};
-use crate::storage::{
-    LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, local_path_node_label, node_label,
-};
-use crate::{VolumeMode, persistent_volume};
 
 /// The name of the StorageClass.
 pub const LOCAL_DISK_CLASS: &str = "local-disk";
@@ -24,10 +22,6 @@ pub const LOCAL_DISK_ROOM: &str = "xebec.io/local-disk-room";
 pub const FORMATTED: &str = "xebec.io/formatted";
 /// The name of the image in the volume's folder.
 pub const IMAGE_FILE: &str = "disk.img";
-
-const MEBIBYTE: i128 = 1 << 20;
-/// The journal of ext4 alone takes a quarter of it.
-const MIN_IMAGE_BYTES: i128 = 16 * MEBIBYTE;
 
 /// What the folder of a built-in volume holds. One kind never becomes another: a pod that has written a folder or a raw
 /// device would otherwise choose what the kernel mounts.
@@ -92,32 +86,4 @@ pub fn has_disk_on(volume: &Object, node: &str) -> bool {
 #[must_use]
 pub fn awaits_format(volume: &Object) -> bool {
     is_local_disk(volume) && volume.annotation(FORMATTED) == Some("false")
-}
-
-/// The size of the image for a request: whole mebibytes, and enough for a file system.
-#[must_use]
-pub fn image_bytes(requested_bytes: i128) -> i128 {
-    requested_bytes.max(MIN_IMAGE_BYTES).saturating_add(MEBIBYTE - 1) / MEBIBYTE * MEBIBYTE
-}
-
-/// The room that the local disks among some volumes take.
-pub fn disk_bytes<'a>(volumes: impl IntoIterator<Item = &'a Object>) -> i128 {
-    volumes.into_iter().filter(|volume| is_local_disk(volume)).map(capacity_bytes).sum()
-}
-
-/// The value of a Node's [`LOCAL_DISK_ROOM`].
-#[must_use]
-pub fn room_bytes(node: &Object) -> Option<i128> {
-    Quantity::parse(node.annotation(LOCAL_DISK_ROOM)?).ok().map(|room| room.value())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_image_is_never_smaller_than_its_request() {
-        let requests = [1, 16 << 20, (16 << 20) + 1, 1_000_000_000];
-        assert_eq!(requests.map(|bytes| image_bytes(bytes) >> 20), [16, 16, 17, 954]);
-    }
 }

@@ -1,0 +1,11 @@
+//! The record of a replicated volume's two copies. `xebec-replication` decides how it changes.
+
+mod comparison;
+mod record;
+mod stored_volume;
+
+pub use self::comparison::{ComparisonTask, CopyComparison};
+pub use self::record::{CopyRecord, CopySide, CopyStanding, NotCurrent, VolumeRecord};
+pub use self::stored_volume::{
+    CopyMember, CopyReport, CopyState, CopyWait, LossRefusal, REPLICATION, ReplicatedVolume,
+};
