@@ -231,7 +231,7 @@ fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
 
 fn run_in_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
     sandbox::set_up_network()?;
-    xebec_rpc::tls::install_provider();
+    xebec_transport::tls::install_provider();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     runtime.block_on(measure(options))
 }

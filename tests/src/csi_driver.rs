@@ -13,13 +13,13 @@ use tokio::task::JoinSet;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
-use xebec_rpc::plugins::csi::controller_server::ControllerServer;
-use xebec_rpc::plugins::csi::identity_server::IdentityServer;
-use xebec_rpc::plugins::csi::node_server::{Node, NodeServer};
-use xebec_rpc::plugins::csi::node_service_capability::{Rpc, Type, rpc};
-use xebec_rpc::plugins::csi::*;
-use xebec_rpc::plugins::registration::registration_server::{Registration, RegistrationServer};
-use xebec_rpc::plugins::registration::*;
+use xebec_node_rpc::csi::controller_server::ControllerServer;
+use xebec_node_rpc::csi::identity_server::IdentityServer;
+use xebec_node_rpc::csi::node_server::{Node, NodeServer};
+use xebec_node_rpc::csi::node_service_capability::{Rpc, Type, rpc};
+use xebec_node_rpc::csi::*;
+use xebec_node_rpc::registration::registration_server::{Registration, RegistrationServer};
+use xebec_node_rpc::registration::*;
 
 /// The name of the driver.
 pub const DRIVER: &str = "disks.example.com";

@@ -1,4 +1,4 @@
-//! Compiles `proto/` without a system protoc.
+//! Compiles `proto/xebec/v1` without a system protoc.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // The path is relative because cargo runs this script in the crate's directory. Clones that
     // share a target directory also share the compiled script, and each must read its own files.
     let root = Path::new("../../../proto");
-    println!("cargo:rerun-if-changed={}", root.display());
+    println!("cargo:rerun-if-changed={}", root.join("xebec/v1").display());
     let files = [
         "xebec/v1/resources.proto",
         "xebec/v1/backups.proto",
@@ -19,15 +19,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "xebec/v1/pods.proto",
         "xebec/v1/sleep.proto",
         "xebec/v1/volumes.proto",
-        "xebec/node/v1/backup_jobs.proto",
-        "xebec/node/v1/csi_relay.proto",
-        "xebec/node/v1/folders.proto",
-        "xebec/node/v1/images.proto",
-        "xebec/node/v1/node.proto",
-        "xebec/node/v1/packages.proto",
-        "xebec/node/v1/stats.proto",
-        "xebec/node/v1/tree.proto",
-        "xebec/raft/v1/raft.proto",
     ];
     let descriptors = protox::compile(files, [root])?;
     let out = std::env::var("OUT_DIR")?;
@@ -36,12 +27,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(Path::new(&out).join("client_streaming.rs"), paths)?;
     tonic_prost_build::configure()
         .bytes(".")
-        .codec_path("crate::codec::SmallBufferCodec")
+        .codec_path("xebec_transport::codec::SmallBufferCodec")
         .extern_path(".google.protobuf.Struct", "crate::encoded_struct::EncodedStruct")
         .compile_fds(descriptors)?;
-    // No master serves these, so reflection does not know them.
-    let plugins = protox::compile(["plugins/csi.proto", "plugins/plugin_registration.proto"], [root])?;
-    tonic_prost_build::configure().btree_map(".").build_transport(false).compile_fds(plugins)?;
     Ok(())
 }
 

@@ -68,7 +68,7 @@ pub(crate) fn block_on(
     // Use colors only on a terminal: in a file they disturb searches.
     let log = tracing_subscriber::fmt().with_ansi(std::io::stderr().is_terminal());
     log.with_env_filter(filter).with_writer(std::io::stderr).with_target(false).init();
-    xebec_rpc::tls::install_provider();
+    xebec_transport::tls::install_provider();
     xebec_host::wakeups::align_ticks();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime =

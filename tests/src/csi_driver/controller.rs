@@ -3,11 +3,11 @@
 use std::fs;
 
 use tonic::{Request, Response, Status};
-use xebec_rpc::plugins::csi::controller_server::Controller;
-use xebec_rpc::plugins::csi::controller_service_capability::{Rpc, rpc};
-use xebec_rpc::plugins::csi::identity_server::Identity;
-use xebec_rpc::plugins::csi::plugin_capability::{Service, service};
-use xebec_rpc::plugins::csi::*;
+use xebec_node_rpc::csi::controller_server::Controller;
+use xebec_node_rpc::csi::controller_service_capability::{Rpc, rpc};
+use xebec_node_rpc::csi::identity_server::Identity;
+use xebec_node_rpc::csi::plugin_capability::{Service, service};
+use xebec_node_rpc::csi::*;
 
 use super::{Answer, TestDriver};
 

@@ -31,7 +31,7 @@ const OWN_VALUES: [&str; 8] = [
 
 #[tokio::test]
 async fn changed_objects_get_the_same_answers() {
-    xebec_rpc::tls::install_provider();
+    xebec_transport::tls::install_provider();
     let programs = xebec_programs();
     let planes = [
         ControlPlane::start(&crate::kubernetes_programs(), "127.0.82.1"),

@@ -12,10 +12,10 @@ use tower::ServiceExt as _;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::{Channel, Client, ClientSettings, Kubeconfig};
 use xebec_json::Value;
-use xebec_rpc::error::{STATUS_TRAILER, from_status};
 use xebec_rpc::v1::resources_client::ResourcesClient;
 use xebec_rpc::v1::{self, Encoding};
 use xebec_tests::masters::Masters;
+use xebec_transport::error::{STATUS_TRAILER, from_status};
 
 use crate::object_request::{FIELD_MANAGER, ObjectRequest, Verb};
 

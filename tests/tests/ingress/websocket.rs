@@ -151,7 +151,7 @@ fn self_signed_secret() -> (String, CertificateDer<'static>) {
 fn connector_trusting(certificate: &CertificateDer<'static>) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     roots.add(certificate.clone()).expect("the certificate is valid");
-    let provider = xebec_rpc::tls::provider();
+    let provider = xebec_transport::tls::provider();
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("the TLS versions are supported");

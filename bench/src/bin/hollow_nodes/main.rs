@@ -30,7 +30,7 @@ fn main() -> Result<()> {
 }
 
 async fn run() -> Result<()> {
-    xebec_rpc::tls::install_provider();
+    xebec_transport::tls::install_provider();
     let (_, max_files) = getrlimit(Resource::RLIMIT_NOFILE)?;
     setrlimit(Resource::RLIMIT_NOFILE, max_files, max_files)?;
     let mut args = std::env::args().skip(1);

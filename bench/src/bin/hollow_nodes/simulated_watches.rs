@@ -5,9 +5,9 @@ use std::time::Duration;
 use tonic::Status;
 use xebec_client::{CacheSelection, Client, Reason};
 use xebec_model::{csi_driver, persistent_volume};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::resources_client::ResourcesClient;
 use xebec_rpc::v1::{Encoding, ListRequest, Target, WatchRequest};
+use xebec_transport::error::from_status;
 use xebec_volume_records::local_path::LOCAL_PATH_NODE;
 
 /// As in the client's cache.
@@ -96,7 +96,7 @@ impl CollectionFollower {
             async move { Ok(ResourcesClient::new(channel).watch(request).await?.into_inner()) }
         };
         let opened = Box::pin(self.client.call_service(true, open)).await;
-        let mut events = opened.map_err(|error| xebec_rpc::error::to_status(&error))?;
+        let mut events = opened.map_err(|error| xebec_transport::error::to_status(&error))?;
         while let Some(event) = events.message().await? {
             self.revision = event.resource_version;
         }

@@ -97,7 +97,7 @@ impl Client {
         self
     }
 
-    /// Remembers the newest [epoch](xebec_rpc::epoch) in a file, so that the program follows no replaced master after
+    /// Remembers the newest [epoch](xebec_transport::epoch) in a file, so that the program follows no replaced master after
     /// a restart either.
     #[must_use]
     pub fn with_epoch_file(self, path: PathBuf) -> Self {
@@ -161,7 +161,7 @@ impl Client {
         let epoch = self.pool.epoch.get();
         let status = tokio::select! {
             Err(status) = run(channel) => status,
-            error = self.pool.epoch.passes(epoch) => return Ok(xebec_rpc::error::to_status(&error)),
+            error = self.pool.epoch.passes(epoch) => return Ok(xebec_transport::error::to_status(&error)),
         };
         let failure = RequestFailure::from_status(&status);
         if failure.outcome == RequestOutcome::NotExecuted {

@@ -109,7 +109,7 @@ impl Credentials {
     }
 
     fn builder_with_trust(&self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
-        let builder = ClientConfig::builder_with_provider(xebec_rpc::tls::provider())
+        let builder = ClientConfig::builder_with_provider(xebec_transport::tls::provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|source| TlsError::Rejected { field: "TLS 1.3", source })?;
         Ok(match &self.trust {

@@ -40,7 +40,7 @@ pub fn tls_for(url: &Url) -> Result<ClientConfig> {
 
 /// TLS that trusts these roots.
 pub fn client_config(roots: RootCertStore) -> Result<ClientConfig> {
-    let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider());
+    let config = ClientConfig::builder_with_provider(xebec_transport::tls::provider());
     let config = config.with_safe_default_protocol_versions()?;
     Ok(config.with_root_certificates(roots).with_no_client_auth())
 }

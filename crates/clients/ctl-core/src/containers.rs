@@ -9,9 +9,9 @@ use tonic::Streaming;
 use xebec_apimachinery::object::Object;
 use xebec_client::ApiError;
 use xebec_model::{container, pod};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, LogsRequest, LogsResponse, TerminalSize, exec_request};
+use xebec_transport::error::from_status;
 
 use crate::Session;
 

@@ -17,18 +17,17 @@ mod webhook_client;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use http::Response;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
-use hyper::body::Incoming;
-use tonic::transport::Channel;
-use xebec_apimachinery::error::{ApiError, Reason};
-use xebec_rpc::node::v1::node_client::NodeClient;
-
 pub(crate) use client_tls::{ClientCredentials, ServerTrust};
 pub(crate) use connection_pool::ConnectionPool;
 pub(crate) use destination::Destination;
+use http::Response;
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::body::Incoming;
 pub(crate) use service_endpoints::{EndpointError, ServiceReference};
+use tonic::transport::Channel;
 pub(crate) use webhook_client::WebhookClient;
+use xebec_apimachinery::error::{ApiError, Reason};
+use xebec_node_rpc::v1::node_client::NodeClient;
 
 use crate::Store;
 
@@ -50,7 +49,7 @@ impl OutboundError {
     }
 
     pub(crate) fn from_cause(cause: impl std::error::Error) -> Self {
-        Self(xebec_rpc::error::with_causes(&cause))
+        Self(xebec_transport::error::with_causes(&cause))
     }
 }
 

@@ -14,6 +14,10 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
+use permission::{input_until, responses_until, watch_permission};
+pub(crate) use pod::check_stream;
+pub use ports::{PodPorts, PortResponseStream};
+pub(crate) use requests::RequestStream;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
@@ -21,17 +25,12 @@ use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_model::PodPhase;
 use xebec_model::pod::{node_name, phase};
-use xebec_rpc::error::from_status;
-use xebec_rpc::node::v1::node_client::NodeClient;
+use xebec_node_rpc::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 use xebec_shares::SharePermit;
+use xebec_transport::error::from_status;
 
 use crate::{ApiServer, Outbound, RequestContext};
-
-use permission::{input_until, responses_until, watch_permission};
-pub(crate) use pod::check_stream;
-pub use ports::{PodPorts, PortResponseStream};
-pub(crate) use requests::RequestStream;
 
 /// The log of a container, in chunks.
 pub type LogStream = BoxStream<'static, Result<bytes::Bytes, ApiError>>;

@@ -18,7 +18,7 @@ use xebec_apimachinery::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::pod::{is_terminal, node_name};
 use xebec_model::{BuiltInKind, node, pod};
-use xebec_rpc::node::v1::UsageResponse;
+use xebec_node_rpc::v1::UsageResponse;
 use xebec_rpc::v1::{PodMetricsResponse, node_metrics_response, pod_metrics_response};
 
 use crate::selection::projection::FieldProjection;
@@ -193,7 +193,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use xebec_json::json;
-    use xebec_rpc::node::v1::usage_response;
+    use xebec_node_rpc::v1::usage_response;
     use xebec_rpc::v1::Usage;
 
     use super::*;

@@ -7,10 +7,10 @@ use tonic::transport::Channel;
 use tonic::{Status, Streaming};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_model::{persistent_volume_claim, pod};
-use xebec_rpc::error::to_status;
-use xebec_rpc::node::v1::folders_client::FoldersClient;
-use xebec_rpc::node::v1::{ExportFolderRequest, ImportFolderRequest};
+use xebec_node_rpc::v1::folders_client::FoldersClient;
+use xebec_node_rpc::v1::{ExportFolderRequest, ImportFolderRequest};
 use xebec_rpc::v1::{ArchivePart, ExportVolumeRequest, ImportVolumeRequest};
+use xebec_transport::error::to_status;
 use xebec_volume_records::local_path::folder_node;
 
 use crate::authorizer::bound_volume;

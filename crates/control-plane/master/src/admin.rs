@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 use xebec_apiserver::authentication::certificate_revocation;
 use xebec_files::text_file;
-use xebec_rpc::raft::v1;
+use xebec_raft::proto::v1;
 use xebec_state::State;
 
 use self::kubeconfig::AdminKubeconfig;

@@ -17,10 +17,10 @@ use xebec_raft::identity::Identity;
 use xebec_raft::{
     EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftSettings, RaftTimings, RecordCipher,
 };
-use xebec_rpc::pinned::PinnedConnectError;
-use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
+use xebec_transport::pinned::PinnedConnectError;
+use xebec_transport::tls::Connector;
 
 use self::first_start::FirstStart;
 use crate::config::MasterConfig;
@@ -196,8 +196,9 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
         service_cidr: config.cluster.service_cidr.clone(),
     };
     let response = request_join(&config.join, &token.ca_hash, request).await?;
-    let is_pinned =
-        |ca: &String| certificate_der(ca).is_ok_and(|der| xebec_rpc::pinned::hash(&der) == token.ca_hash);
+    let is_pinned = |ca: &String| {
+        certificate_der(ca).is_ok_and(|der| xebec_transport::pinned::hash(&der) == token.ca_hash)
+    };
     if !pem_certificates(&response.ca_certificate).iter().any(is_pinned) {
         return Err(MasterError::Join("the CA in the response does not match the token".into()));
     }
@@ -226,10 +227,10 @@ async fn request_join(
     let mut last_error = String::new();
     while tokio::time::Instant::now() < deadline {
         for address in addresses {
-            let channel = match xebec_rpc::pinned::connect(address, ca_hash).await {
+            let channel = match xebec_transport::pinned::connect(address, ca_hash).await {
                 Ok(channel) => channel,
                 Err(error) => {
-                    last_error = format!("{address}: {}", xebec_rpc::error::with_causes(&error));
+                    last_error = format!("{address}: {}", xebec_transport::error::with_causes(&error));
                     if matches!(error, PinnedConnectError::OtherCluster) {
                         return Err(MasterError::Join(last_error));
                     }

@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_files::text_file;
-use xebec_rpc::error::with_causes;
-use xebec_rpc::pinned::{PinnedConnectError, hash};
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
+use xebec_transport::error::with_causes;
+use xebec_transport::pinned::{PinnedConnectError, hash};
 
 use self::certificate::{CertificateAction, has_ca};
 use self::pki::{NodePki, PKI_FOLDER, signing_request};
@@ -189,7 +189,7 @@ async fn send_join_request(
     let mut last_error = String::new();
     while tokio::time::Instant::now() < deadline {
         for master in masters {
-            let channel = match xebec_rpc::pinned::connect(master, ca_hash).await {
+            let channel = match xebec_transport::pinned::connect(master, ca_hash).await {
                 Ok(channel) => channel,
                 Err(error) => {
                     last_error = format!("{master}: {}", with_causes(&error));

@@ -12,9 +12,9 @@ use anyhow::{Result, bail};
 use futures::stream::BoxStream;
 use tokio::sync::mpsc;
 use xebec_client::Cache;
-use xebec_rpc::node::v1::from_worker::Message;
-use xebec_rpc::node::v1::worker_job::Task;
-use xebec_rpc::node::v1::{FromWorker, JobResult, ToWorker, WorkerJob};
+use xebec_node_rpc::v1::from_worker::Message;
+use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{FromWorker, JobResult, ToWorker, WorkerJob};
 use xebec_runtime::Runtime;
 
 use self::leader_link::{LeaderLink, keep_alive};

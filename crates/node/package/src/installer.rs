@@ -13,7 +13,7 @@ use futures::future::BoxFuture;
 use tempfile::TempDir;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_apimachinery::release::ARCHITECTURE;
-use xebec_rpc::node::v1::packages_server::Packages;
+use xebec_node_rpc::v1::packages_server::Packages;
 use xebec_rpc::upload;
 use xebec_rpc::v1::{
     DescribeHostRequest, DescribeHostResponse, InstallPackageRequest, InstallPackageResponse, PackageFormat,

@@ -20,6 +20,7 @@ mod health;
 mod history;
 mod log;
 mod node;
+pub mod proto;
 mod settings;
 mod state;
 mod transport;

@@ -32,7 +32,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::service::Routes;
 use xebec_host::wakeups::next_tick_at;
-use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
 
 use crate::disk::data_dir_error::DataDirError;
@@ -45,6 +44,7 @@ use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, RaftIn
 use crate::node::read_barrier::ReadBarrier;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
+use crate::proto::v1;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::transport::channels::{Channel, TrafficClass};
 use crate::transport::network::PeerNetwork;

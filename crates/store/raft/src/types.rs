@@ -8,8 +8,9 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::vote::RaftLeaderId;
-use xebec_rpc::raft::v1;
 use xebec_state::TransactionReply;
+
+use crate::proto::v1;
 
 openraft::declare_raft_types!(
     /// The types of this openraft instance: ids and terms are u64, and each term has one leader.

@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use tar::{EntryType, Header};
-use xebec_rpc::node::v1::FileAttributes;
+use xebec_node_rpc::v1::FileAttributes;
 
 use crate::attributes;
 use crate::entry::{TreeEntry, at, check_depth};

@@ -8,7 +8,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, XattrFlags};
 use rustix::io::Errno;
-use xebec_rpc::node::v1::{ExtendedAttribute, FileAttributes};
+use xebec_node_rpc::v1::{ExtendedAttribute, FileAttributes};
 
 use crate::entry::TreeEntry;
 

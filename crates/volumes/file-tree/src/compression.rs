@@ -4,8 +4,8 @@ use std::io;
 
 use bytes::Bytes;
 use prost::Message as _;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{TreeChange, TreeChanges};
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{TreeChange, TreeChanges};
 
 /// It is faster than most networks, also for data that does not shrink.
 const ZSTD_LEVEL: i32 = 1;

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Advice, AtFlags, FallocateFlags, FileType, Mode};
 use rustix::io::Errno;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{
     CloseFile, FileAttributes, FileBlock, FileRange, HardLink, OpenFile, SpecialFile, TreeChanges, open_file,
 };
 

@@ -17,8 +17,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{HardLink, SpecialFile, TreeChanges, open_file};
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{HardLink, SpecialFile, TreeChanges, open_file};
 
 use self::batch::ChangeBatch;
 use self::content::{BlockSize, SentFile};

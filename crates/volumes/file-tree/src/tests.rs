@@ -9,8 +9,8 @@ use std::process::Command;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use tempfile::TempDir;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{FileAttributes, OpenFile, SpecialFile, TreeChange, TreeChanges, open_file};
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{FileAttributes, OpenFile, SpecialFile, TreeChange, TreeChanges, open_file};
 use xebec_tests::random_tree::{assert_equal_trees, change_many};
 use xebec_tests::skips::root_or_skip;
 

@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::StreamExt as _;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use xebec_rpc::node::v1::from_worker::Message;
-use xebec_rpc::node::v1::{JobResult, JobStep, StepOutcome, StorageCall, ToWorker, to_worker};
+use xebec_node_rpc::v1::from_worker::Message;
+use xebec_node_rpc::v1::{JobResult, JobStep, StepOutcome, StorageCall, ToWorker, to_worker};
 
 use crate::storage::RepositoryStorage;
 use crate::worker_channel::{MAX_OPEN_CALLS, WorkerChannel};
@@ -132,7 +132,7 @@ impl RunningJob {
 mod tests {
     use futures::stream;
     use xebec_cluster_backup::BackupLocation;
-    use xebec_rpc::node::v1::{FromWorker, WorkerJob};
+    use xebec_node_rpc::v1::{FromWorker, WorkerJob};
 
     use super::*;
     use crate::StorageAccess;

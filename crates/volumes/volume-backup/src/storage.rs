@@ -11,8 +11,8 @@ use ring::digest::{SHA256, digest};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use xebec_cluster_backup::BackupLocation;
-use xebec_rpc::node::v1::storage_call::Action;
-use xebec_rpc::node::v1::{RepositoryFileKind as FileKind, StorageAnswer, StorageCall};
+use xebec_node_rpc::v1::storage_call::Action;
+use xebec_node_rpc::v1::{RepositoryFileKind as FileKind, StorageAnswer, StorageCall};
 
 use crate::worker_channel::MAX_MESSAGE_BYTES;
 

@@ -17,9 +17,9 @@ use rustic_core::jiff::Timestamp;
 use tempfile::TempDir;
 use xebec_cluster_backup::BackupLocation;
 use xebec_file_tree::TreeReceiver;
-use xebec_rpc::node::v1::storage_call::Action;
-use xebec_rpc::node::v1::worker_job::Task;
-use xebec_rpc::node::v1::{
+use xebec_node_rpc::v1::storage_call::Action;
+use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{
     BackupSource, BackupTask, DescribeTask, JobResult, JobStep, OpenTask, PruneTask, PublishTask,
     RepositoryFileKind, RepositoryKey, RestoreTask, StepOutcome, StorageCall, WorkerJob,
 };

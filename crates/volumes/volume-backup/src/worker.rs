@@ -25,9 +25,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use procfs::Current as _;
-use xebec_rpc::node::v1::from_worker::Message;
-use xebec_rpc::node::v1::worker_job::Task;
-use xebec_rpc::node::v1::{JobResult, WorkerJob};
+use xebec_node_rpc::v1::from_worker::Message;
+use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{JobResult, WorkerJob};
 
 use self::parent_link::ParentLink;
 use self::repository::RepositoryAccess;

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::process::Command;
 use tokio::sync::mpsc;
 use tokio_util::codec::LengthDelimitedCodec;
-use xebec_rpc::node::v1::{FromWorker, ToWorker, WorkerJob, to_worker};
+use xebec_node_rpc::v1::{FromWorker, ToWorker, WorkerJob, to_worker};
 
 /// The first argument with which the binary runs [`crate::worker_main`].
 pub const WORKER_COMMAND: &str = "backup-worker";

@@ -24,10 +24,11 @@ impl ServerCertVerifier for CaFileVerifier {
         let pem = std::fs::read(&self.0).map_err(|error| unusable(error.to_string()))?;
         let roots = root_store(&pem).map_err(|error| unusable(error.to_string()))?;
         let verifier =
-            WebPkiServerVerifier::builder_with_provider(roots.into(), xebec_rpc::tls::provider()).build();
+            WebPkiServerVerifier::builder_with_provider(roots.into(), xebec_transport::tls::provider())
+                .build();
         let verifier = verifier.map_err(|error| unusable(error.to_string()))?;
         verifier.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
     }
 
-    xebec_rpc::signature_methods!();
+    xebec_transport::signature_methods!();
 }

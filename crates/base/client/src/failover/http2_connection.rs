@@ -44,7 +44,7 @@ impl Http2Connection {
             .keep_alive_interval(TICK)
             .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true)
-            .max_frame_size(xebec_rpc::MAX_HTTP2_FRAME_BYTES)
+            .max_frame_size(xebec_transport::MAX_HTTP2_FRAME_BYTES)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW);
         let (sender, connection) = builder.handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;

@@ -1,6 +1,6 @@
 //! Keeps a client with the newest cluster that it has seen.
 //!
-//! Every response may raise the known [epoch](xebec_rpc::epoch), and every request carries it. So a master that a
+//! Every response may raise the known [epoch](xebec_transport::epoch), and every request carries it. So a master that a
 //! restore has replaced refuses the request, and the client tries the next one.
 
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tonic::body::Body;
 use tower::{BoxError, Service};
 use xebec_apimachinery::error::{ApiError, Reason};
-use xebec_rpc::epoch::{EPOCH_HEADER, epoch_in};
+use xebec_transport::epoch::{EPOCH_HEADER, epoch_in};
 
 use crate::failover::master_link::PooledConnection;
 

@@ -5,7 +5,7 @@ use std::error::Error;
 
 use tonic::{Code, ConnectError, Status};
 use xebec_apimachinery::error::{ApiError, Reason};
-use xebec_rpc::error::{STATUS_TRAILER, from_status};
+use xebec_transport::error::{STATUS_TRAILER, from_status};
 
 /// What is known about a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,8 +136,9 @@ pub(crate) fn error_text(error: &(dyn Error + 'static)) -> String {
 
 #[cfg(test)]
 mod tests {
+    use xebec_transport::error::to_status;
+
     use super::*;
-    use xebec_rpc::error::to_status;
 
     fn outcome(reason: Reason) -> RequestOutcome {
         RequestFailure::from_status(&to_status(&ApiError::new(reason, "test error"))).outcome

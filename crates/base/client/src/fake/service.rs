@@ -12,11 +12,11 @@ use xebec_apimachinery::selector::LabelSelector;
 use xebec_json::Value;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_kinds::resource_table;
-use xebec_rpc::error::to_status;
 use xebec_rpc::object::{decode, decode_value, encode};
 use xebec_rpc::v1::resources_server::Resources;
 use xebec_rpc::v1::watch_event::Type;
 use xebec_rpc::v1::{self, Encoding, ObjectResponse, Target, WatchEvent};
+use xebec_transport::error::to_status;
 
 use super::store::LoggedEvent;
 use super::{FakeState, Fault, Store};

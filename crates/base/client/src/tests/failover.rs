@@ -124,7 +124,7 @@ async fn a_master_that_sends_a_stream_away_is_left() {
     let second = FakeMaster::start().await;
     let client = client_for(&[&first, &second]);
     for (error, next) in [(ApiError::new(Reason::Forbidden, "no"), &first), (no_leader(), &second)] {
-        let status = xebec_rpc::error::to_status(&error);
+        let status = xebec_transport::error::to_status(&error);
         client.hold_stream(|_| async { Err(status) }).await.expect("a master answers");
         assert_eq!(*client.pool.current().server(), next.server());
     }

@@ -22,7 +22,7 @@ fn authority() -> Authority {
 
 /// A server with health checks only, as only TLS is tested.
 async fn serve(authority: &Authority) -> String {
-    xebec_rpc::tls::install_provider();
+    xebec_transport::tls::install_provider();
     let key = KeyPair::generate().expect("a key");
     let params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).expect("a name");
     let certificate = params.signed_by(&key, &authority.issuer).expect("signed");

@@ -313,7 +313,7 @@ pub(super) async fn log_tail(session: &Session, key: &LogKey) -> Result<Vec<Stri
     let mut chunks = request_logs(session, &request).await?;
     let mut text = Vec::new();
     while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|status| xebec_rpc::error::from_status(&status))?;
+        let chunk = chunk.map_err(|status| xebec_transport::error::from_status(&status))?;
         text.extend_from_slice(&chunk.data);
         // Keep the end.
         text.drain(..text.len().saturating_sub(MAX_LOG_BYTES * factor as usize));

@@ -4,9 +4,9 @@ use anyhow::Result;
 use xebec_apimachinery::object::Object;
 use xebec_ctl_core::containers::{ProcessInput, request_stream};
 use xebec_model::{Container, container, pod};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{AttachRequest, attach_request};
+use xebec_transport::error::from_status;
 
 use crate::output::Output;
 use crate::selection::pod_lookup;

@@ -15,8 +15,8 @@ use tokio::sync::mpsc;
 use tonic::Streaming;
 use xebec_apimachinery::object::Object;
 use xebec_ctl_core::containers::{ProcessInput, to_request};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_response};
+use xebec_transport::error::from_status;
 
 use self::archive::{pack, unpack};
 use self::location::{

@@ -10,8 +10,8 @@ use xebec_apimachinery::object::Object;
 use xebec_client::ApiError;
 use xebec_ctl_core::containers::request_logs;
 use xebec_model::{container, pod};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
+use xebec_transport::error::from_status;
 
 use crate::cli::durations;
 use crate::output::{Output, error_hints};

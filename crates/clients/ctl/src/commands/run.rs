@@ -13,8 +13,8 @@ use xebec_json::{Value, json};
 use xebec_model::object::metadata;
 use xebec_model::pod::{self, phase};
 use xebec_model::{Container, PodPhase, container, container_status, service};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
+use xebec_transport::error::from_status;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::cli::pairs::parse_pairs;

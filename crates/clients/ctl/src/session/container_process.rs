@@ -9,8 +9,8 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tonic::Streaming;
 use xebec_ctl_core::containers::ProcessInput;
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::{ExecResponse, exec_response};
+use xebec_transport::error::from_status;
 
 use crate::output::{Output, terminal};
 use crate::signals;

@@ -9,9 +9,9 @@ use tonic::transport::Server as TonicServer;
 use tonic::{Request, Response, Status};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::{Client, Credentials, Identity, Trust};
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_server::{Cluster, ClusterServer};
+use xebec_transport::error::to_status;
 
 use super::run_xctl;
 

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_apimachinery::error::ApiError;
-use xebec_rpc::pinned::hash;
 use xebec_state::{Key, ObjectEntry, State};
+use xebec_transport::pinned::hash;
 
 use super::{node_key, unauthorized};
 use crate::User;

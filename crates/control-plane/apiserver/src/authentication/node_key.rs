@@ -24,7 +24,7 @@ pub const NODE_KEY: &str = "xebec.io/node-key";
 /// The value of the annotation for a public key (DER, the SubjectPublicKeyInfo of X.509).
 #[must_use]
 pub fn fingerprint(public_key: &[u8]) -> String {
-    format!("sha256:{}", xebec_rpc::pinned::hash(public_key))
+    format!("sha256:{}", xebec_transport::pinned::hash(public_key))
 }
 
 /// The key that a node agent authenticated with, or `None` for an impersonated user.

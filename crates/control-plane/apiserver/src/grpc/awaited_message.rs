@@ -12,8 +12,8 @@ use axum::body::{Body, Bytes, HttpBody};
 use hyper::body::{Frame, SizeHint};
 use tokio::time::{Instant, Sleep, sleep_until};
 use xebec_apimachinery::error::{ApiError, Reason};
-use xebec_rpc::error::to_status;
 use xebec_shares::SharePermit;
+use xebec_transport::error::to_status;
 
 /// The prefix of each message: a compression flag and the length in four bytes.
 const PREFIX_BYTES: usize = 5;

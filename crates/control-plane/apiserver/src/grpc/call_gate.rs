@@ -15,7 +15,7 @@ use http::request::Parts;
 use tonic::{Code, Status};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_rpc::CLIENT_STREAMING;
-use xebec_rpc::error::{from_status, to_status};
+use xebec_transport::error::{from_status, to_status};
 
 use super::anonymous_calls::AnonymousCalls;
 use super::awaited_message::{AwaitedMessage, MessageLimits};

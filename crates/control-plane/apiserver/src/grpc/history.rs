@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
 use xebec_apimachinery::error::{ApiError, bad_request};
-use xebec_rpc::error::to_status;
 use xebec_rpc::object;
 use xebec_rpc::v1::history_server::History;
 use xebec_rpc::v1::{self, HistoryRequest, ObjectResponse};
+use xebec_transport::error::to_status;
 
 use super::authenticate;
 use crate::history::HistoryQuestion;

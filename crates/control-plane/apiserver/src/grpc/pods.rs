@@ -7,8 +7,8 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use tonic::{Request, Response, Status, Streaming};
 use xebec_apimachinery::error::{ApiError, bad_request};
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
+use xebec_transport::error::to_status;
 
 use super::identity::authenticate;
 use crate::open_requests::LazyAnswer;

@@ -8,9 +8,9 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use tonic::{Request, Response, Status};
 use xebec_apimachinery::error::ApiError;
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
+use xebec_transport::error::to_status;
 
 use super::convert::ObjectForm;
 use super::identity::authenticate;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status, Streaming};
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1::volumes_server::Volumes;
 use xebec_rpc::v1::{
     ArchivePart, ExportVolumeRequest, ImportVolumeRequest, ImportVolumeResponse, ListVolumesRequest,
     ListVolumesResponse, PurgeVolumeRequest, PurgeVolumeResponse,
 };
+use xebec_transport::error::to_status;
 
 use super::authenticate;
 use crate::ApiServer;

@@ -8,7 +8,7 @@ use xebec_apimachinery::object::Object;
 use xebec_history::{ClaimFolder, data_owner_uid};
 use xebec_model::persistent_volume_claim::{KIND as CLAIMS, spec};
 use xebec_model::storage::{EXTERNAL_PROVISIONER, SELECTED_NODE};
-use xebec_rpc::node::v1::ListFoldersRequest;
+use xebec_node_rpc::v1::ListFoldersRequest;
 use xebec_rpc::v1::VolumeFolder;
 use xebec_rpc::v1::volume_folder::State as FolderState;
 use xebec_state::{Key, State};

@@ -7,9 +7,9 @@ use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 use xebec_files::pem;
-use xebec_rpc::bundle_verifier::BundleVerifier;
-use xebec_rpc::handshake_failure;
-use xebec_rpc::tls::client_identity;
+use xebec_transport::bundle_verifier::BundleVerifier;
+use xebec_transport::handshake_failure;
+use xebec_transport::tls::client_identity;
 
 use super::OutboundError;
 use super::destination::ByteStream;

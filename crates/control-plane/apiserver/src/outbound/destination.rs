@@ -10,10 +10,10 @@ use tokio::net::TcpStream;
 use tokio_util::io::{ReaderStream, StreamReader};
 use xebec_apimachinery::object::Object;
 use xebec_model::{node, node_address, pod};
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::PortForwardRequest;
 use xebec_rpc::v1::port_forward_request::{Message as PortRequest, Start};
 use xebec_rpc::v1::port_forward_response::Message as PortResponse;
+use xebec_transport::error::from_status;
 
 use super::{Outbound, OutboundError};
 use crate::pod_streams::RequestStream;

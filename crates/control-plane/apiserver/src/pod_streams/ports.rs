@@ -7,7 +7,7 @@ use futures::stream::BoxStream;
 use tonic::transport::Channel;
 use xebec_apimachinery::error::{ApiError, bad_request};
 use xebec_apimachinery::object::Object;
-use xebec_rpc::node::v1::node_client::NodeClient;
+use xebec_node_rpc::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
 use xebec_shares::SharePermit;
 

@@ -10,10 +10,10 @@ use xebec_apimachinery::error::Reason;
 use xebec_apimachinery::object::Object;
 use xebec_json::json;
 use xebec_network_policy::PodIdentity;
-use xebec_rpc::error::from_status;
 use xebec_rpc::object::{decode, encode};
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
+use xebec_transport::error::from_status;
 
 use super::{api, certificate, config_map, object};
 use crate::grpc::ResourcesService;

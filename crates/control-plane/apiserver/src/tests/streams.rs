@@ -12,10 +12,10 @@ use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_json::json;
-use xebec_rpc::error::to_status;
-use xebec_rpc::node::v1::node_server::{Node, NodeServer};
+use xebec_node_rpc::v1::node_server::{Node, NodeServer};
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 use xebec_rpc::v1::{port_forward_request, port_forward_response};
+use xebec_transport::error::to_status;
 
 use super::{TestServer, admin, api, object, target, user};
 use crate::{NodeDialer, RequestContext, pod_streams};

@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::task::AbortOnDropHandle;
 use xebec_json::{Value, json};
-use xebec_rpc::tls::provider;
+use xebec_transport::tls::provider;
 
 use crate::outbound::ClientCredentials;
 

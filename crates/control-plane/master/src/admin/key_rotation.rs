@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::time::{Instant, sleep};
-use xebec_rpc::raft::v1::{GetRotationRequest, RetireOldCaRequest, RotateKeysRequest, RotationStatus};
+use xebec_raft::proto::v1::{GetRotationRequest, RetireOldCaRequest, RotateKeysRequest, RotationStatus};
 
 use super::local_master::{LocalMaster, call_error};
 use crate::config::MasterConfig;

@@ -148,7 +148,7 @@ mod tests {
         let key = decode(&config.content["users"][0]["user"][KEY]).expect("a key");
         assert!(key.starts_with("-----BEGIN EC PRIVATE KEY-----\n"), "{key}");
         let key = xebec_files::pem::key(key.as_bytes()).expect("PEM");
-        let provider = xebec_rpc::tls::provider();
+        let provider = xebec_transport::tls::provider();
         rustls::sign::CertifiedKey::from_der(vec![certificate.into()], key, &provider).expect("a pair");
     }
 }

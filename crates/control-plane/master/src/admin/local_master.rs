@@ -6,8 +6,8 @@ use tokio::time::{Instant, sleep};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use xebec_raft::identity::Identity;
-use xebec_rpc::raft::v1::Envelope;
-use xebec_rpc::raft::v1::host_client::HostClient;
+use xebec_raft::proto::v1::Envelope;
+use xebec_raft::proto::v1::host_client::HostClient;
 
 use crate::bootstrap;
 use crate::config::MasterConfig;
@@ -44,7 +44,7 @@ impl LocalMaster {
         let channel = tokio::time::timeout(TIMEOUT, connector.connect(&endpoint))
             .await
             .map_err(|_| silence_error(config, &format!("no answer within {TIMEOUT:?}")))?
-            .map_err(|error| silence_error(config, &xebec_rpc::error::with_causes(&error)))?;
+            .map_err(|error| silence_error(config, &xebec_transport::error::with_causes(&error)))?;
         let own_id = identity.raft_id;
         let cluster_id = identity.cluster_id;
         let envelope = Some(Envelope { cluster_id, from: own_id, to: own_id });

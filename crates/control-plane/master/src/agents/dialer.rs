@@ -12,12 +12,12 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use xebec_apiserver::NodeDialer;
 use xebec_apiserver::resource_usage::NodeUsage;
 use xebec_apiserver::traffic::NodeTraffic;
-use xebec_rpc::node::v1::stats_client::StatsClient;
-use xebec_rpc::node::v1::{UsageRequest, UsageResponse};
-use xebec_rpc::raft::v1 as raft;
-use xebec_rpc::raft::v1::sessions_client::SessionsClient;
+use xebec_node_rpc::v1::stats_client::StatsClient;
+use xebec_node_rpc::v1::{UsageRequest, UsageResponse};
+use xebec_raft::proto::v1 as raft;
+use xebec_raft::proto::v1::sessions_client::SessionsClient;
 use xebec_rpc::v1::TrafficRequest;
-use xebec_rpc::{MAX_HTTP2_FRAME_BYTES, tunnel};
+use xebec_transport::{MAX_HTTP2_FRAME_BYTES, tunnel};
 
 use crate::agents::node_sessions::bridge_tunnel;
 use crate::master::MasterContext;

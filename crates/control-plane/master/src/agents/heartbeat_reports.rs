@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 use xebec_host::wakeups::next_tick_at;
 use xebec_raft::RaftNode;
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::sessions_client::SessionsClient;
+use xebec_raft::proto::v1;
+use xebec_raft::proto::v1::sessions_client::SessionsClient;
 
 use crate::agents::heartbeat_pace::HeartbeatPace;
 use crate::master::MasterContext;

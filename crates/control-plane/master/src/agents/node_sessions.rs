@@ -11,7 +11,8 @@ use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tonic::Status;
-use xebec_rpc::{tunnel, v1};
+use xebec_rpc::v1;
+use xebec_transport::tunnel;
 
 /// The length of the queue of messages to an agent.
 const MAX_QUEUED_MESSAGES: usize = 64;

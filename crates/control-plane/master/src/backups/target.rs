@@ -8,9 +8,9 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use xebec_cluster_backup::BackupLocation;
-use xebec_rpc::node::v1::folders_client::FoldersClient;
-use xebec_rpc::node::v1::worker_job::Task;
-use xebec_rpc::node::v1::{JobResult, RepositoryKey, WorkerJob};
+use xebec_node_rpc::v1::folders_client::FoldersClient;
+use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{JobResult, RepositoryKey, WorkerJob};
 use xebec_volume_backup::{
     MAX_MESSAGE_BYTES, RepositoryStorage, RunningJob, StorageAccess, StorageFence, WorkerChannel,
 };

@@ -6,9 +6,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use xebec_cluster_backup::staging;
 use xebec_raft::identity::{self, Identity, IdentityError};
+use xebec_raft::proto::v1::GetSealingKeyRequest;
+use xebec_raft::proto::v1::host_client::HostClient;
 use xebec_raft::{MemberStatus, RaftNode};
-use xebec_rpc::raft::v1::GetSealingKeyRequest;
-use xebec_rpc::raft::v1::host_client::HostClient;
 
 use super::first_start::FirstStart;
 use crate::config::MasterConfig;

@@ -126,7 +126,7 @@ pub(super) async fn check_no_other_master(
     let old_masters = published_masters(state).unwrap_or_default();
     let others = config.join.iter().chain(&old_masters).filter(|address| **address != config.client_address);
     let probes = others.map(|address| async move {
-        let connect = xebec_rpc::pinned::connect(address, ca_hash);
+        let connect = xebec_transport::pinned::connect(address, ca_hash);
         matches!(tokio::time::timeout(HANDSHAKE_TIMEOUT, connect).await, Ok(Ok(_))).then_some(address)
     });
     join_all(probes).await.into_iter().flatten().next().map_or(Ok(()), |address| Err(address.clone()))

@@ -1,7 +1,7 @@
 //! Stops a master whose cluster was replaced by a restore or a recovery.
 //!
 //! The successor refuses this master's Raft messages, so it looks like a silent member. This master therefore asks
-//! the client port of each silent member for its [epoch](xebec_rpc::epoch). The certificate of that port proves the
+//! the client port of each silent member for its [epoch](xebec_transport::epoch). The certificate of that port proves the
 //! common origin, and outlasts a rotation of the keys.
 //!
 //! A successor never calls the old masters itself. A backup that is restored for a trial must not stop them.
@@ -14,7 +14,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 use xebec_host::wakeups::next_tick;
 use xebec_raft::{MemberAnswer, RaftNode};
-use xebec_rpc::epoch::epoch_in;
+use xebec_transport::epoch::epoch_in;
 
 use crate::config::MasterConfig;
 use crate::error::MasterError;
@@ -63,7 +63,7 @@ pub(crate) async fn check_members(
 }
 
 async fn ask_epoch(address: &str, ca_hash: &str) -> Option<u64> {
-    let channel = xebec_rpc::pinned::connect(address, ca_hash).await.ok()?;
+    let channel = xebec_transport::pinned::connect(address, ca_hash).await.ok()?;
     let response = HealthClient::new(channel).check(HealthCheckRequest::default()).await.ok()?;
     Some(epoch_in(response.metadata().as_ref()))
 }

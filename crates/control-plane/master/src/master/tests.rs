@@ -16,8 +16,8 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::User;
 use xebec_apiserver::grpc::PeerCertificates;
-use xebec_rpc::raft::v1::IssueAdminRequest;
-use xebec_rpc::raft::v1::host_server::Host as _;
+use xebec_raft::proto::v1::IssueAdminRequest;
+use xebec_raft::proto::v1::host_server::Host as _;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_server::Nodes as _;
 use xebec_state::{Key, Operation, Transaction};
@@ -37,7 +37,7 @@ struct TestMaster {
 impl TestMaster {
     async fn start() -> Self {
         let dir = tempfile::tempdir().expect("temporary folder");
-        xebec_rpc::tls::install_provider();
+        xebec_transport::tls::install_provider();
         let started =
             Box::pin(start(config(&dir), CancellationToken::new(), &Handle::current(), &Handle::current()))
                 .await;

@@ -109,7 +109,7 @@ impl CertificateAuthority {
     /// The hash that join tokens contain.
     #[must_use]
     pub(crate) fn hash(&self) -> String {
-        xebec_rpc::pinned::hash(&self.certificate_der)
+        xebec_transport::pinned::hash(&self.certificate_der)
     }
 
     /// Signs a certificate request. Uses only the request's public key. The subject comes from
@@ -138,7 +138,8 @@ impl CertificateAuthority {
         let last_second = u64::try_from(certificate.validity().not_after.timestamp()).ok()?.checked_sub(1)?;
         let mut roots = rustls::RootCertStore::empty();
         roots.add(self.certificate_der.clone().into()).ok()?;
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), xebec_rpc::tls::provider());
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(roots.into(), xebec_transport::tls::provider());
         let when = UnixTime::since_unix_epoch(Duration::from_secs(last_second));
         verifier.build().ok()?.verify_client_cert(&der.clone().into(), &[], when).ok()?;
         xebec_apiserver::authentication::certificate(&der).ok()
@@ -319,7 +320,8 @@ mod tests {
     fn verify_client(ca: &CertificateAuthority, pem: &str, when: UnixTime) -> Result<(), String> {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(ca.certificate_der.clone().into()).expect("a CA");
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), xebec_rpc::tls::provider());
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(roots.into(), xebec_transport::tls::provider());
         let verifier = verifier.build().expect("a verifier");
         let der = CertificateDer::from(certificate_der(pem).expect("a certificate"));
         let verified = verifier.verify_client_cert(&der, &[], when);

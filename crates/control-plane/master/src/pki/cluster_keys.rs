@@ -232,7 +232,7 @@ pub(crate) fn stored_cluster_id(state: &State) -> Option<String> {
     ClusterRecord::read(state).map(|record| record.id)
 }
 
-/// The cluster's [epoch](xebec_rpc::epoch) in a state.
+/// The cluster's [epoch](xebec_transport::epoch) in a state.
 pub(crate) fn stored_epoch(state: &State) -> u64 {
     ClusterRecord::read(state).map_or(0, |record| record.epoch)
 }

@@ -103,7 +103,7 @@ mod tests {
     use tokio_rustls::client::TlsStream;
     use tokio_util::sync::CancellationToken;
     use xebec_apiserver::clock::{Clock as _, SystemClock};
-    use xebec_rpc::tls;
+    use xebec_transport::tls;
 
     use super::*;
     use crate::pki::{CertificateAuthority, CertificatePurpose, MasterPort, certificate_der};

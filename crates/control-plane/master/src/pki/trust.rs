@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DistinguishedName, Error, RootCertStore};
-use xebec_rpc::tls;
+use xebec_transport::tls;
 
 use crate::error::MasterError;
 
@@ -68,7 +68,7 @@ impl ClientCertVerifier for TrustedAuthorities {
         self.verifiers()?.clients.verify_client_cert(end_entity, &[], now)
     }
 
-    xebec_rpc::signature_methods!();
+    xebec_transport::signature_methods!();
 }
 
 impl ServerCertVerifier for TrustedAuthorities {
@@ -83,7 +83,7 @@ impl ServerCertVerifier for TrustedAuthorities {
         self.verifiers()?.servers.verify_server_cert(end_entity, &[], server_name, ocsp_response, now)
     }
 
-    xebec_rpc::signature_methods!();
+    xebec_transport::signature_methods!();
 }
 
 #[cfg(test)]

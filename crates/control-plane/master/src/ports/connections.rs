@@ -154,7 +154,7 @@ fn server() -> auto::Builder<RequestExecutor> {
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(MAX_STREAMS)
-        .max_frame_size(xebec_rpc::MAX_HTTP2_FRAME_BYTES)
+        .max_frame_size(xebec_transport::MAX_HTTP2_FRAME_BYTES)
         .max_header_list_size(MAX_HEADER_BYTES)
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT);

@@ -1,4 +1,4 @@
-//! Tells gRPC clients this cluster's [epoch](xebec_rpc::epoch), and refuses those that have seen a later cluster.
+//! Tells gRPC clients this cluster's [epoch](xebec_transport::epoch), and refuses those that have seen a later cluster.
 //!
 //! The refusal comes before authentication, since a replaced master does not know newer tokens. It concerns only the
 //! one call: no client can stop a master by what it claims.
@@ -11,8 +11,8 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::Store;
-use xebec_rpc::epoch::{EPOCH_HEADER, epoch_in};
-use xebec_rpc::error::to_status;
+use xebec_transport::epoch::{EPOCH_HEADER, epoch_in};
+use xebec_transport::error::to_status;
 
 use crate::pki::stored_epoch;
 

@@ -21,7 +21,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use xebec_apimachinery::ip::IpFamily;
-use xebec_rpc::tls;
+use xebec_transport::tls;
 
 use crate::error::MasterError;
 use crate::pki::{MasterPort, PortTls};

@@ -33,7 +33,7 @@ impl ClientCertVerifier for MasterVerifier {
         Err(CertificateError::ApplicationVerificationFailure.into())
     }
 
-    xebec_rpc::signature_methods!();
+    xebec_transport::signature_methods!();
 }
 
 #[cfg(test)]
@@ -46,7 +46,7 @@ mod tests {
     use tokio_rustls::TlsConnector;
     use tokio_util::sync::CancellationToken;
     use xebec_apiserver::clock::{Clock as _, SystemClock};
-    use xebec_rpc::tls;
+    use xebec_transport::tls;
 
     use crate::pki::{
         CertificateAuthority, CertificatePurpose, MasterPort, ServingCertificate, certificate_der,

@@ -9,10 +9,10 @@ use xebec_apiserver::authentication::certificate_revocation::is_of_replaced_ca;
 use xebec_apiserver::grpc::{self, guard};
 use xebec_apiserver::rest;
 use xebec_raft::RaftNode;
-use xebec_rpc::peer_server::PeerPortServer;
-use xebec_rpc::raft::v1::host_server::HostServer;
-use xebec_rpc::raft::v1::sessions_server::SessionsServer;
+use xebec_raft::proto::v1::host_server::HostServer;
+use xebec_raft::proto::v1::sessions_server::SessionsServer;
 use xebec_rpc::v1;
+use xebec_transport::peer_server::PeerPortServer;
 
 use crate::master::MasterContext;
 use crate::ports::connections::{self, ClientRoutes, MAX_STREAMS};

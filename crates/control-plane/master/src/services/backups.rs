@@ -8,12 +8,12 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apiserver::grpc::authenticate;
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1::backups_server::Backups;
 use xebec_rpc::v1::{
     BackupOverview, ClaimBackupState, ClaimName, DescribeBackupsRequest, DisableBackupsRequest,
     EnableBackupsRequest, ListBackupsRequest, ListBackupsResponse, PruneBackupsRequest, RestoreVolumeRequest,
 };
+use xebec_transport::error::to_status;
 
 use self::claim_requests::UserRequest;
 use super::cluster::api_error;

@@ -12,8 +12,8 @@ use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
 use xebec_raft::{FeatureLevel, ProposeError};
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
+use xebec_transport::error::to_status;
 
 pub(crate) use self::backup::last_backup_time;
 use super::upgrade;

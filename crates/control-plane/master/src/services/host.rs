@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 use tonic::{Request, Response, Status};
-use xebec_rpc::error::to_status;
-use xebec_rpc::raft::v1;
+use xebec_raft::proto::v1;
+use xebec_transport::error::to_status;
 
 use crate::admin;
 use crate::master::MasterContext;

@@ -8,7 +8,7 @@ use xebec_apiserver::store::decode_entry;
 use xebec_controllers::is_node_ready;
 use xebec_model::well_known::ACCOUNT_TOKEN_SECRET;
 use xebec_model::{container_status, pod, secret};
-use xebec_rpc::raft::v1::RotationStatus;
+use xebec_raft::proto::v1::RotationStatus;
 use xebec_state::{Operation, State, TransactionReply, json_scan};
 
 use super::cluster::api_error;

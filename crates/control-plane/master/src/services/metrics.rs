@@ -7,12 +7,12 @@ use tonic::{Request, Response, Status};
 use xebec_apiserver::grpc::authenticate;
 use xebec_apiserver::resource_usage::{node_metrics, pod_metrics};
 use xebec_apiserver::{RequestContext, traffic};
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1::metrics_server::Metrics;
 use xebec_rpc::v1::{
     NodeMetricsRequest, NodeMetricsResponse, PodMetricsRequest, PodMetricsResponse, TrafficRequest,
     TrafficResponse,
 };
+use xebec_transport::error::to_status;
 
 use crate::agents::dialer::TunnelDialer;
 use crate::master::MasterContext;

@@ -15,9 +15,9 @@ use xebec_apiserver::node_key::{self, NODE_KEY};
 use xebec_apiserver::{Patch, RequestContext, Target};
 use xebec_json::json;
 use xebec_kinds::resource_table;
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::session_up::Message;
+use xebec_transport::error::to_status;
 
 use crate::agents::heartbeat_pace::HeartbeatPace;
 use crate::agents::node_name_claim::{self, NodeNameClaim};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use tonic::{Request, Response, Status, Streaming};
-use xebec_rpc::raft::v1;
+use xebec_raft::proto::v1;
 
 use crate::agents::node_sessions::bridge_tunnel;
 use crate::ports::ready_gate::ReadyGate;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tonic::{Request, Response, Status};
 use xebec_apiserver::grpc::authenticate;
 use xebec_apiserver::service_uses;
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1::sleep_server::Sleep;
 use xebec_rpc::v1::{ReportUsesRequest, ReportUsesResponse};
+use xebec_transport::error::to_status;
 
 use crate::master::MasterContext;
 

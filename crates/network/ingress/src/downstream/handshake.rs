@@ -130,7 +130,7 @@ impl ClientCertVerifier for AnyClient {
         Ok(ClientCertVerified::assertion())
     }
 
-    xebec_rpc::signature_methods!();
+    xebec_transport::signature_methods!();
 }
 
 /// A configuration without a certificate, which each connection adds.

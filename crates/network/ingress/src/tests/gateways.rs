@@ -15,7 +15,7 @@ use xebec_ingress_routes::gateway::{
 };
 use xebec_json::{Value, json};
 use xebec_model::well_known::GATEWAY_GROUP;
-use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_transport::bundle_verifier::BundleVerifier;
 use xebec_user_certificates::fake::tls_secret;
 use xebec_user_certificates::key_pair_of_secret;
 

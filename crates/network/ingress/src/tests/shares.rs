@@ -7,7 +7,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 use xebec_ingress_routes::{IngressSources, build_ingress_table};
 use xebec_json::json;
-use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_transport::bundle_verifier::BundleVerifier;
 
 use super::test_endpoint::{RunningEndpoint, TestEndpoint};
 use super::test_ingress::{TestIngress, catalog, nginx_annotations, object, service_objects};

@@ -15,7 +15,7 @@ use rustls::{CertificateError, ClientConfig};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use xebec_ingress_routes::{EndpointVerification, ExternalServer};
-use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_transport::bundle_verifier::BundleVerifier;
 use xebec_user_certificates::{ca_certificates, has_alternative_name};
 
 use super::endpoint_stream::EndpointStream;
@@ -109,5 +109,5 @@ impl ServerCertVerifier for EndpointVerifier {
         Err(CertificateError::NotValidForName.into())
     }
 
-    xebec_rpc::signature_methods!();
+    xebec_transport::signature_methods!();
 }

@@ -66,7 +66,7 @@ pub(crate) fn issuer_position(certificate: &[u8], bundle: &[u8]) -> Option<usize
 
 /// Whether a bundle in PEM has the CA with the hash that a token pins.
 pub(super) fn has_ca(bundle: &[u8], ca_hash: &str) -> bool {
-    CertificateDer::pem_slice_iter(bundle).flatten().any(|ca| xebec_rpc::pinned::hash(&ca) == ca_hash)
+    CertificateDer::pem_slice_iter(bundle).flatten().any(|ca| xebec_transport::pinned::hash(&ca) == ca_hash)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::error::AgentError;
 
 /// The file with one master's address per line. It lies beside the CA of their cluster.
 const MASTERS_FILE: &str = "masters";
-/// The file with the [epoch](xebec_rpc::epoch) of the newest cluster that the node has seen, if that was restored.
+/// The file with the [epoch](xebec_transport::epoch) of the newest cluster that the node has seen, if that was restored.
 pub(super) const EPOCH_FILE: &str = "epoch";
 
 /// Returns a client with the credentials in `pki`.

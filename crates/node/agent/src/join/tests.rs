@@ -52,7 +52,7 @@ impl TestAuthority {
 
     /// The hash that a token pins.
     fn hash(&self) -> String {
-        xebec_rpc::pinned::hash(&der(self.pem.as_bytes()))
+        xebec_transport::pinned::hash(&der(self.pem.as_bytes()))
     }
 }
 
@@ -141,7 +141,7 @@ struct TestNode {
 
 impl TestNode {
     async fn new(refuses: bool, validity: [i32; 2]) -> Self {
-        xebec_rpc::tls::install_provider();
+        xebec_transport::tls::install_provider();
         let fake = Arc::new(FakeMaster {
             authority: TestAuthority::new(),
             callers: Mutex::default(),

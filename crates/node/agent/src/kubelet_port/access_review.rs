@@ -122,7 +122,7 @@ impl AccessReviewer {
         grant_lifetime: Duration,
         ask: impl Future<Output = Result<Option<UserInfo>, Refusal>>,
     ) -> Result<Option<UserInfo>, Refusal> {
-        let key = xebec_rpc::pinned::hash(question);
+        let key = xebec_transport::pinned::hash(question);
         if let Some((_, user)) = self.cache().get(&key).filter(|(expiry, _)| Instant::now() < *expiry) {
             return Ok(user.clone());
         }

@@ -24,7 +24,7 @@ use xebec_apimachinery::object::Object;
 use xebec_client::Client;
 use xebec_json::json;
 use xebec_model::certificate_signing_request::{KIND as REQUESTS, status};
-use xebec_rpc::{pinned, tls};
+use xebec_transport::{pinned, tls};
 
 use super::port_config::CertificateFiles;
 use crate::clock::Clock;

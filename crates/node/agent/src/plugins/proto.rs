@@ -1,6 +1,6 @@
 //! The generated code of the protocols that plugins serve.
 
-pub(crate) use xebec_rpc::plugins::{csi, registration};
+pub(crate) use xebec_node_rpc::{csi, registration};
 
 #[allow(unreachable_pub, dead_code)]
 pub(crate) mod dra {

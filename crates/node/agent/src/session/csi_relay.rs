@@ -11,8 +11,8 @@ use hyper::http::uri::PathAndQuery;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::{Request, Response, Status};
-use xebec_rpc::node::v1::csi_relay_server::CsiRelay;
-use xebec_rpc::node::v1::{RelayRequest, RelayResponse};
+use xebec_node_rpc::v1::csi_relay_server::CsiRelay;
+use xebec_node_rpc::v1::{RelayRequest, RelayResponse};
 
 use super::unavailable;
 use crate::plugins::PluginConnection;

@@ -13,8 +13,8 @@ use tokio_util::io::{StreamReader, SyncIoBridge};
 use tonic::{Request, Response, Status, Streaming};
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::time::rfc3339;
-use xebec_rpc::node::v1::folders_server::Folders;
-use xebec_rpc::node::v1::{
+use xebec_node_rpc::v1::folders_server::Folders;
+use xebec_node_rpc::v1::{
     ExportFolderRequest, FindDataRequest, FindDataResponse, FromWorker, ImportFolderRequest,
     ListFoldersRequest, ListFoldersResponse, ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest,
     SendFolderResponse, ToWorker,

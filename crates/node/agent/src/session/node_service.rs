@@ -16,10 +16,10 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_apimachinery::error::{ApiError, Reason, bad_request};
 use xebec_client::Cache;
-use xebec_rpc::error::to_status;
-use xebec_rpc::node::v1::node_server::Node;
+use xebec_node_rpc::v1::node_server::Node;
 use xebec_rpc::v1;
 use xebec_runtime::{Runtime, RuntimeError, Sandbox};
+use xebec_transport::error::to_status;
 
 use self::stream_quota::StreamQuota;
 use crate::clock::Clock;

@@ -18,8 +18,8 @@ use tokio_rustls::TlsConnector;
 use xebec_apimachinery::object::Object;
 use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{ApiError, Reason};
-use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_runtime::fake::Behavior;
+use xebec_transport::bundle_verifier::BundleVerifier;
 
 use super::test_cluster::{TestCluster, single_container};
 use crate::clock::Clock;

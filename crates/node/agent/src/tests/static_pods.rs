@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use xebec_json::json;
 use xebec_model::well_known::MIRROR_POD;
-use xebec_rpc::node::v1::node_server::Node as _;
+use xebec_node_rpc::v1::node_server::Node as _;
 use xebec_rpc::v1::LogsRequest;
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;

@@ -12,8 +12,8 @@ use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 use xebec_apimachinery::object::Object;
 use xebec_model::storage::uses_volume;
-use xebec_rpc::node::v1::worker_job::Task;
-use xebec_rpc::node::v1::{BackupTask, JobResult, JobStep, StepOutcome, ToWorker, WorkerJob, to_worker};
+use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{BackupTask, JobResult, JobStep, StepOutcome, ToWorker, WorkerJob, to_worker};
 use xebec_runtime::PodPause;
 use xebec_volume_backup::WorkerChannel;
 

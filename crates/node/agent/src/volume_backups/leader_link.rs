@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures::stream::{BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
-use xebec_rpc::node::v1::from_worker::Message;
-use xebec_rpc::node::v1::{FromWorker, JobResult, JobStep, ToWorker, WorkerJob, to_worker};
+use xebec_node_rpc::v1::from_worker::Message;
+use xebec_node_rpc::v1::{FromWorker, JobResult, JobStep, ToWorker, WorkerJob, to_worker};
 use xebec_volume_backup::WorkerChannel;
 
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail, ensure};
 use xebec_apimachinery::object::Object;
 use xebec_file_tree::TreeReceiver;
-use xebec_rpc::node::v1::worker_job::Task;
-use xebec_rpc::node::v1::{JobStep, RestoreTask, WorkerJob};
+use xebec_node_rpc::v1::worker_job::Task;
+use xebec_node_rpc::v1::{JobStep, RestoreTask, WorkerJob};
 use xebec_volume_backup::WorkerChannel;
 use xebec_volume_records::local_disk::{FolderContent, IMAGE_FILE, is_local_disk};
 

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use xebec_apimachinery::object::Object;
 use xebec_file_tree::{TreeReceiver, TreeSender};
 use xebec_model::persistent_volume::KIND as VOLUMES;
-use xebec_rpc::node::v1::{
+use xebec_node_rpc::v1::{
     ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse, TreeChanges,
 };
 use xebec_runtime::disk_usage;

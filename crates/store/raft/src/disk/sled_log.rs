@@ -13,13 +13,13 @@ use std::path::Path;
 
 use prost::Message;
 use sled::{IVec, Tree};
-use xebec_rpc::raft::v1;
 
 use crate::disk::database::{self, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::sled_tree::SledTree;
 use crate::log::positions::LogPositions;
 use crate::log::wal::BATCH_BYTES;
+use crate::proto::v1;
 use crate::types::{self, Entry, LogId};
 
 pub(super) const TREE: &str = "log";

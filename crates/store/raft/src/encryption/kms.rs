@@ -9,7 +9,7 @@ use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response};
 use tonic_prost::ProstCodec;
-use xebec_rpc::error::with_causes;
+use xebec_transport::error::with_causes;
 
 use super::EncryptionError;
 use super::provider::KeyEnvelope;

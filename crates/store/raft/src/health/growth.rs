@@ -10,8 +10,9 @@ use std::collections::HashMap;
 use std::fmt;
 
 use indicatif::HumanBytes;
-use xebec_rpc::raft::v1::HealthReport;
 use xebec_state::{Key, Operation, State, Transaction};
+
+use crate::proto::v1::HealthReport;
 
 /// The free space that a disk keeps, in addition to room for a second copy of the state.
 const MIN_FREE_BYTES: u64 = 64 << 20;

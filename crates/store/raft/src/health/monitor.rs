@@ -11,7 +11,6 @@ use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic::Status;
 use xebec_host::wakeups::next_tick_at;
-use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
 
 use crate::disk::record_cipher::random_bytes;
 use crate::disk::{rebuild, space};
@@ -23,6 +22,7 @@ use crate::health::store_limit::GrowthRefusal;
 use crate::health::voting_right::VotingRight;
 use crate::node::membership::MembershipChange;
 use crate::node::raft_handle::RaftHandle;
+use crate::proto::v1::{DiskPosition, HealthExchange, HealthReport};
 use crate::transport::channels::TrafficClass;
 use crate::types::Member;
 use crate::worker::run_blocking;

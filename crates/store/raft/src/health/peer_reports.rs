@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
+
+use crate::proto::v1::{DiskPosition, HealthExchange, HealthReport};
 
 /// A master that has not reported for this long is silent.
 const REPORT_LIFETIME: Duration = Duration::from_secs(3);

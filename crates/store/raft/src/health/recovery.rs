@@ -2,12 +2,12 @@
 
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
-use xebec_rpc::raft::v1::HealthReport;
 
 use crate::disk::rebuild;
 use crate::health::monitor::ANSWER_TIMEOUT;
 use crate::health::voting_right::{VotingRight, newest_term};
 use crate::node::raft_handle::{QuorumProof, RaftHandle};
+use crate::proto::v1::HealthReport;
 use crate::types::LogId;
 
 impl RaftHandle {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use indicatif::HumanBytes;
 use tokio::time::Instant;
-use xebec_rpc::raft::v1::HealthReport;
 
 use crate::health::growth::disk_limit;
 use crate::log::writer::STALL_TIME;
+use crate::proto::v1::HealthReport;
 use crate::{MemberStatus, RaftNode};
 
 /// What a member answers when it is asked how it is.

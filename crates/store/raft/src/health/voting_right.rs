@@ -12,7 +12,7 @@
 //! A master that was set back does not know it. So it neither gives nor asks for a member's vote until it has heard
 //! from that member since its start.
 
-use xebec_rpc::raft::v1::HealthReport;
+use crate::proto::v1::HealthReport;
 
 /// The part that this master may take in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

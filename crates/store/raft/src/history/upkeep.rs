@@ -13,10 +13,10 @@ use rangemap::RangeSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::Status;
 use xebec_history::{HistoryPage, HistoryQuery, HistoryRecord};
-use xebec_rpc::raft::v1::{ReadHistoryRequest, ReadHistoryResponse};
 
 use super::folder::HistoryFolder;
 use crate::node::raft_handle::{RaftHandle, to_status};
+use crate::proto::v1::{ReadHistoryRequest, ReadHistoryResponse};
 use crate::transport::channels::TrafficClass;
 use crate::worker::run_blocking;
 use crate::{Member, RaftNode};

@@ -8,10 +8,10 @@ use std::ops::Range;
 
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
-use xebec_rpc::raft::v1;
 
 use crate::disk::record_cipher::RecordCipher;
 use crate::log::positions::LogPositions;
+use crate::proto::v1;
 use crate::types::{self, Entry};
 
 /// Where an entry is within the content of its batch.

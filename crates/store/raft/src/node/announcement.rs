@@ -16,10 +16,10 @@ use futures::future::join_all;
 use tokio::time::timeout;
 use tonic::{Code, Response, Status};
 use xebec_host::wakeups::next_tick;
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::peer_client::PeerClient;
 
 use crate::node::raft_handle::RaftHandle;
+use crate::proto::v1;
+use crate::proto::v1::peer_client::PeerClient;
 use crate::transport::channels::TrafficClass;
 use crate::types::{self, Member};
 

@@ -6,14 +6,14 @@ use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::timeout;
 use tonic::{Response, Status};
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::propose_batch_response::Outcome;
 use xebec_state::TransactionReply;
 
 use crate::node::batch_queue::{BatchQueue, BatchReader, RequestBatch};
 use crate::node::raft_handle::{
     PROPOSE_TIMEOUT, ProposeError, RaftHandle, TermLeader, from_status, to_status,
 };
+use crate::proto::v1;
+use crate::proto::v1::propose_batch_response::Outcome;
 use crate::transport::channels::TrafficClass;
 use crate::types::Member;
 

@@ -12,10 +12,10 @@ use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, Instant as _, RaftMetrics, ServerState};
 use tokio::time::timeout;
 use xebec_host::wakeups::next_tick;
-use xebec_rpc::raft::v1;
 
 use crate::node::leadership::has_lost_quorum;
 use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, no_majority_error};
+use crate::proto::v1;
 use crate::types::{self, Member, Membership, TypeConfig};
 
 /// A member must have answered within this time to get a vote or the leadership.

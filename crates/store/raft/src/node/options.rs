@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use openraft::{Config, SnapshotPolicy};
-use xebec_rpc::tls::Connector;
+use xebec_transport::tls::Connector;
 
 use crate::disk::record_cipher::RecordCipher;
 use crate::settings::RaftSettings;

@@ -16,8 +16,6 @@ use openraft::{Instant as _, Raft, ReadPolicy, ServerState};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tonic::{Code, Status};
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::peer_client::PeerClient;
 use xebec_state::TransactionReply;
 
 use crate::health::monitor::HealthMonitor;
@@ -26,6 +24,8 @@ use crate::log::store::LogObserver;
 use crate::node::forwarding::ForwardingQueue;
 use crate::node::leadership::{Leadership, has_lost_quorum};
 use crate::node::proposal_queue::ProposalQueue;
+use crate::proto::v1;
+use crate::proto::v1::peer_client::PeerClient;
 use crate::settings::RaftSettings;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::StateObserver;

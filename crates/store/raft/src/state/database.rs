@@ -20,13 +20,13 @@ use std::path::Path;
 
 use prost::Message;
 use xebec_files::{if_found, rename_durably};
-use xebec_rpc::raft::v1;
 use xebec_state::{Key, ObjectEntry, State};
 
 use crate::disk::database::{self, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::{derived_files, space};
 use crate::log::durable_position::DurablePosition;
+use crate::proto::v1;
 use crate::settings::RaftSettings;
 use crate::state::chunk_store::ChunkStore;
 use crate::state::store::{AppliedState, LoadedState};

@@ -7,7 +7,6 @@ use futures::stream;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
-use xebec_rpc::raft::v1;
 use xebec_state::{Key, Operation, Transaction};
 
 use crate::disk::database::{self, DatabaseError};
@@ -16,6 +15,7 @@ use crate::log::durable_position::DurablePosition;
 use crate::log::positions::LogPositions;
 use crate::log::sector::SECTOR_BYTES;
 use crate::log::store::LogStore;
+use crate::proto::v1;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::{LoadedState, StateStore};
 use crate::tests::QUICK;

@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 #[cfg(not(test))]
 pub(crate) use tonic::transport::Channel;
 use tonic::transport::{Endpoint, Error};
-use xebec_rpc::tls::Connector;
+use xebec_transport::tls::Connector;
 
 #[cfg(test)]
 pub(crate) use crate::tests::simulation::network::Channel;

@@ -5,9 +5,9 @@
 
 use futures::channel::mpsc;
 use tonic::{Status, Streaming};
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::raft_client::RaftClient;
 
+use crate::proto::v1;
+use crate::proto::v1::raft_client::RaftClient;
 use crate::transport::channels::Channel;
 
 /// A call of `AppendEntries` with at most one unanswered heartbeat.

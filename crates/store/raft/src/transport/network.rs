@@ -17,11 +17,11 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::raft_client::RaftClient;
-use xebec_rpc::tls::Connector;
+use xebec_transport::tls::Connector;
 
 use crate::node::removal::{MembershipObservation, RemovalEvidence};
+use crate::proto::v1;
+use crate::proto::v1::raft_client::RaftClient;
 use crate::settings::RaftSettings;
 use crate::state::machine::SnapshotState;
 use crate::transport::address_book::AddressBook;

@@ -10,13 +10,13 @@ use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLe
 use openraft::storage::Snapshot;
 use tokio::sync::oneshot;
 use tonic::{Request, Response, Status, Streaming};
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::snapshot_chunk::Part;
 
 use crate::node::feature_level::{FeatureLevel, LEVEL_HEADER};
 use crate::node::membership::MembershipChange;
 use crate::node::raft_handle::{QuorumProof, RaftHandle, to_status};
 use crate::node::removal::MembershipObservation;
+use crate::proto::v1;
+use crate::proto::v1::snapshot_chunk::Part;
 use crate::transport::heartbeat::answer_heartbeat;
 use crate::transport::network::MAX_MESSAGE_BYTES;
 use crate::types::{self, MissingField, SnapshotMeta, StoredMembership, TypeConfig, Vote};

@@ -10,11 +10,11 @@ use futures::{StreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::raft_client::RaftClient;
-use xebec_rpc::raft::v1::snapshot_chunk::Part;
 use xebec_state::State;
 
+use crate::proto::v1;
+use crate::proto::v1::raft_client::RaftClient;
+use crate::proto::v1::snapshot_chunk::Part;
 use crate::transport::channels::Channel;
 
 /// The size of a part, in bytes.

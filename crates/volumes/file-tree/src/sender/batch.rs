@@ -4,8 +4,8 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use prost::Message as _;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{TreeChange, TreeChanges};
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{TreeChange, TreeChanges};
 
 const BATCH_BYTES: usize = 256 << 10;
 /// Also a pass without changes shows its progress, and notices that its receiver has left.

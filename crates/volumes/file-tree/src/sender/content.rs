@@ -8,8 +8,8 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use bytes::Bytes;
 use rustix::fs::SeekFrom;
 use rustix::io::Errno;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{CloseFile, FileBlock, FileRange, OpenFile, open_file};
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{CloseFile, FileBlock, FileRange, OpenFile, open_file};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::batch::ChangeBatch;

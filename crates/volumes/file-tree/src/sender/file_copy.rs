@@ -5,8 +5,8 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{FileBlock, TreeChanges, open_file};
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{FileBlock, TreeChanges, open_file};
 
 use super::PassStart;
 use super::batch::ChangeBatch;

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use rustic_core::{BytesList, ErrorKind, FileType, Id, ReadBackend, RusticError, RusticResult, WriteBackend};
-use xebec_rpc::node::v1::storage_call::Action;
-use xebec_rpc::node::v1::{RepositoryFileKind, StorageAnswer, StorageCall, StorageRange};
+use xebec_node_rpc::v1::storage_call::Action;
+use xebec_node_rpc::v1::{RepositoryFileKind, StorageAnswer, StorageCall, StorageRange};
 
 use super::parent_link::ParentLink;
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow};
 use rustic_core::repofile::SnapshotFile;
-use xebec_rpc::node::v1::{BackupSource, BackupTask, JobResult, JobStep};
+use xebec_node_rpc::v1::{BackupSource, BackupTask, JobResult, JobStep};
 use xebec_rpc::v1::VolumeBackup;
 
 use super::instant::VolumeInstant;

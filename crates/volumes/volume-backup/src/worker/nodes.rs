@@ -11,7 +11,7 @@ use rustic_core::repofile::{Metadata, Node, NodeType};
 use rustix::fs::{FileType, RawMode};
 use xebec_file_tree::{TreeEntry, read_attributes};
 use xebec_json::json;
-use xebec_rpc::node::v1::{ExtendedAttribute, FileAttributes};
+use xebec_node_rpc::v1::{ExtendedAttribute, FileAttributes};
 
 /// The years 1 to 8999. A file can have any time, but restic's JSON cannot.
 const SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=221_845_391_999;

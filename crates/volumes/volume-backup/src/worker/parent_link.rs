@@ -10,8 +10,8 @@ use std::thread;
 use anyhow::{Context as _, Result, bail, ensure};
 use bytes::Bytes;
 use prost::Message as _;
-use xebec_rpc::node::v1::from_worker::Message;
-use xebec_rpc::node::v1::{FromWorker, JobStep, StorageAnswer, StorageCall, ToWorker, WorkerJob, to_worker};
+use xebec_node_rpc::v1::from_worker::Message;
+use xebec_node_rpc::v1::{FromWorker, JobStep, StorageAnswer, StorageCall, ToWorker, WorkerJob, to_worker};
 
 use crate::worker_channel::{MAX_OPEN_CALLS, encode_frame};
 

@@ -9,7 +9,7 @@ use rustic_core::{
     CheckOptions, ConfigOptions, Credentials, KeyOptions, OpenStatus, PruneOptions, ReadSubsetOption,
     Repository, RepositoryBackends, RepositoryOptions, RusticResult,
 };
-use xebec_rpc::node::v1::{PruneTask, RepositoryKey};
+use xebec_node_rpc::v1::{PruneTask, RepositoryKey};
 use xebec_rpc::v1::VolumeBackup;
 
 use super::backend::MasterBackend;

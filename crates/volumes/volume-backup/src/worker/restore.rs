@@ -14,8 +14,8 @@ use bytes::Bytes;
 use rustic_core::repofile::{BlobType, Node, NodeType, SnapshotFile};
 use rustic_core::{BlobId, DataId, IndexedFullStatus, Repository};
 use xebec_file_tree::TreeReceiver;
-use xebec_rpc::node::v1::tree_change::Change;
-use xebec_rpc::node::v1::{
+use xebec_node_rpc::v1::tree_change::Change;
+use xebec_node_rpc::v1::{
     CloseFile, FileBlock, HardLink, OpenFile, SpecialFile, TreeChange, TreeChanges, open_file,
 };
 use xebec_rpc::v1::VolumeBackup;

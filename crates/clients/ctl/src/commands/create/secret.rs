@@ -149,7 +149,7 @@ fn parse_key(bytes: &[u8]) -> Result<PrivateKeyDer<'static>> {
 /// Rejects a key that does not match the certificate. Key types that the TLS library does not know are
 /// accepted: another server may support them.
 fn check_key_matches(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Result<()> {
-    match CertifiedKey::from_der(chain, key, &xebec_rpc::tls::provider()) {
+    match CertifiedKey::from_der(chain, key, &xebec_transport::tls::provider()) {
         Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => bail!(
             "the key does not match the certificate: use the matching key, and put the server's \
              certificate first in --cert"

@@ -10,11 +10,11 @@ use tonic::Streaming;
 use xebec_apimachinery::object::Object;
 use xebec_client::{ApiError, Client};
 use xebec_ctl_core::containers::request_stream;
-use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::port_forward_request::{Message as Outgoing, Start};
 use xebec_rpc::v1::port_forward_response::Message as Incoming;
 use xebec_rpc::v1::{PortForwardRequest, PortForwardResponse};
+use xebec_transport::error::from_status;
 
 use crate::session::Session;
 

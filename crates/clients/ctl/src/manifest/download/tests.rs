@@ -205,7 +205,7 @@ async fn verifies_the_servers_certificate() {
     let key = KeyPair::generate().expect("key is generated");
     let certificate = CertificateParams::new(vec!["localhost".to_owned()]).expect("valid name");
     let certificate = certificate.self_signed(&key).expect("certificate is signed").der().clone();
-    let config = ServerConfig::builder_with_provider(xebec_rpc::tls::provider());
+    let config = ServerConfig::builder_with_provider(xebec_transport::tls::provider());
     let config =
         config.with_safe_default_protocol_versions().expect("supported TLS versions").with_no_client_auth();
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));

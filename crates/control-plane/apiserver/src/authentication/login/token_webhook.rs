@@ -92,7 +92,7 @@ impl TokenWebhook {
         token: &str,
         source: Option<IpAddr>,
     ) -> Result<User, String> {
-        let hash = xebec_rpc::pinned::hash(token.as_bytes());
+        let hash = xebec_transport::pinned::hash(token.as_bytes());
         let now = settings.clock.now().as_second();
         let cached = self.answers().get(&hash).cloned();
         let user = match cached.filter(|answer| now.abs_diff(answer.asked_at) < self.cache_seconds) {

@@ -10,8 +10,8 @@ use xebec_json::json;
 use xebec_kinds::resource_table;
 use xebec_metrics::OPEN_METRICS;
 use xebec_model::node::status::daemon_endpoints::kubelet_endpoint;
-use xebec_rpc::node::v1::ScrapeRequest;
-use xebec_rpc::node::v1::stats_client::StatsClient;
+use xebec_node_rpc::v1::ScrapeRequest;
+use xebec_node_rpc::v1::stats_client::StatsClient;
 
 use crate::outbound::Outbound;
 use crate::rest::Reply;

@@ -2,11 +2,11 @@
 
 use tonic::Request;
 use xebec_json::{Value, json};
-use xebec_rpc::error::from_status;
 use xebec_rpc::object::encode;
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
 use xebec_state::{Key, Transaction};
+use xebec_transport::error::from_status;
 
 use super::{RestFixture, TestRequest};
 use crate::grpc::ResourcesService;

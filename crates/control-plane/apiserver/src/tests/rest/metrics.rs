@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use xebec_json::json;
-use xebec_rpc::node::v1::{UsageResponse, usage_response};
+use xebec_node_rpc::v1::{UsageResponse, usage_response};
 use xebec_rpc::v1::Usage;
 
 use super::{RestFixture, TestRequest};

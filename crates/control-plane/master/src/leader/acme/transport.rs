@@ -11,7 +11,7 @@ use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use rustls::pki_types::CertificateDer;
-use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_transport::bundle_verifier::BundleVerifier;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const MAX_RESPONSE_BYTES: usize = 256 << 10;
@@ -61,7 +61,7 @@ pub(super) fn client_builder(roots: &[CertificateDer<'static>]) -> reqwest::Clie
 
 /// Tenants read the message, and a URL may have a token.
 fn describe(error: reqwest::Error) -> Error {
-    let cause = xebec_rpc::error::with_causes(&error.without_url());
+    let cause = xebec_transport::error::with_causes(&error.without_url());
     Error::Other(
         format!(
             "the leader cannot reach the CA: {cause}: check directory and ca.crt in secret kube-system/acme"
@@ -106,7 +106,7 @@ mod tests {
         let chain = vec![identity.cert.der().clone()];
         let transport = AcmeTransport::new(&chain).expect("a client");
         let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-        let builder = ServerConfig::builder_with_provider(xebec_rpc::tls::provider());
+        let builder = ServerConfig::builder_with_provider(xebec_transport::tls::provider());
         let builder = builder.with_safe_default_protocol_versions().expect("supported");
         let config = builder.with_no_client_auth().with_single_cert(chain, key).expect("TLS");
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");

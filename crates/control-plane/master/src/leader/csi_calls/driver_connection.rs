@@ -10,8 +10,8 @@ use xebec_apiserver::ApiServer;
 use xebec_controllers::csi::{
     CallFailure, CallSecrets, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind,
 };
-use xebec_rpc::node::v1::RelayRequest;
-use xebec_rpc::node::v1::csi_relay_client::CsiRelayClient;
+use xebec_node_rpc::v1::RelayRequest;
+use xebec_node_rpc::v1::csi_relay_client::CsiRelayClient;
 
 use super::messages::{self, EncodedCall};
 

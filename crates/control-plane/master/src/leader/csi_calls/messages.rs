@@ -5,11 +5,13 @@ use xebec_controllers::csi::{
     AccessMode, CallFailure, CreatedVolume, CsiAnswer, CsiRequest, DriverCapabilities, NewVolume, StringMap,
     VolumeAccess,
 };
-use xebec_rpc::plugins::csi as proto;
-use xebec_rpc::plugins::csi::controller_service_capability::rpc::Type as ControllerRpc;
-use xebec_rpc::plugins::csi::node_service_capability::{self, rpc::Type as NodeRpc};
-use xebec_rpc::plugins::csi::plugin_capability::service::Type as PluginService;
-use xebec_rpc::plugins::csi::volume_capability::{self, AccessType, access_mode::Mode};
+use xebec_node_rpc::csi as proto;
+use xebec_node_rpc::csi::controller_service_capability::rpc::Type as ControllerRpc;
+use xebec_node_rpc::csi::node_service_capability;
+use xebec_node_rpc::csi::node_service_capability::rpc::Type as NodeRpc;
+use xebec_node_rpc::csi::plugin_capability::service::Type as PluginService;
+use xebec_node_rpc::csi::volume_capability::access_mode::Mode;
+use xebec_node_rpc::csi::volume_capability::{self, AccessType};
 
 type AnswerDecoder = fn(&[u8], DriverCapabilities) -> Result<CsiAnswer, CallFailure>;
 

@@ -7,10 +7,10 @@ use tokio_stream::StreamExt as _;
 use tonic::Status;
 use tonic::transport::Channel;
 use xebec_model::image_push::ImagePush;
-use xebec_rpc::error::to_status;
-use xebec_rpc::node::v1::ListArchivesRequest;
-use xebec_rpc::node::v1::images_client::ImagesClient;
+use xebec_node_rpc::v1::ListArchivesRequest;
+use xebec_node_rpc::v1::images_client::ImagesClient;
 use xebec_rpc::v1::{ArchiveId, PushImageRequest};
+use xebec_transport::error::to_status;
 
 use crate::leader::LeaderTerm;
 

@@ -5,8 +5,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::Outbound;
-use xebec_rpc::node::v1::folders_client::FoldersClient;
-use xebec_rpc::node::v1::{
+use xebec_node_rpc::v1::folders_client::FoldersClient;
+use xebec_node_rpc::v1::{
     ReceiveFolderRequest, ReceiveFolderResponse, SendFolderRequest, SendFolderResponse,
 };
 use xebec_volume_records::local_disk::is_local_disk;

@@ -27,7 +27,7 @@ impl IsolatedMaster {
     }
 
     pub(super) fn try_start(config: &MasterConfig) -> Result<Self, MasterError> {
-        xebec_rpc::tls::install_provider();
+        xebec_transport::tls::install_provider();
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
         let started = runtime.block_on(Box::pin(start(
             config.clone(),

@@ -14,7 +14,7 @@ use crate::own_threads::run_on;
 
 #[tokio::test]
 async fn busy_requests_delay_neither_writes_nor_heartbeats() {
-    xebec_rpc::tls::install_provider();
+    xebec_transport::tls::install_provider();
     let dir = tempfile::tempdir().expect("temporary folder");
     let free = std::net::TcpListener::bind("127.0.28.1:0").and_then(|socket| socket.local_addr());
     let config = MasterConfig { client_address: free.expect("a free port").to_string(), ..config(&dir) };

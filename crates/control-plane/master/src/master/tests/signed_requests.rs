@@ -10,7 +10,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use xebec_apimachinery::object::Object;
 use xebec_apiserver::{Patch, Target};
 use xebec_json::json;
-use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_transport::bundle_verifier::BundleVerifier;
 
 use super::*;
 use crate::pki::{CertificateAuthority, ReservedAddresses};
@@ -64,7 +64,7 @@ async fn connects(
     let port = if is_client_port { MasterPort::Client } else { MasterPort::Peer };
     let port = listen::tests::config_for(port, server.clone(), ca);
     roots.add(ca_der.into()).expect("a CA");
-    let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider())
+    let config = ClientConfig::builder_with_provider(xebec_transport::tls::provider())
         .with_protocol_versions(&[version])
         .expect("supported")
         .with_root_certificates(roots)

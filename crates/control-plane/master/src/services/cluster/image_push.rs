@@ -3,9 +3,9 @@
 use tokio_stream::StreamExt as _;
 use tonic::{Status, Streaming};
 use xebec_apiserver::Outbound;
-use xebec_rpc::error::to_status;
-use xebec_rpc::node::v1::images_client::ImagesClient;
+use xebec_node_rpc::v1::images_client::ImagesClient;
 use xebec_rpc::v1::{PushImageRequest, PushImageResponse};
+use xebec_transport::error::to_status;
 
 pub(super) async fn relay(
     outbound: &Outbound,

@@ -3,12 +3,12 @@
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
 use tonic::{Status, Streaming};
+use xebec_node_rpc::v1::packages_client::PackagesClient;
 use xebec_package::PackageInstaller;
-use xebec_rpc::error::to_status;
-use xebec_rpc::node::v1::packages_client::PackagesClient;
 use xebec_rpc::v1::{
     DescribeHostRequest, DescribeHostResponse, InstallPackageRequest, InstallPackageResponse,
 };
+use xebec_transport::error::to_status;
 
 use crate::master::MasterContext;
 

@@ -105,7 +105,7 @@ mod tests {
     use expect_test::expect;
     use xebec_json::json;
     use xebec_raft::Member;
-    use xebec_rpc::raft::v1::HealthReport;
+    use xebec_raft::proto::v1::HealthReport;
     use xebec_state::{Key, Transaction};
 
     use super::*;

@@ -83,7 +83,7 @@ fn self_signed_acceptor() -> tokio_rustls::TlsAcceptor {
     let generated = rcgen::generate_simple_self_signed(["nobody".to_owned()]).expect("a certificate");
     let key =
         rustls::pki_types::PrivateKeyDer::try_from(generated.signing_key.serialize_der()).expect("a key");
-    let config = rustls::ServerConfig::builder_with_provider(xebec_rpc::tls::provider())
+    let config = rustls::ServerConfig::builder_with_provider(xebec_transport::tls::provider())
         .with_safe_default_protocol_versions()
         .expect("versions")
         .with_no_client_auth()

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_transport::bundle_verifier::BundleVerifier;
 
 /// A server of another protocol may wait for more bytes, and never answer.
 const GREETING_TIMEOUT: Duration = Duration::from_millis(700);

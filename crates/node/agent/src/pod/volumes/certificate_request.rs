@@ -12,7 +12,7 @@ use xebec_model::pod_certificate_projection::{
 };
 use xebec_model::pod_certificate_request::{KIND as REQUESTS, status};
 use xebec_model::{BuiltInKind, PodCertificateProjection, condition, node, pod, service_account};
-use xebec_rpc::pinned;
+use xebec_transport::pinned;
 
 use super::token::service_account_name;
 

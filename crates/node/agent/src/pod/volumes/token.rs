@@ -60,7 +60,7 @@ impl TokenCache {
             TokenKey { pod_uid: pod.uid().to_owned(), audience: audience.to_owned(), life_seconds: seconds };
         let cached = self.tokens().get(&key).cloned();
         let now = self.clock.now();
-        let ca_hash = xebec_rpc::pinned::hash(&std::fs::read(&self.ca_certificate).unwrap_or_default());
+        let ca_hash = xebec_transport::pinned::hash(&std::fs::read(&self.ca_certificate).unwrap_or_default());
         if let Some(token) =
             cached.as_ref().filter(|token| now < token.renewal_time && token.ca_hash == ca_hash)
         {

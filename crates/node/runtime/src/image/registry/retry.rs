@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use reqwest::StatusCode;
 use url::Url;
-use xebec_rpc::handshake_failure;
+use xebec_transport::handshake_failure;
 
 use super::endpoint::server_address;
 use crate::image::{PullError, PullErrorKind};

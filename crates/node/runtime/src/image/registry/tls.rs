@@ -7,8 +7,8 @@ use rustls::ClientConfig;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use xebec_files::text_file;
-use xebec_rpc::bundle_verifier::BundleVerifier;
-use xebec_rpc::tls::client_identity;
+use xebec_transport::bundle_verifier::BundleVerifier;
+use xebec_transport::tls::client_identity;
 
 use super::config::TlsConfig;
 

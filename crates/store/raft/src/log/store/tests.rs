@@ -43,7 +43,7 @@ async fn heartbeat_requires_the_durable_vote_and_matching_entries() {
     let mut log = reopened_log(dir.path(), 3).await;
     let observer = log.observer();
     let vote = |term| {
-        let wire = xebec_rpc::raft::v1::Vote { term, node_id: 4, committed: true };
+        let wire = crate::proto::v1::Vote { term, node_id: 4, committed: true };
         types::vote_from_wire(Some(&wire)).expect("valid")
     };
     assert!(!observer.is_following(&vote(2), None), "no vote yet");

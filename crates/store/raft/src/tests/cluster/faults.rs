@@ -55,15 +55,15 @@ async fn master_of_another_cluster_is_refused() {
     let single = TestMember::start(dir.path(), 1, bind(), false).await.expect("starts");
     let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", single.member.peer_address));
     let channel = channel.expect("an address").connect().await.expect("connects");
-    let mut client = xebec_rpc::raft::v1::raft_client::RaftClient::new(channel);
+    let mut client = crate::proto::v1::raft_client::RaftClient::new(channel);
     let ours = cluster_id(dir.path());
     for (cluster_id, to, why) in [
         ("other", 1, "this master belongs to another cluster"),
         (&*ours, 9, "this address now belongs to another master"),
     ] {
-        let envelope = xebec_rpc::raft::v1::Envelope { cluster_id: cluster_id.into(), from: 7, to };
-        let vote = xebec_rpc::raft::v1::Vote { term: 99, node_id: 7, committed: true };
-        let request = xebec_rpc::raft::v1::VoteRequest {
+        let envelope = crate::proto::v1::Envelope { cluster_id: cluster_id.into(), from: 7, to };
+        let vote = crate::proto::v1::Vote { term: 99, node_id: 7, committed: true };
+        let request = crate::proto::v1::VoteRequest {
             envelope: Some(envelope),
             vote: Some(vote),
             ..Default::default()

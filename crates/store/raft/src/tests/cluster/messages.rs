@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use tonic::Code;
 use tonic::transport::Channel;
-use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::peer_client::PeerClient;
-use xebec_rpc::raft::v1::raft_client::RaftClient;
-use xebec_rpc::raft::v1::snapshot_chunk::Part;
 
 use super::*;
+use crate::proto::v1;
+use crate::proto::v1::peer_client::PeerClient;
+use crate::proto::v1::raft_client::RaftClient;
+use crate::proto::v1::snapshot_chunk::Part;
 
 async fn channel(to: &TestMember) -> Channel {
     let endpoint = tonic::transport::Endpoint::from_shared(format!("http://{}", to.member.peer_address));

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use tonic::Status;
-use xebec_rpc::raft::v1::Envelope;
+
+use crate::proto::v1::Envelope;
 
 static ISOLATED: Mutex<BTreeSet<(String, u64)>> = Mutex::new(BTreeSet::new());
 

@@ -9,7 +9,7 @@ use reqwest::{Client, RequestBuilder, Url};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use xebec_json::json;
-use xebec_rpc::error::with_causes;
+use xebec_transport::error::with_causes;
 
 use super::{ChallengeRecord, RecordChange, TTL_SECONDS};
 use crate::leader::acme::settings::SettingsError;

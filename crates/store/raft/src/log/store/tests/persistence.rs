@@ -16,7 +16,7 @@ fn entry(term: u64, index: u64, bytes: usize) -> Entry {
 }
 
 fn vote(term: u64) -> Vote {
-    let wire = xebec_rpc::raft::v1::Vote { term, node_id: 4, committed: false };
+    let wire = crate::proto::v1::Vote { term, node_id: 4, committed: false };
     vote_from_wire(Some(&wire)).expect("valid")
 }
 
