@@ -4,9 +4,16 @@
 //! - A clone shares all maps and strings. A change copies only the maps and lists on its path.
 //! - Keys are sorted, so equal values have equal text.
 //!
-//! `serde_json` reads and writes the text. The names here are those of its `Value`, so that they need no learning.
+//! All other crates use these values. `serde_json` reads and writes the text. The names here are those of its `Value`,
+//! so that they need no learning.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - What a master has accepted, every component can read: no key has a special meaning, as one has in serde_json's own
+//!   `Value`.
+//! - A large map is a B-tree, so no order of keys makes inserting them quadratic.
 
 mod from_value;
 mod literal;

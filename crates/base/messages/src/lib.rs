@@ -1,8 +1,10 @@
-//! The messages of events, conditions, statuses and errors by which a reader decides.
+//! The messages of events, conditions, statuses and errors by which a reader, such as `xctl why`, decides.
 //!
 //! Kubernetes gives these causes no field, only a reason that many of them share, and most of the sentences are its
 //! own. So the sentence is the stored format. Each module here writes one family of messages, and reads it back into
 //! a type. Earlier releases write the same words, which the tests pin.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
 
 pub mod autoscaler;
 pub mod container_start;

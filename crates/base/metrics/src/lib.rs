@@ -1,6 +1,12 @@
-//! Prometheus metrics for the agent and the system pods, and the socket by which these pods give the agent their counts.
+//! The Prometheus pages and the small HTTP server of the agent and the system pods, and the socket by which these pods
+//! give the agent their counts of traffic.
 //!
 //! A data path only adds to atomic numbers. Names, labels and text exist only during a scrape.
+//!
+//! # Invariants
+//!
+//! - Metrics never hurt what they measure. Counting for a page takes no lock and no allocation, and a busy port stops
+//!   no process.
 
 pub mod count_socket;
 mod histogram;

@@ -14,11 +14,19 @@
 //! }
 //! ```
 //!
-//! A misspelled field does not compile, and neither does a container's field that is read from a volume.
-//! [`object`] has the fields of all kinds, and [`workload`] those that kinds with a pod template share.
-//! A file here adds its rules to the module of the same name.
+//! Each part of an object has a type, such as `Container`, so a container's field cannot be read from a volume.
+//! [`object`] has the fields of all kinds, and [`workload`] those that kinds with a pod template share. A file here
+//! adds its rules to the module of the same name: what a sidecar is, what a pod requests, which taints it tolerates.
+//!
+//! Nearly every crate depends on this one. So a feature has only its names here, and its decisions in a crate of its
+//! own.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - Product code names a field only through its constant. A misspelled string would read as "not set", but a
+//!   misspelled constant does not compile. Clippy and `cargo xtask verify` reject access by string.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,4 +1,7 @@
 //! The gRPC API for users, agents and system pods: its generated code, and objects on the wire.
+//!
+//! The code is generated from `proto/`. The agent's protocol is in `xebec-node-rpc`, that of the masters in
+//! `xebec-raft`, and what they all share in `xebec-transport`.
 
 /// Generated from `proto/xebec/v1`: the API for users, agents and system pods.
 #[allow(missing_docs, unreachable_pub, clippy::large_enum_variant)]

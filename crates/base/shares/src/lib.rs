@@ -1,11 +1,14 @@
 //! Limits that tenants share, such as the connections of a proxy or the bytes of unread answers.
 //!
-//! A tenant may hold a fraction of what the other tenants leave. Fixed shares would let a few greedy tenants use up
-//! the total. These shrink as the total fills: with halves of 4,096, the first greedy tenant gets 2,048, the second
-//! 1,024, and a modest one finds room beside ten of them. Network switches divide their buffers by the same rule,
-//! which they call a dynamic threshold.
+//! Every process uses them for what tenants can hold. Fixed shares would let a few greedy tenants use up the total.
+//! These shrink as the total fills: with halves of 4,096, the first greedy tenant gets 2,048, the second 1,024, and a
+//! modest one finds room beside ten of them. Network switches divide their buffers by the same rule, which they call a
+//! dynamic threshold.
 //!
-//! A tenant that holds nothing may take any amount that is free, so that an item larger than a share can pass.
+//! # Invariants
+//!
+//! - A tenant gets only a fraction of what the others leave, so several greedy ones still leave room for a modest one.
+//! - A tenant that holds nothing may take any amount that is free, so that an item larger than a share can pass.
 
 mod keyed_locks;
 mod ledger;

@@ -1,5 +1,9 @@
-//! What all protocols share: the TLS settings, the verifiers of servers, the codec, and the mapping between API errors
-//! and gRPC statuses. It has no generated code.
+//! What all protocols share: the TLS settings, the verifiers of servers, the codec, the server of the peer port, and
+//! the mapping between API errors and gRPC statuses. It has no generated code.
+//!
+//! # Invariants
+//!
+//! - One table maps API errors to gRPC statuses and back, so a client sees the same error over gRPC and REST.
 
 pub mod bundle_verifier;
 pub mod codec;

@@ -1,11 +1,15 @@
 //! The keys and certificates that users bring: to an Ingress, a registry, a webhook or an aggregated
 //! API.
 //!
-//! rustls with ring accepts fewer of them than Go does. This crate adds the missing ECDSA algorithms.
-//! For whatever still cannot work, it names the cause and the cure. The process that serves a
-//! certificate and those that report on it call the same function, so they cannot disagree.
+//! rustls with ring accepts fewer of them than Go does. This crate adds the missing ECDSA algorithms. For whatever
+//! still cannot work, it names the cause and the cure.
 //!
-//! It does no I/O and reads no clock.
+//! This crate is pure: it does no I/O and reads no clock.
+//!
+//! # Invariants
+//!
+//! - The process that serves a certificate and those that report on it call the same function, so `why` never calls a
+//!   refused certificate healthy.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,7 +1,11 @@
-//! A user's session with a cluster: what the commands of `xctl` and its web page both do, and how both word it.
+//! What the commands of `xctl` and its web page share: a user's session with a cluster.
 //!
-//! Nothing here prints, or reads the terminal or the environment. The larger requests return boxed futures,
-//! so that their code is generated here and not again in each caller's crate.
+//! It resolves kinds, gathers the facts for `why`, reads the history, carries out an undo, and words errors. The larger
+//! requests return boxed futures, so that their code is generated here and not again in each caller's crate.
+//!
+//! # Invariants
+//!
+//! - Nothing here prints, or reads the terminal or the environment, so a command and the page give the same answer.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

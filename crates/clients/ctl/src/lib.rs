@@ -1,10 +1,14 @@
-//! The command-line client `xctl`.
+//! The command-line client `xctl`: kubectl's commands over gRPC, and those for masters, tokens and backups.
 //!
 //! - `commands/` holds one file for each command.
 //! - `cli/` parses the command line, `selection/` resolves its arguments, and `manifest/` reads `-f`.
-//! - `session/` talks to the cluster, and `http` to other servers.
+//! - `session/` talks to the cluster, and `xebec-web-client` to other servers.
 //! - Only `output` prints.
-//! - Every error ends as one line on stderr with a hint, formatted by `output::error_hints`.
+//! - Every error ends as one line on stderr with a hint, which `xebec-ctl-core` words.
+//!
+//! # Invariants
+//!
+//! - Text from users is printed as text, never as terminal commands. An administrator reads what tenants have written.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

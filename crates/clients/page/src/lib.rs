@@ -1,4 +1,4 @@
-//! The web page of `xctl ui`. This process renders it, and the browser only shows it.
+//! The web page of `xctl ui`. This process renders each view, and sends it to the browser after each change.
 //!
 //! ```text
 //! masters ─► cluster_data (watches, polls) ─► views (HTML) ─► live_page ══ WebSocket ══ assets/page.js
@@ -6,10 +6,13 @@
 //!    └──────────────── actions, pod_streams ◄──── forms, keys ────┘
 //! ```
 //!
-//! Invariants:
+//! The crate's one function takes a session and a port.
+//!
+//! # Invariants
 //!
 //! - A view never waits. It shows what has arrived, so a dead node delays no other part of the page.
-//! - All HTML comes from templates that escape their values, and the browser never has the user's credentials.
+//! - Text from users is shown as text, never as HTML: all HTML comes from templates that escape their values.
+//! - The browser never has the user's credentials.
 //! - The cluster authorizes every request. The page hides buttons only so that it offers nothing that would fail.
 
 mod access;

@@ -1,12 +1,17 @@
 //! Explains why an object is not in the desired state, and what would fix it.
 //!
-//! This crate is pure: `xctl why` gathers the [`ClusterFacts`], calls [`explain`] and prints the result.
+//! This crate is pure: `xctl why` gathers the [`ClusterFacts`], which are the objects and events around the object and
+//! its traffic. Then it calls [`explain`] and prints the result.
 //!
 //! - `kinds/` has one file for each kind of object, `causes/` one for each cause. `evidence/` reads the facts.
 //! - If the cause is in another object, the explanation of that object comes first: a Deployment refers to
 //!   its pods, an Ingress to its Service.
 //! - An object that looks well is checked against what the nodes have counted: `causes/traffic/`.
-//! - The first sentence always contains the cause and its fix. Commands in the text can be pasted as they are.
+//!
+//! # Invariants
+//!
+//! - The first sentence has the cause and, if one is known, the fix, because a reader in a hurry reads no further.
+//! - Commands in the text can be pasted as they are.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

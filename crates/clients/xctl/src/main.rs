@@ -1,4 +1,4 @@
-//! `xctl` without the server, for Linux, macOS and Windows.
+//! `xctl` as a program of its own, for Linux, macOS and Windows. It has no master, no agent and no system pod.
 
 use std::process::ExitCode;
 use std::{env, panic, thread};

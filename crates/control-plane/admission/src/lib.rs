@@ -1,9 +1,14 @@
 //! Admission webhooks and policies: what matches a request, and what it decides.
 //!
-//! Stored objects are compiled once into a [`Webhook`], [`Policy`] or [`PolicyBinding`]. Compiling never
-//! fails: a defect shows when the part is used, and then the `failurePolicy` decides.
+//! Stored objects are compiled once into a [`Webhook`], [`Policy`] or [`PolicyBinding`]. The crate matches requests
+//! against them, evaluates policies, and reads the AdmissionReviews of webhooks.
 //!
 //! This crate is pure. The API server calls webhooks, reads parameters and applies patches.
+//!
+//! # Invariants
+//!
+//! - Compiling never fails. A defect shows when a request meets it, and the `failurePolicy` then decides. So a broken
+//!   configuration affects only the requests that it matches.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

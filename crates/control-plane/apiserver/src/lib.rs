@@ -1,4 +1,4 @@
-//! The API server: one pipeline for all requests, REST and gRPC.
+//! The API server: one pipeline for all requests, REST and gRPC, with authentication, RBAC, admission and watches.
 //!
 //! ```text
 //!  grpc/ and rest/     ─► authentication ─► authorization ─► flow control ─► verb
@@ -8,9 +8,9 @@
 //!  decode ─► mutating admission ─► defaulting ─► validation ─► quota ─► propose ─► audit
 //! ```
 //!
-//! A write is decided from one applied [`xebec_state::State`], as a transaction with
-//! preconditions. `pipeline/propose.rs` proposes it and decides again if the state changed in
-//! between. A read waits for a barrier and then reads a snapshot.
+//! A write is decided from one applied [`xebec_state::State`], as a transaction with preconditions.
+//! `pipeline/propose.rs` proposes it and decides again if the state changed in between. A read waits for a read barrier
+//! and then reads a snapshot. The server knows the store only as a trait, so its tests run on a store in memory.
 //!
 //! [`ApiServer`] owns the parts, and `server.rs` lists what each stage borrows. The server's methods are
 //! the verbs in `verbs/` and their driver in `pipeline.rs`. Only the two APIs and code that calls verbs,
@@ -18,6 +18,48 @@
 //!
 //! The verbs that other crates call return boxed futures, and a verb takes its body as one. Otherwise each calling
 //! crate, and each source of a body, would compile its own copy of the pipeline.
+//!
+//! # Invariants
+//!
+//! ## Correctness
+//!
+//! - Every proposal has a random ID, which its events keep. A master that loses the answer looks for that ID, so it
+//!   never mistakes another client's write for its own.
+//! - A write that is refused or changes nothing never passes Raft, so a lagging master could answer it wrongly. The
+//!   master therefore first catches up with every acknowledged write, which is called a *read barrier*. It does the
+//!   same before it calls a kind unknown, or refuses credentials.
+//! - A custom object is written only if its definition has not changed meanwhile, so an outdated schema never prunes
+//!   it.
+//! - A master deletes aggregated objects only after a read barrier shows that their namespace still terminates. Its
+//!   name may be in use again.
+//! - No webhook or policy can lock the cluster. They see neither their own kinds nor the writes that a master needs to
+//!   start.
+//!
+//! ## Access
+//!
+//! - A client needs an identity for everything but health checks, the version and joining. A node reads only its own
+//!   pods and their Secrets, ConfigMaps and claims, but all Nodes, Services, EndpointSlices and NetworkPolicies, and
+//!   what policies need of other pods.
+//! - A gRPC call is authenticated before its message is read, and a body is decoded only after authorization. So a
+//!   stranger causes little work.
+//! - A forwarded request never carries the caller's credentials. A `proxy` request goes only to a pod or a node,
+//!   through that node's agent, so a user cannot make the master itself connect to an address.
+//!
+//! ## Under load
+//!
+//! - Each request holds one of a fixed number of *seats*. A priority level always gets its own seats, and its users or
+//!   namespaces take turns. `system:masters` needs no seat, so an administrator can always get in.
+//! - A request takes its seat only after its body has arrived, so a slow sender delays nobody else.
+//! - Large requests share a few slots, and run beside the threads that serve the others. The audit log never delays a
+//!   request.
+//! - Lists and watches copy stored bytes, because decoded objects take several times the memory. Only a conversion, a
+//!   computed field or a form other than compact JSON decodes them.
+//! - A write wakes only the watchers that it may concern. A watcher is a position among the recent events and has no
+//!   queue, so a slow one costs no memory.
+//! - An answer counts against its tenant's share until its bytes have left the HTTP server, so clients that do not read
+//!   hold a bounded amount.
+//! - A quota counts most kinds by their keys, and remembers what it has measured of the others. So a write does not
+//!   decode its namespace.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

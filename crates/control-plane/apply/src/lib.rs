@@ -12,6 +12,11 @@
 //! This crate is pure: it has no clock, no randomness and no I/O. It awaits only the caller's
 //! conversions between versions. It recurses over values, so the caller bounds their depth.
 //!
+//! # Invariants
+//!
+//! - The results are those of Kubernetes' `structured-merge-diff`, because clients rely on them in detail. A test
+//!   repeats the calls of that library's tests.
+//!
 //! [Server-side apply]: https://kubernetes.io/docs/reference/using-api/server-side-apply/
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]

@@ -1,16 +1,36 @@
-//! The controllers. Each file has one controller: a pure function `reconcile(view, key, now) ->
-//! Plan` from the current state to the writes that bring the cluster closer to the desired state.
-//! The driver in the master watches for changes, calls the controllers and executes their plans.
-//! This crate does no I/O, reads no clock and uses no random numbers.
+//! The controllers. Each file has one controller: a pure function `reconcile(view, key, now) -> Plan` from the current
+//! state to the writes that bring the cluster closer to the desired state. A *plan* has the writes and events for one
+//! object. The driver in the master watches for changes, calls the controllers and executes their plans, which a change
+//! of leader can interrupt at any point.
 //!
 //! The controllers are grouped by subject: `workloads`, `network`, `storage`, `nodes` and `api`. The other
 //! modules are the machinery that they share.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
 //!
 //! Three rules hold for every controller and are tested:
 //!
 //! - It is level-triggered: the result depends on the state, never on the event.
 //! - It is idempotent: once its plans are executed, there is nothing left to write.
 //! - A status update preserves the fields of other writers.
+//!
+//! These hold as well:
+//!
+//! - A plan is bounded in bytes, and the rest follows in the next one. A small template times many replicas would
+//!   exhaust the leader.
+//! - When an object changes, its old version is used only to find the objects to reconcile. No plan depends on it,
+//!   because a new leader has no old versions.
+//! - A Job counts each pod once, and a CronJob starts each run once, wherever a plan is interrupted.
+//! - A bound claim never gets another volume. A volume is deleted through its driver only if it is released and
+//!   detached and has the policy `Delete`. Either mistake would lose data.
+//! - A volume is detached only after its node has unmounted it, was deleted, or is out of service, because a silent
+//!   node may still write. A fenced node gives up only the volumes of StatefulSets, whose pods it has promised to end.
+//! - For the same reason, a StatefulSet's pod is replaced only after its node has confirmed its end, was deleted, is
+//!   out of service, or has fenced itself.
+//! - An autoscaler's history is only in the leader's memory, which saves a write per measurement. A new leader makes up
+//!   for that by scaling later, never sooner.
 
 // Product code accesses fields through the model. Tests spell out paths, as an independent check.
 #![cfg_attr(test, allow(clippy::disallowed_methods))]

@@ -1,9 +1,12 @@
 //! The schemas of CustomResourceDefinitions: pruning, defaults and validation.
 //!
-//! [`check_schema`] judges a schema before it is stored. [`StructuralSchema`] applies a stored one to
-//! custom objects, and copes with one that was never checked.
+//! [`check_schema`] judges a schema before it is stored. [`StructuralSchema`] applies a stored one to custom objects.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - Any stored schema compiles, because an earlier release may have stored it unchecked.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,10 +1,21 @@
-//! The scheduler, without I/O. The driver in the master feeds changed objects to a [`SchedulingCache`] and a
-//! [`SchedulingQueue`], calls [`schedule_in_order`] for the pods that are ready, and writes the decisions.
+//! The scheduler: it takes nodes and pending pods, returns placements, and allocates volumes and devices. The driver in
+//! the master feeds changed objects to a [`SchedulingCache`] and a [`SchedulingQueue`], calls [`schedule_in_order`] for
+//! the pods that are ready, and writes the decisions.
 //!
-//! Filters (one file each under `filter/`) determine the feasible nodes. For every other node they
-//! return a [`FilterFailure`], which prints in Kubernetes' wording. Scores (under `score/`) rank
-//! the feasible nodes. [`filter_failures`] explains the result for one pod, node by node.
-//! A pod that fits nowhere may get a [`Nomination`]: a node on which pods of lower priority make room.
+//! Filters (one file each under `filter/`) determine the feasible nodes. For every other node they return a
+//! [`FilterFailure`]. Scores (under `score/`) rank the feasible nodes. [`filter_failures`] explains the result for one
+//! pod, node by node. A pod that fits nowhere may get a [`Nomination`]: a node on which pods of lower priority make
+//! room.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - The cache follows events. A waiting pod is tried again only after a change that can help it, so many unschedulable
+//!   pods cost little.
+//! - Every rejected node has a reason in Kubernetes' words. Tools and `why` read them.
+//! - The scheduler does not remember a preemption. It counts terminating victims as gone, so a later pass, even that of
+//!   another leader, finds the same room and takes no further victims.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,4 +1,4 @@
-//! Workloads that have no pods while nobody uses them. The leader, the other masters and the proxies share this state.
+//! Decides when a workload sleeps: it has no pods while nobody uses it, and the next use wakes it.
 //!
 //! ```text
 //!            no use for `sleep-after`             a proxy reports a use
@@ -7,10 +7,15 @@
 //!     └────────────────────────────── the leader ──────────────────────────┘
 //! ```
 //!
-//! Any master records a use, but only the leader leaves `Waking`. It does so after all deletions that it has begun, so a
-//! waiting client is never sent to a pod that is about to be deleted.
+//! The leader, the other masters and the proxies share this state. The names of its annotations and conditions are in
+//! `xebec-model`, and the terms of the proxies' reports in `xebec-service-routes`.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - Any master records a use, but only the leader leaves `Waking`. It does so after all deletions that it has begun,
+//!   so a waiting client is never sent to a pod that is about to be deleted.
 
 use std::time::Duration;
 

@@ -1,7 +1,12 @@
 //! Lets one of several hosts answer ARP or neighbor discovery for an address: the API's virtual IP, or that of a load balancer.
 //!
-//! No interface has the address, so a process that is killed or frozen announces nothing. The hosts elect the holder by these
-//! packets alone. That needs no master, and never takes an address from another device.
+//! The hosts of a local network elect the holder by these packets alone. That needs no master, and never takes an
+//! address from another device.
+//!
+//! # Invariants
+//!
+//! - The kernel never has the address, so it is announced only while the elected process runs. One that is killed or
+//!   frozen announces nothing.
 
 mod conflict_check;
 mod election;

@@ -1,8 +1,11 @@
 //! The cluster's DNS server, which runs as the Deployment `kube-dns`.
 //!
-//! It resolves the cluster's names from a table in memory, which follows the API and stays valid
-//! while no master is reachable. It forwards all other names to the host's resolvers. A query for a
-//! cluster name takes no lock, no allocation and no task switch.
+//! It resolves the cluster's names from a table in memory, which follows the API. It forwards all other names to the
+//! host's resolvers. A query for a cluster name takes no lock, no allocation and no task switch.
+//!
+//! # Invariants
+//!
+//! - The server keeps answering while every master is down, because running pods depend on it.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

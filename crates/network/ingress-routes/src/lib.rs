@@ -1,15 +1,21 @@
-//! Compiles Ingresses into one immutable table: the backend for each host and path, and the
-//! certificate for each server name. The module [`gateway`] adds the Gateway API to it.
+//! Compiles Ingresses into one immutable table: the backend for each host and path, and the certificate for each server
+//! name. The module [`gateway`] adds the Gateway API to it, and gives the statuses of Gateways and routes.
 //!
-//! Each rule is independent. If one is invalid (its Service or port does not exist, or an older
-//! Ingress has the same host and path), it becomes an [`IngressProblem`] and the others are not
-//! affected. A request for a rule without a working backend gets a 503; it never falls through to a
-//! rule of another Ingress. The same holds for the 403 of an Ingress that asks for a restriction which is
-//! not enforced.
+//! Each rule is independent. If one is invalid (its Service or port does not exist, or an older Ingress has the same
+//! host and path), it becomes an [`IngressProblem`] and the others are not affected. A request for a rule without a
+//! working backend gets a 503; it never falls through to a rule of another Ingress.
 //!
-//! The time and memory of a table grow with the size of the objects, never with a product of two.
+//! `xebec-apiserver` reaches this crate only through a trait that `xebec-master` implements.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - If an Ingress asks for a restriction that is not enforced, its paths are refused with a 403, and no other rule
+//!   serves them. Otherwise a protected application would be open.
+//! - The time and memory of a table grow with the size of the objects, never with a product of two.
+//! - Those of `xebec-service-routes` hold here too: for equal tables, for the routes of one namespace, and for what
+//!   controllers and `why` report.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,7 +1,12 @@
-//! The netlink client that the proxy, the agent and the runtime share: nftables and its packet log, the routes
-//! of Services, and notifications of changes. It needs no program of the host.
+//! The netlink client that the proxy, the agent, the runtime and the master share: nftables and its packet log, policy
+//! routing, the kernel's WireGuard, and notifications of changes to the host's network. It needs no program of the
+//! host.
 //!
 //! Every call acts on the network namespace of the calling thread.
+//!
+//! # Invariants
+//!
+//! - A notification only triggers a comparison of the whole state, because the kernel drops notifications under load.
 
 mod bridge_filter;
 pub mod conntrack;

@@ -1,9 +1,15 @@
-//! Compiles NetworkPolicies and ClusterNetworkPolicies into the rules of one node.
+//! Compiles NetworkPolicies and ClusterNetworkPolicies into the rules of one node, and judges single connections for
+//! `why`.
 //!
-//! A policy's rules name groups of pods and never a pod, so a pod that comes or goes changes only the members of groups.
-//! Whatever cannot be read, or exceeds a limit, allows nothing.
+//! A policy's rules name groups of pods and never a pod, so a pod that comes or goes changes only the members of
+//! groups.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - A rule that cannot be read, or that exceeds a limit, allows nothing.
+//! - Whoever reports on policies calls the same functions as the agent, and so reports what is really enforced.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

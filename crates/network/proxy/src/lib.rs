@@ -5,8 +5,17 @@
 //! by which the proxy finds their endpoints. It relays TCP with `splice(2)` on one thread for each
 //! processor, and UDP on one thread.
 //!
-//! A change to a Service changes set elements and the routes in memory, never the rules. It breaks
-//! no open connection.
+//! # Invariants
+//!
+//! - A change to a Service writes only the changed elements of the kernel's sets and the routes in memory, never the
+//!   rules. So it breaks no open connection, and other Services are not disturbed.
+//! - The state of a connection lives outside the future that serves it, so a successor, the next proxy on the node, can
+//!   take it over at any moment.
+//! - The listeners always accept, and a client beyond its tenant's share is reset. In their queue, it would block all
+//!   other tenants.
+//! - Each IP family has its own engine and table, so a cluster with one family runs only one.
+//! - The proxy knows no policies. The agent's table judges its connections by the client's address, and the proxy asks
+//!   that table before it hides a client behind the node's. So the two cannot disagree.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,6 +1,13 @@
 //! Compiles Services and EndpointSlices into the routes of the proxy and the records of DNS.
 //!
-//! Everything here is a pure function of API objects: no I/O, no clock, no randomness.
+//! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - The same objects give the same table, so all nodes agree without talking to each other. That also holds for a
+//!   table that was updated change by change, which property tests compare with one that is compiled whole.
+//! - One namespace adds a bounded number of routes, because every node holds them all.
+//! - Controllers and `why` call the same functions as the proxy and DNS, so they report what is really served.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,4 +1,5 @@
-//! The counts that nodes keep of connections, requests, failed look-ups and usage, and what they show.
+//! The counts that nodes keep of connections, requests, failed look-ups and usage, and the rule that says whether calls
+//! fail now.
 //!
 //! ```text
 //!   proxy, ingress, DNS ── ServerCounts ─► agent ── TrafficReport ─► master ── TrafficReport ─► why, top, the page
@@ -9,6 +10,11 @@
 //! The counts are only in the agents' memory. They hold no path, no payload and no address of an outside client.
 //!
 //! This crate is pure: times are arguments, in Unix seconds.
+//!
+//! # Invariants
+//!
+//! - `why`, `top` and the page's map judge by the same rule, so they cannot disagree.
+//! - A report names the nodes that it lacks. No traffic and unknown traffic are different answers.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

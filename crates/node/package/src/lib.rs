@@ -1,4 +1,11 @@
 //! Xebec's own packages: what one contains, how a host installs one, and the services that it brings.
+//!
+//! `xctl cluster upgrade` reads a package with [`PackageContents`]. A master or a node installs it with
+//! [`PackageInstaller`], and a [`SystemdService`] controls a service.
+//!
+//! # Invariants
+//!
+//! - Only a host's own configuration can allow an installation. Nothing that the API stores does.
 
 mod contents;
 #[cfg(target_os = "linux")]

@@ -1,9 +1,26 @@
-//! The container runtime of a node: images, sandboxes, shims, containers and the pod network.
+//! The container runtime of a node. It does all that a container engine and a CNI plugin would do: image pulls and the
+//! image store, sandboxes, libcontainer, cgroups, the pod network and its firewall rules.
 //!
 //! The agent uses it through the [`Runtime`] trait. [`NodeRuntime`] is the real implementation, and
 //! `fake::FakeRuntime` (feature `fake`) the one for tests. This crate does not know the Kubernetes API:
 //! the agent translates a pod to a [`SandboxSpec`] and several [`ContainerSpec`]s in which all
 //! references are resolved.
+//!
+//! Each pod has a *shim*, a process that holds its namespaces and is the parent of its containers. All shims of an
+//! agent are forks of one idle process, the *launcher*.
+//!
+//! # Invariants
+//!
+//! - Pods outlive the agent, so that an upgrade stops none. Shims and containers run outside the cgroup of the agent's
+//!   service.
+//! - No shim gets a request that it would misread. A shim of the previous release lives as long as its pod. An older
+//!   one is reported as outdated, and the agent restarts its pod once.
+//! - A container sees the files that containerd would give it, because images are made for that. A test compares the
+//!   two on generated layers.
+//! - Logs and images never take the last of the disk, which databases and the starts of containers need.
+//! - No mount hides another one below it, or a pod would write beside its volume.
+//! - Images and volumes are not trusted: no link of an image leads out of its root, and relabeling for SELinux follows
+//!   no link.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

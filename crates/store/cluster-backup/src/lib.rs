@@ -5,7 +5,13 @@
 //! master ◄── staging ── xctl cluster restore ◄── BackupFile ────┘
 //! ```
 //!
-//! No master sees the passphrase of such a backup. For scheduled ones, the leader takes the place of `xctl`.
+//! The file is encrypted, and no master sees the passphrase of such a backup. For scheduled ones, the leader takes the
+//! place of `xctl`.
+//!
+//! # Invariants
+//!
+//! - A restore writes nothing before the whole backup is verified, and never overwrites data. It runs when things have
+//!   already gone wrong.
 
 mod archive;
 mod encryption;

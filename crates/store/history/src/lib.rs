@@ -6,9 +6,17 @@
 //!               answers::ObjectChange ◄── diff ◄──────┴──────► undo ─► answers::UndoStep
 //! ```
 //!
-//! A record has its object before and after the change, so it needs no other record. Whatever is forgotten or
-//! lost leaves a *gap*, a record that says whose changes are missing up to which revision. So no reader takes a
-//! partial past for the whole.
+//! A record has its object before and after the change, so it needs no other record. `xebec-raft` stores the records,
+//! and `xebec-apiserver` decides who sees them.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - Whatever is forgotten or lost leaves a *gap*, a record that says whose changes are missing up to which revision.
+//!   So no reader takes a partial past for the whole, and an undo knows when changes are missing.
+//! - A Secret's record is built from names alone, so no value can slip into it.
+//! - An undo restores no reference to a uid that is gone, because controllers would delete its holder.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,8 +1,8 @@
 //! The replicated state machine: what Raft's entries mean.
 //!
-//! A [`Transaction`] contains its decisions. [`State::apply`] only checks preconditions and performs
-//! operations. It is deterministic: no clock, no randomness, no I/O. The state is a persistent data
-//! structure (`imbl`). Cloning it is O(1), so snapshots, paged lists and readers each hold a clone.
+//! A [`Transaction`] contains its decisions. [`State::apply`] only checks preconditions and performs operations. The
+//! state is a persistent data structure (`imbl`). Cloning it is O(1), so snapshots, paged lists and readers each hold a
+//! clone.
 //!
 //! ```text
 //! Transaction ──► apply(&mut State, entry's term) ──► TransactionReply
@@ -14,6 +14,13 @@
 //!                      ├─ revision: +1 per mutation, the resourceVersion
 //!                      └─ hash:     of all objects, compared between replicas
 //! ```
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - Applying is deterministic, or the masters would drift apart. They compare a hash of their state, and one that
+//!   differs from a majority rebuilds. One that meets a newer format stops.
 
 mod apply;
 mod change_author;

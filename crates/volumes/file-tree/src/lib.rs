@@ -6,8 +6,13 @@
 //!   file ─► FileCopy ─► copy on the same host
 //! ```
 //!
-//! The files are a tenant's, and the changes come from another host. So every file is reached through the descriptor
-//! of its folder, no link is followed, and only regular files are opened.
+//! A copy is made in *passes*, each of which sends only the changed blocks.
+//!
+//! # Invariants
+//!
+//! - A pass over a tree at rest makes the copy exact, whatever happened during the passes before it.
+//! - Every file is reached through the descriptor of its folder, no link is followed, and only regular files are
+//!   opened. The files are a tenant's, and the changes come from another host.
 
 mod archive;
 mod attributes;

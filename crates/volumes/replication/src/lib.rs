@@ -1,4 +1,5 @@
-//! Decides what happens to the two copies of a replicated volume. DRBD moves the data, and the masters are its witness.
+//! Decides which of a replicated volume's two copies may serve, and by which steps the other one catches up. DRBD moves
+//! the data, and the masters are its witness.
 //!
 //! ```text
 //!   the masters' VolumeRecord ──┐                    ┌─► Run a command
@@ -6,11 +7,19 @@
 //!   the copy's own epoch ───────┘                    └─► Wait, and say for what
 //! ```
 //!
-//! The agent of each copy asks again after each step, and remembers nothing. The leader only names the primary,
-//! and the node of the other copy. A [`ReplicatedVolume`](xebec_volume_records::replication::ReplicatedVolume) is the record as a PersistentVolume stores it.
+//! The agent of each copy asks again after each step, and remembers nothing. A controller on the leader only names the
+//! primary, and the node of the other copy. A [`ReplicatedVolume`](xebec_volume_records::replication::ReplicatedVolume)
+//! is the record as an annotation of the PersistentVolume stores it.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - A command that can expose or overwrite data runs only after its own compare-and-swap.
 //!
 //! # Rules
-//! The model checker in `tests` finds a lost write without any one of them.
+//! The model checker in `tests` runs the decisions against a model of DRBD, and finds a lost write without any one of
+//! these rules.
 //!
 //! 1. A primary that DRBD has stalled goes on only after it has committed that it is alone.
 //! 2. Each commit is a compare-and-swap. So it also voids each proposal that is still on its way.

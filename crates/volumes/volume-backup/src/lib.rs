@@ -6,8 +6,12 @@
 //! ```
 //!
 //! The *worker* is a process that lasts for one job. It knows the format and the key, but not where the repository is.
-//! So no node has the credentials of the target, and none can change or remove a file there. A master runs the jobs
-//! that need no volume in a worker of its own.
+//! A master runs the jobs that need no volume in a worker of its own.
+//!
+//! # Invariants
+//!
+//! - A worker never reaches the target: a master does each of its reads and writes, as far as the job allows them. So
+//!   no node has the credentials of the target, and none can change or remove a file there.
 
 mod job;
 mod storage;

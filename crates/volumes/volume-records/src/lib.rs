@@ -5,6 +5,11 @@
 //! `xebec-volume-rules` or `xebec-replication`, on which few crates depend.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - The record of a replicated volume is replaced only by its direct successor. One that comes from a backup or with a
+//!   new object has no current copy.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 

@@ -1,9 +1,11 @@
 //! The control plane's decisions about volumes: what a built-in class can give, where a volume or its copy fits, which
 //! volumes belong together, and what is backed up.
 //!
-//! `xctl` and `why` call the same functions, so they name the obstacle that the control plane really sees.
-//!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - `xctl` and `why` call the same functions as the control plane, so they name the obstacle that it really sees.
 
 pub mod backup_policy;
 pub mod binding;
