@@ -3,6 +3,10 @@
 //! It knows no schema and no single kind: those are in `xebec-schema` and `xebec-model`.
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
+//!
+//! # Invariants
+//!
+//! - An object is its JSON, not a struct. So a component never loses a field that it does not know.
 
 pub mod error;
 pub mod excerpt;

@@ -1,4 +1,6 @@
 //! The node agent. It keeps one session with any master, and runs the pods that the API binds to this node.
+//! A node that no master accepts joins again with the token in its file, unless it has seen that token's CA
+//! retired.
 //!
 //! ```text
 //!   API ─► pod supervisor (list + watch) ─► worker per pod ─► state machine (pure) ─► Runtime
@@ -9,6 +11,39 @@
 //! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
 //! point one way: `session`, `drain`, `eviction`, `fencing`, `replication` and `volume_folders` use `pod`, and `pod` uses
 //! `node`, `plugins`, `replicated_devices` and `events`.
+//!
+//! # Invariants
+//!
+//! For pods:
+//!
+//! - A pod never runs with less isolation than it asks for. It waits instead, and says why.
+//! - A new pod runs no process before the rules of its NetworkPolicies are in the kernel, where they outlive
+//!   the agent.
+//! - A container starts only once its size is granted, its exclusive CPUs are on record, and its pod's
+//!   devices are prepared. So a restarted agent never gives them away twice.
+//! - A container restarts without a master, and a drain needs none, because both happen during outages.
+//!   Nothing starts during a drain.
+//! - An upgrade restarts the system pods in place, and a deleted proxy runs until it has a successor. The API
+//!   may refuse any new pod.
+//! - A deleted pod ends even if its worker panics. Otherwise it would run on, unknown to the API.
+//! - A pod that the API does not know is removed only after a complete list, because a partial one proves
+//!   nothing.
+//!
+//! For data:
+//!
+//! - Removing a pod's volumes never descends into a mount, and a failed unmount deletes nothing. The mount
+//!   may hold a claim's data.
+//! - A pod's log folder moves to the path that log shippers expect, and a link takes its place in the same
+//!   atomic step, so a running shim loses no line.
+//! - A `local-path` folder is removed only after its volume was released with the policy `Delete` or has
+//!   moved, or by a user's purge, and only below the node's own root. A kept folder loses its record before
+//!   its first file, so a half-removed one never comes back.
+//! - A local disk is formatted only while its volume says so, and no pod gets it during that time. So a lost
+//!   image is never replaced by an empty one.
+//! - The leader reaches only the controller service of drivers that are registered on the node, not any other
+//!   socket there.
+//! - A node that has announced self-fencing feeds its watchdog only while it has a lease or runs no pod of a
+//!   StatefulSet. The leader relies on that when it starts those pods elsewhere.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
