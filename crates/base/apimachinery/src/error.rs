@@ -1,5 +1,5 @@
 //! [`ApiError`]: the API error, with the fields of the Kubernetes `Status` object. HTTP codes are
-//! defined here, gRPC codes in `xebec-rpc`.
+//! defined here, gRPC codes in `xebec-transport`.
 
 use std::fmt;
 
