@@ -1,4 +1,5 @@
 //! What all Kubernetes objects share: their JSON, the API error type, names, label selectors and quantities.
+//! The one [back-off](backoff) of all components is here too.
 //!
 //! It knows no schema and no single kind: those are in `xebec-schema` and `xebec-model`.
 //!
@@ -8,6 +9,7 @@
 //!
 //! - An object is its JSON, not a struct. So a component never loses a field that it does not know.
 
+pub mod backoff;
 pub mod error;
 pub mod excerpt;
 pub mod ip;

@@ -20,7 +20,6 @@
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
-mod backoff;
 mod cache;
 mod client;
 mod credentials;
@@ -35,7 +34,6 @@ mod verbs;
 #[cfg(test)]
 mod tests;
 
-pub use backoff::Backoff;
 pub use cache::{Cache, CacheGroup, CacheSelection, Change, ListState};
 pub use client::{Client, ClientSettings};
 pub use credentials::bearer::BearerInterceptor;

@@ -14,14 +14,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::object::Object;
 
 use self::ready_pods::ReadyPods;
 use crate::{ClusterEvent, NamespacedName, PodInfo, PodReference, SchedulingDecision, is_pending};
 
-/// The least time between a pod's first two attempts. It doubles with each further one.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(25);
-const MAX_BACKOFF: Duration = Duration::from_secs(2);
+/// The least times between a pod's attempts.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_secs(2));
 
 /// The pending pods.
 #[derive(Debug, Default)]
@@ -143,9 +143,8 @@ impl SchedulingQueue {
         self.change(&decision.pod.key(), |pod| {
             pod.awaited.clone_from(&decision.awaited);
             if !decision.outcome.only_waits() {
-                let backoff = INITIAL_BACKOFF.saturating_mul(2_u32.saturating_pow(pod.attempts));
-                pod.not_before = now + backoff.min(MAX_BACKOFF);
                 pod.attempts = pod.attempts.saturating_add(1);
+                pod.not_before = now + BACKOFF.wait_after(pod.attempts);
             }
         });
     }

@@ -18,10 +18,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::object::Object;
 
-use crate::backoff::Backoff;
 use crate::cache::Change;
 use crate::verbs::read::ObjectList;
 use crate::verbs::watch::Event;

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Status};
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::error::{ApiError, Reason};
 
-use crate::backoff::Backoff;
 use crate::client::Client;
 use crate::failover::master_link::PooledConnection;
 use crate::failover::master_pool::Channel;

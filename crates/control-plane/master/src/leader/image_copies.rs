@@ -12,6 +12,7 @@ use futures::{StreamExt as _, stream};
 use rand::seq::SliceRandom as _;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::object::Object;
 use xebec_apimachinery::selector::LabelSelector;
 use xebec_apiserver::store::decode_entry;
@@ -27,7 +28,7 @@ use crate::leader::LeaderTerm;
 const COMPONENT: &str = "image-copies";
 /// The pause after each look at the state, so that other writes rarely wake this loop.
 const PAUSE: Duration = Duration::from_secs(2);
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(1800);
+const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(1800));
 const PARALLEL_NODES: usize = 4;
 /// How many nodes may fail to give an archive in one attempt.
 const MAX_SOURCES: usize = 3;
@@ -66,7 +67,7 @@ struct NodeProgress {
     goal: Option<NodeGoal>,
     archives: Vec<ArchiveId>,
     due_at: Option<Instant>,
-    retry_delay: Duration,
+    failures: u32,
 }
 
 #[derive(PartialEq)]
@@ -77,8 +78,8 @@ struct NodeGoal {
 
 impl NodeProgress {
     fn retry_later(&mut self) {
-        self.retry_delay = (2 * self.retry_delay).clamp(PAUSE, MAX_RETRY_DELAY);
-        self.due_at = Some(Instant::now() + self.retry_delay);
+        self.failures = self.failures.saturating_add(1);
+        self.due_at = Some(Instant::now() + BACKOFF.wait_after(self.failures));
     }
 }
 

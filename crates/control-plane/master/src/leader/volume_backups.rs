@@ -16,6 +16,7 @@ use futures::future::select_all;
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::persistent_volume_claim::KIND as CLAIMS;
 use xebec_state::State;
@@ -41,6 +42,7 @@ const MAX_JOBS_PER_NODE: usize = 2;
 const FENCE_WAIT: Duration = FENCED_TIME.saturating_add(Duration::from_secs(5));
 const FIRST_RETRY_DELAY: Duration = Duration::from_secs(5);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30 * 60);
+const BACKOFF: Backoff = Backoff::new(FIRST_RETRY_DELAY, MAX_RETRY_DELAY);
 /// The clock may be set meanwhile.
 const MAX_SLEEP: Duration = Duration::from_secs(10 * 60);
 /// An urgent pruning holds new backups up, but not while it waits for one that has run for longer than this.
@@ -66,7 +68,8 @@ struct BackupJob {
 /// The time before which a subject's job is not repeated, unless a user asks for it.
 struct JobRest {
     until: Instant,
-    retry_delay: Duration,
+    /// In a row.
+    failures: u32,
 }
 
 /// What each job works with.
@@ -316,15 +319,13 @@ impl BackupLoop {
             self.fenced_at = Instant::now() + FENCE_WAIT;
         }
         for subject in subjects {
-            let last_delay = self.rests.remove(&subject).map(|rest| rest.retry_delay);
-            let retry_delay =
-                last_delay.map_or(FIRST_RETRY_DELAY, |it| (it * 2).clamp(FIRST_RETRY_DELAY, MAX_RETRY_DELAY));
+            let failures = self.rests.remove(&subject).map_or(0, |rest| rest.failures).saturating_add(1);
             let rest = match (&subject, has_succeeded) {
-                (_, false) => JobRest { until: Instant::now() + retry_delay, retry_delay },
+                (_, false) => JobRest { until: Instant::now() + BACKOFF.wait_after(failures), failures },
                 // Each user's request is followed by a backup of the objects, whose name has only seconds.
                 (JobSubject::Objects, true) => {
                     let until = Instant::now() + started_at.elapsed().max(Duration::from_secs(1)) * 4;
-                    JobRest { until, retry_delay: Duration::ZERO }
+                    JobRest { until, failures: 0 }
                 }
                 (_, true) => continue,
             };

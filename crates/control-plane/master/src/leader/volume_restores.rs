@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
@@ -37,7 +38,7 @@ const COMPONENT: &str = "volume-restores";
 const PARALLEL_COPIES: usize = 4;
 /// With delays that double from a second on, they outlast the restart of an agent or a master.
 const MAX_ATTEMPTS: u32 = 7;
-const MAX_RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10 * 60));
 /// An empty volume waits for a node for as long as it takes.
 const NODE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -127,8 +128,7 @@ impl VolumeRestore {
             if reported.await.is_ok() && phase == RestorePhase::Failed {
                 return;
             }
-            let backoff = Duration::from_secs(1 << attempts.clamp(1, 20) >> 1).min(MAX_RETRY_DELAY);
-            sleep(if only_waits { NODE_POLL_INTERVAL } else { backoff }).await;
+            sleep(if only_waits { NODE_POLL_INTERVAL } else { BACKOFF.wait_after(attempts) }).await;
         }
     }
 

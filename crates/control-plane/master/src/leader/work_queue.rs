@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
+use xebec_apimachinery::backoff::Backoff;
 
 pub(crate) use self::ready_keys::NamespacedKey;
 use self::ready_keys::ReadyKeys;
 
-/// The delay after the first failure. It doubles with every further one.
-const MIN_BACKOFF: Duration = Duration::from_millis(10);
-/// The longest delay after a failure.
-const MAX_BACKOFF: Duration = Duration::from_secs(30);
+/// The delays after failures.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(30));
 
 /// The result of processing a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,8 +118,8 @@ impl<K: Clone + Ord + NamespacedKey, O: QueueObserver<K>> WorkQueue<K, O> {
         match outcome {
             WorkOutcome::Failed => {
                 let failures = self.failures.entry(key.clone()).or_default();
-                let delay = MIN_BACKOFF.saturating_mul(2u32.saturating_pow(*failures)).min(MAX_BACKOFF);
                 *failures = failures.saturating_add(1);
+                let delay = BACKOFF.wait_after(*failures);
                 self.add_at(key, now + delay);
             }
             WorkOutcome::Done(requeue_after) => {
@@ -221,7 +220,7 @@ mod tests {
         queue.add("a");
         queue.pop(now);
         queue.finish("a", WorkOutcome::Failed, now);
-        assert_eq!(queue.next_due(), Some(now + MIN_BACKOFF));
+        assert_eq!(queue.next_due(), Some(now + Duration::from_millis(10)));
     }
 
     #[tokio::test(start_paused = true)]

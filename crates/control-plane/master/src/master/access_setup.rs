@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apiserver::audit::AuditLog;
 use xebec_apiserver::authentication::login::{OidcProvider, TokenWebhook};
 use xebec_apiserver::{ApiServer, ApiServerSettings, RequestContext};
@@ -25,13 +26,13 @@ pub(super) fn load_settings(config: &MasterConfig) -> Result<ApiServerSettings, 
 /// Reconciles the system objects once. It needs a leader, so the master serves in the meantime.
 pub(super) async fn reconcile_defaults(api: Arc<ApiServer>) {
     let context = RequestContext::internal("bootstrap");
-    let mut delay = FIRST_RETRY_DELAY;
+    let mut backoff = Backoff::new(FIRST_RETRY_DELAY, MAX_RETRY_DELAY);
     while let Err(error) = xebec_apiserver::system_objects::reconcile(&api, &context).await {
+        let delay = backoff.next_wait();
         // Early failures are normal: the other masters start too.
         if delay == MAX_RETRY_DELAY {
             tracing::warn!(%error, "failed to reconcile the default objects; will retry");
         }
         tokio::time::sleep(delay).await;
-        delay = MAX_RETRY_DELAY.min(delay * 2);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_client::Client;
 use xebec_rpc::v1::report_uses_response::Outcome;
 use xebec_rpc::v1::sleep_client::SleepClient;
@@ -32,7 +33,7 @@ impl UseReporter {
     pub(crate) async fn run(self) {
         let room = &self.forwarder.waiting_room;
         let mut used_ports = BTreeSet::new();
-        let mut retry_pause = FIRST_RETRY_PAUSE;
+        let mut backoff = Backoff::new(FIRST_RETRY_PAUSE, REPORT_INTERVAL);
         loop {
             let new_routes = self.forwarder.routes_changed.notified();
             let has_running_sleepers = self.forwarder.routes().take_uses(&mut used_ports);
@@ -42,13 +43,12 @@ impl UseReporter {
             self.report_ports(&mut used_ports).await;
             let mut pause = REPORT_INTERVAL;
             if are_clients_recorded && used_ports.is_empty() {
-                retry_pause = FIRST_RETRY_PAUSE;
+                backoff.reset();
             } else {
-                pause = retry_pause;
-                retry_pause = REPORT_INTERVAL.min(retry_pause * 2);
+                pause = backoff.next_wait();
             }
             tokio::select! {
-                () = room.arrival.notified() => retry_pause = FIRST_RETRY_PAUSE,
+                () = room.arrival.notified() => backoff.reset(),
                 () = new_routes, if is_idle => {}
                 () = sleep(pause), if !is_idle => {}
             }

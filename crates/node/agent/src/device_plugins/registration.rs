@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 use tokio_stream::wrappers::UnixListenerStream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Request, Response, Status};
-use xebec_client::Backoff;
+use xebec_apimachinery::backoff::Backoff;
 
 use super::fixed_headers::copy_frames;
 use super::inventory::{DeviceInventory, DeviceOffer};

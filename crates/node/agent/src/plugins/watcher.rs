@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_client::Backoff;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_host::wakeups::next_tick;
 
 use super::kubelet_dir::KubeletDir;

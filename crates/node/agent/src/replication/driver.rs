@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::excerpt::shorten;
 use xebec_apimachinery::object::Object;
-use xebec_client::{Backoff, Cache, Reason};
+use xebec_client::{Cache, Reason};
 use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::awaits_deletion;

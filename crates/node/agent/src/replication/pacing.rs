@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_client::Backoff;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_replication::{CopyCommand, CopyStep, LinkState, LocalCopy};
 use xebec_volume_records::replication::CopyWait;
 

@@ -1,6 +1,9 @@
 //! The delay before a failed pod is replaced. It is computed from the pods, so a new leader keeps it.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::{container_status, pod};
@@ -11,9 +14,7 @@ use super::job_pod::{JobPod, PodOutcome};
 use crate::conditions;
 use crate::workloads::count;
 
-/// The delay after one failure. It doubles with each further one.
-const MIN_DELAY_SECONDS: i64 = 10;
-const MAX_DELAY_SECONDS: i64 = 600;
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(600));
 
 /// When the Job may create pods again. A success ends a series of failures.
 pub(super) fn job_retry_time(pods: &[JobPod<'_>]) -> Option<Timestamp> {
@@ -29,9 +30,10 @@ pub(super) fn index_retry_time(latest: &JobPod<'_>) -> Option<Timestamp> {
     add_seconds(end_time(latest.object), delay_seconds(IndexFailures::from_pod(latest).total()))
 }
 
+/// `None` without a failure.
 fn delay_seconds(failures: i64) -> Option<i64> {
-    let factor = 2_i64.saturating_pow(u32::try_from(failures - 1).ok()?);
-    Some(MIN_DELAY_SECONDS.saturating_mul(factor).min(MAX_DELAY_SECONDS))
+    let failures = u32::try_from(failures).ok().filter(|failures| *failures > 0)?;
+    Some(BACKOFF.wait_after(failures).as_secs().cast_signed())
 }
 
 fn end_time(pod: &Object) -> Option<Timestamp> {

@@ -2,10 +2,12 @@
 //! limits. Times are seconds since 1970.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use instant_acme::AccountCredentials;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use xebec_apimachinery::backoff::Backoff;
 use xebec_ingress_routes::acme::WantedCertificate;
 use xebec_json::Value;
 use xebec_shares::{SharedLimit, TenantShare};
@@ -14,9 +16,8 @@ use super::dns::ChallengeRecord;
 use super::fingerprint;
 use super::settings::AcmeSettings;
 
-/// It triples with each failure, which gives four attempts in the first hour. Let's Encrypt allows five.
-const FIRST_WAIT: i64 = 120;
-const MAX_WAIT: i64 = 6 * 3600;
+/// The wait triples with each failure, which gives four attempts in the first hour. Let's Encrypt allows five.
+const BACKOFF: Backoff = Backoff::new(Duration::from_mins(2), Duration::from_hours(6)).with_factor(3);
 const MAX_DEMANDED_WAIT: i64 = 7 * 86_400;
 /// A namespace may make so many attempts at once, and then one in each interval.
 const BURST: i64 = 20;
@@ -165,7 +166,7 @@ impl OrderLedger {
 
     pub(super) fn fail(&mut self, key: &str, message: &str, now: i64, retry_after: Option<String>) {
         let entry = self.entry(key);
-        entry.retry_at = now + FIRST_WAIT.saturating_mul(3_i64.saturating_pow(entry.failures)).min(MAX_WAIT);
+        entry.retry_at = now + BACKOFF.wait_after(entry.failures.saturating_add(1)).as_secs().cast_signed();
         let parse = |text: String| {
             text.parse()
                 .ok()

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_controllers::ObjectKey;
 use xebec_shares::{SharePermit, SharedLimit, TenantShare};
 
 use crate::leader::work_queue::{WorkOutcome, WorkQueue};
 
-/// The delay after the first failed call. It doubles with every further one.
-const MIN_BACKOFF: Duration = Duration::from_secs(1);
-const MAX_BACKOFF: Duration = Duration::from_secs(30);
+/// The delays after failed calls.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 /// The number of objects that are worked on at a time. Volumes and attachments count as one more namespace.
 const MAX_CONCURRENT_ATTEMPTS: usize = 64;
 
@@ -35,7 +35,7 @@ pub(super) struct CallQueue {
     slots: SharedLimit,
     /// The keys that are popped and not finished.
     running: BTreeMap<ObjectKey, SharePermit>,
-    /// The last delay of each object whose call has failed, and its end.
+    /// The back-off of each object whose call has failed, and the end of its last delay.
     backoffs: BTreeMap<ObjectKey, CallBackoff>,
     /// The volume of each object with a call in progress.
     calling: BTreeMap<ObjectKey, String>,
@@ -44,7 +44,7 @@ pub(super) struct CallQueue {
 }
 
 struct CallBackoff {
-    delay: Duration,
+    waits: Backoff,
     end: Instant,
 }
 
@@ -105,9 +105,10 @@ impl CallQueue {
             AttemptOutcome::Idle => WorkOutcome::Done(None),
             AttemptOutcome::Stale => WorkOutcome::Failed,
             AttemptOutcome::Failed => {
-                let delay =
-                    self.backoffs.get(&key).map_or(MIN_BACKOFF, |last| MAX_BACKOFF.min(last.delay * 2));
-                self.backoffs.insert(key.clone(), CallBackoff { delay, end: now + delay });
+                let backoff =
+                    self.backoffs.entry(key.clone()).or_insert(CallBackoff { waits: BACKOFF, end: now });
+                let delay = backoff.waits.next_wait();
+                backoff.end = now + delay;
                 WorkOutcome::Done(Some(delay))
             }
         };

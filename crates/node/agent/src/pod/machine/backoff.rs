@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_apimachinery::object::Object;
 use xebec_model::proxy_pod::is_proxy_pod;
 
-/// The first pause before a restart or another pull, and the longest.
-const INITIAL_BACKOFF: Duration = Duration::from_secs(10);
-const MAX_BACKOFF: Duration = Duration::from_secs(300);
+/// The pauses before a restart or another pull, which are the kubelet's.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
 /// How many short runs of the proxy make a crash loop.
 const PROXY_RESTARTS: u32 = 10;
 /// A run of this length resets the back-off.
@@ -18,10 +18,7 @@ pub(crate) const MISSING_INPUT_DELAY: Duration = Duration::from_secs(5);
 
 /// The `n`th pause in a row: 10 s, doubling up to 5 min.
 pub(crate) fn backoff(n: u32) -> Duration {
-    match n {
-        0 => Duration::ZERO,
-        n => MAX_BACKOFF.min(INITIAL_BACKOFF * 2_u32.saturating_pow((n - 1).min(10))),
-    }
+    BACKOFF.wait_after(n)
 }
 
 /// The pause before a container's restart. The proxy carries all Services of the node, so it waits only in a crash loop.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use reqwest::StatusCode;
 use url::Url;
+use xebec_apimachinery::backoff::Backoff;
 use xebec_transport::handshake_failure;
 
 use super::endpoint::server_address;
@@ -43,7 +44,8 @@ impl RetryPolicy {
     }
 
     fn delay(self, retries: u32, failure: &RequestFailure) -> Option<Duration> {
-        let delay = failure.retry_after?.max(self.first_delay * 2_u32.pow(retries));
+        let backoff = Backoff::new(self.first_delay, Duration::MAX);
+        let delay = failure.retry_after?.max(backoff.wait_after(retries + 1));
         (retries < MAX_RETRIES && delay <= MAX_DELAY).then_some(delay)
     }
 }
