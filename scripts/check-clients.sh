@@ -2,7 +2,7 @@
 # Lints the programs with which the release check drives client libraries. The check compiles
 # those in Java itself, with all lints.
 set -euo pipefail
-cd "$(dirname "$0")/../tests/tests/compatibility/libraries"
+cd "$(dirname "$0")/../tests/tests/e2e/compatibility/libraries"
 RUFF=ruff==0.17.8
 TOOLS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/$RUFF
 

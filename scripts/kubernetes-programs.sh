@@ -21,7 +21,7 @@ CONTROLLER_RUNTIME=sigs.k8s.io/controller-runtime@v0.25.3
 TAILSCALE=tailscale.com@v1.102.5
 KWOK=sigs.k8s.io/kwok@v0.8.0
 PROGRAMS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/kubernetes-$VERSION
-INFORMER_SOURCE=$ROOT/tests/tests/clients/informer.go
+INFORMER_SOURCE=$ROOT/tests/tests/e2e/clients/informer.go
 # Compiles faster. Packages compiled this way are not shared with optimized programs.
 UNOPTIMIZED='-N -l -dwarf=false'
 export CGO_ENABLED=0 GOGC=400 GOWORK=off GOFLAGS='-mod=mod -trimpath -buildvcs=false'

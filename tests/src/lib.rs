@@ -3,7 +3,7 @@
 //!
 //! [`demo`] is the full cluster that `scripts/up.sh` boots. [`masters`] is a control plane without nodes.
 //! [`guest_cluster`] has nodes in emulated hosts, for what needs a kernel of its own.
-//! [`suite`] runs several tests on one cluster, in a [`sandbox`] of its own.
+//! [`suite`] runs several tests on one cluster, in a [`sandbox`] of its own. [`suite_program`] selects the suite.
 
 pub mod allocations;
 pub mod api_reader;
@@ -47,6 +47,7 @@ pub mod standalone_master;
 pub mod starvation;
 pub mod stop_flag;
 pub mod suite;
+pub mod suite_program;
 pub mod sync_ledger;
 pub mod terminal;
 pub mod waiting;

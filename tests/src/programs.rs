@@ -22,8 +22,9 @@ static XEBEC: LazyLock<PathBuf> =
 #[must_use]
 pub fn profile_dir() -> PathBuf {
     let test = env::current_exe().expect("a test has a path");
-    let deps = test.parent().expect("the test binary is in deps/");
-    deps.parent().expect("deps/ is in the profile's directory").to_owned()
+    // Cargo puts a test into PROFILE/deps/ or below PROFILE/build/, depending on its version.
+    let folder = test.ancestors().find(|folder| folder.ends_with("deps") || folder.ends_with("build"));
+    folder.and_then(Path::parent).expect("the test is below the profile's directory").to_owned()
 }
 
 /// The path of the `xebec` binary.

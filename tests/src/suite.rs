@@ -1,7 +1,9 @@
-//! Runs the tests of one binary on a shared cluster. The binary sets `harness = false` in `Cargo.toml`
-//! and calls [`run`] from `main`; it takes the usual test options and at most one name filter.
+//! Runs the tests of one suite. The program's first argument is the suite's name. The usual test options and at
+//! most one name filter follow it.
 //!
-//! - As root, the binary runs in a [`sandbox`], so it disturbs no other cluster.
+//! [`run_side_by_side`] is for tests that share nothing. [`run`] is for tests on a shared cluster:
+//!
+//! - As root, the suite runs in a [`sandbox`], so it disturbs no other cluster.
 //! - Tests run one at a time, in the order in which they are listed.
 //! - The first selected test boots the cluster. A failed test discards it, and the next boots a new one.
 //! - The cluster is torn down after the last selected test.
@@ -12,6 +14,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::{env, thread};
 
 use libtest_mimic::{Arguments, Completion, Conclusion, Trial};
 
@@ -37,9 +40,45 @@ macro_rules! test_cases {
     };
 }
 
+/// The name and the body of a test that starts all that it needs.
+pub type IndependentTest = (&'static str, fn());
+
+/// Lists functions without arguments as tests, each named after its path.
+#[macro_export]
+macro_rules! independent_tests {
+    ($($test:path),+ $(,)?) => {
+        &[$((stringify!($test), $test)),+]
+    };
+}
+
+/// Runs the tests that the command line selects as libtest does: in the order of their names, and one on each core.
+pub fn run_side_by_side(tests: &[IndependentTest]) -> ExitCode {
+    run_in_threads(&read_arguments(), tests).exit_code()
+}
+
+/// Each test gets a new thread with its name, which its panics and skips show.
+fn run_in_threads(arguments: &Arguments, tests: &[IndependentTest]) -> Conclusion {
+    let mut tests = tests.to_vec();
+    tests.sort_by_key(|&(name, _)| name);
+    let trials = tests.into_iter().map(|(name, test)| {
+        Trial::test(name, move || {
+            if let Err(panic) = thread::Builder::new().name(name.to_owned()).spawn(test)?.join() {
+                resume_unwind(panic);
+            }
+            Ok(())
+        })
+    });
+    libtest_mimic::run(arguments, trials.collect())
+}
+
+/// The suite's name takes the place of the program's, so it is no filter.
+fn read_arguments() -> Arguments {
+    Arguments::from_iter(env::args_os().skip(1))
+}
+
 /// Runs the tests that the command line selects. If `boot` returns `None`, they are reported as ignored.
 pub fn run<C: SharedCluster>(boot: fn() -> Option<C>, tests: &[TestCase<C>]) -> ExitCode {
-    let arguments = Arguments::from_args();
+    let arguments = read_arguments();
     if !arguments.list {
         sandbox::enter();
     }
@@ -160,5 +199,20 @@ mod tests {
     #[test]
     fn tests_are_ignored_if_the_cluster_cannot_run() {
         assert_eq!(run_filtered(|| None, ""), [0, 0, 3]);
+    }
+
+    fn knows_its_name() {
+        assert_eq!(thread::current().name(), Some("knows_its_name"));
+    }
+
+    fn fails_alone() {
+        panic!("deliberate failure");
+    }
+
+    #[test]
+    fn independent_tests_run_in_named_threads_and_outlast_a_failure() {
+        let arguments = Arguments::from_iter(["suite", "--logfile", "/dev/null"]);
+        let conclusion = run_in_threads(&arguments, independent_tests![knows_its_name, fails_alone]);
+        assert_eq!([conclusion.num_passed, conclusion.num_failed], [1, 1]);
     }
 }

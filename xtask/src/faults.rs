@@ -59,7 +59,7 @@ impl FaultSubject {
         Ok(match self {
             Self::Masters => SeededTest {
                 name: "masters",
-                suite: "history",
+                suite: "tests/history",
                 filter: "histories_are_linearizable",
                 setting: first_binary()?,
                 // These clusters are under load, so each gets a core.
@@ -67,14 +67,14 @@ impl FaultSubject {
             },
             Self::Cluster => SeededTest {
                 name: "cluster",
-                suite: "cluster_faults",
+                suite: "tests/cluster_faults",
                 filter: "users_lose_nothing",
                 setting: first_binary()?,
                 at_once: default_cluster_count(),
             },
             Self::Volumes => SeededTest {
                 name: "volumes",
-                suite: "replicated",
+                suite: "tests/replicated",
                 filter: "no_confirmed_write_is_lost",
                 setting: ("XEBEC_REPLICATED_PART", "seeded".into()),
                 // Two emulated hosts keep most of a core busy.
@@ -115,7 +115,7 @@ pub(crate) fn run_schedules(
     journal: &ResultJournal,
 ) -> Result<()> {
     let SeededTest { name, suite, filter, setting: (variable, value), at_once } = subject.test(dirs)?;
-    let suite = TestSuite::build_integration_test(suite)?;
+    let suite = TestSuite::build_named(suite)?;
     let run_seed = |seed: u64| {
         let mut test = suite.command_without_skips(dirs, binary);
         test.arg(filter);

@@ -151,12 +151,12 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
     match part {
         CheckPart::Binary => test_binary(dirs, binary),
         CheckPart::ReleasedData => released_data::check(dirs, binary),
-        CheckPart::Compatibility => test_in_turns("compatibility", dirs, binary),
+        CheckPart::Compatibility => test_in_turns("tests/compatibility", dirs, binary),
         CheckPart::Replicated => test_replicated_volumes(dirs, binary, journal),
         CheckPart::ReplicatedFaults => {
             faults::run_schedules(dirs, binary, FaultSubject::Volumes, &Vec::from_iter(0..10), journal)
         }
-        CheckPart::UserData => test_in_turns("user_data", dirs, binary),
+        CheckPart::UserData => test_in_turns("tests/user_data", dirs, binary),
         CheckPart::Faults => {
             let power_losses = journal.resume("power losses", || test_power_losses(dirs, binary));
             let model = journal.resume("replication model", check_replication_model);
@@ -177,21 +177,21 @@ fn run_part(part: CheckPart, dirs: &WorkspaceDirs, binary: &Path, journal: &Resu
 fn test_binary(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let size_bytes = fs::metadata(binary).with_context(|| binary.display().to_string())?.len();
     println!("{} has {:.1} MB", binary.display(), size_bytes as f64 / 1e6);
-    run_checked(&mut TestSuite::build_integration_test("binary")?.command_without_skips(dirs, binary))
+    run_checked(&mut TestSuite::build_named("tests/binary")?.command_without_skips(dirs, binary))
 }
 
 fn test_in_turns(suite: &str, dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
-    let suite = TestSuite::build_integration_test(suite)?;
+    let suite = TestSuite::build_named(suite)?;
     run_checked(suite.command_without_skips(dirs, binary).args(["--test-threads=1", "--nocapture"]))
 }
 
 fn test_power_losses(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
-    let suite = TestSuite::build_integration_test("durability")?;
+    let suite = TestSuite::build_named("raft/durability")?;
     run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_POWER_LOSS_RUNS", "36"))
 }
 
 fn test_replicated_volumes(dirs: &WorkspaceDirs, binary: &Path, journal: &ResultJournal) -> Result<()> {
-    let suite = TestSuite::build_integration_test("replicated")?;
+    let suite = TestSuite::build_named("tests/replicated")?;
     let scenarios = journal.resume("replicated scenarios", || {
         run_checked(suite.command_without_skips(dirs, binary).env("XEBEC_REPLICATED_PART", "scenarios"))
     });

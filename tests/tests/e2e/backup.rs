@@ -17,7 +17,7 @@ use xebec_tests::{programs, suite, test_cases};
 
 const PASSPHRASE: &str = "three masts";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         || Some(Masters::three()),
         test_cases![

@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Context as _, Result, ensure};
@@ -15,9 +15,20 @@ use xebec_tests::child_process::{expect_failure, expect_success};
 use xebec_tests::folder_content::read_files;
 use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;
-use xebec_tests::programs;
 use xebec_tests::skips::skip;
 use xebec_tests::xctl::Xctl;
+use xebec_tests::{independent_tests, programs, suite};
+
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        three_full_disks_stop_only_growth,
+        quota_refuses_growth_until_objects_are_deleted,
+        restored_copy_of_a_master_has_no_vote_until_it_has_caught_up,
+        last_master_goes_on_alone,
+        small_files_heal_from_the_others,
+        alert_rules_pass_their_tests,
+    ])
+}
 
 /// Creates ConfigMaps, and remembers those that were acknowledged.
 #[derive(Default)]
@@ -95,7 +106,6 @@ fn wait_for_explanation(masters: &Masters, xctl: &Xctl, text: &str) {
     });
 }
 
-#[test]
 fn three_full_disks_stop_only_growth() {
     let Some(mut masters) = Masters::on_hosts_with_disks(3, &programs::xebec()) else { return };
     let names = masters.names();
@@ -122,7 +132,6 @@ fn three_full_disks_stop_only_growth() {
     writer.assert_healthy(&masters);
 }
 
-#[test]
 fn quota_refuses_growth_until_objects_are_deleted() {
     let masters = Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n");
     assert_no_alert_while_healthy(&masters);
@@ -149,7 +158,7 @@ fn quota_refuses_growth_until_objects_are_deleted() {
     assert_eq!(masters.eventually("a list", count_stored), 15);
     store(&mut writer, 16);
     let metrics = masters.kubectl().run(&["get", "--raw", "/metrics"]).expect("served");
-    let rules = include_str!("../../packaging/prometheus/alerts.yaml");
+    let rules = include_str!("../../../packaging/prometheus/alerts.yaml");
     for name in rules
         .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
         .filter(|word| word.starts_with("xebec_"))
@@ -161,7 +170,6 @@ fn quota_refuses_growth_until_objects_are_deleted() {
     }
 }
 
-#[test]
 fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
     let mut masters = Masters::three();
     let mut writer = RecordingWriter::default();
@@ -192,7 +200,6 @@ fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
     writer.assert_healthy(&masters);
 }
 
-#[test]
 fn last_master_goes_on_alone() {
     let mut masters = Masters::three();
     let mut writer = RecordingWriter::default();
@@ -268,7 +275,6 @@ fn assert_old_masters_yield_to_m3(masters: &mut Masters) {
     assert_eq!(masters.eventually("the second recovery", || ask(masters, "m1")), "m1");
 }
 
-#[test]
 fn small_files_heal_from_the_others() {
     let mut masters = Masters::three();
     let mut writer = RecordingWriter::default();
@@ -286,7 +292,6 @@ fn small_files_heal_from_the_others() {
     }
 }
 
-#[test]
 fn alert_rules_pass_their_tests() {
     let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/prometheus/alerts_test.yaml");
     let Ok(output) = Command::new("promtool").args(["test", "rules", tests]).output() else {

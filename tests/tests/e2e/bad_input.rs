@@ -4,12 +4,12 @@
 use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, ExitCode, Output};
 
 use expect_test::expect;
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::Masters;
-use xebec_tests::programs;
+use xebec_tests::{independent_tests, programs, suite};
 
 /// Documents with all kinds of mistakes, between two valid ones.
 const MANIFESTS: &str = r#"
@@ -86,7 +86,14 @@ kind: ConfigMap
 metadata: {name: good-two}
 "#;
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        invalid_documents_are_reported_and_valid_ones_applied,
+        empty_binary_and_oversized_manifests_are_rejected,
+        invalid_configuration_is_reported_with_line_and_fix,
+    ])
+}
+
 fn invalid_documents_are_reported_and_valid_ones_applied() {
     let masters = Masters::one();
     let output = apply(&masters, "all.yaml", MANIFESTS.as_bytes());
@@ -126,7 +133,6 @@ fn invalid_documents_are_reported_and_valid_ones_applied() {
     masters.assert_healthy("m1");
 }
 
-#[test]
 fn empty_binary_and_oversized_manifests_are_rejected() {
     let masters = Masters::one();
     let large = format!(
@@ -179,7 +185,6 @@ fn empty_binary_and_oversized_manifests_are_rejected() {
     masters.assert_healthy("m1");
 }
 
-#[test]
 fn invalid_configuration_is_reported_with_line_and_fix() {
     let dir = tempfile::tempdir().expect("the directory is accessible");
     let occupied = TcpListener::bind("127.0.0.1:0").expect("the socket is bound");

@@ -3,20 +3,29 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use xebec_tests::skips::root_or_skip;
 use xebec_tests::standalone_master::StandaloneMaster;
 use xebec_tests::waiting::eventually;
-use xebec_tests::{folder_content, programs};
+use xebec_tests::{folder_content, independent_tests, programs, suite};
 
 const WRITES: usize = 10;
 const BOOTSTRAP_ATTEMPTS: usize = 5;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        the_binary_is_static,
+        names_resolve_without_the_modules_of_nsswitch_conf,
+        the_master_syncs_before_it_answers,
+        first_acknowledged_write_survives_a_kill,
+        secret_leaves_the_disk_and_survives_every_change_of_keys,
+    ])
+}
+
 fn the_binary_is_static() {
     let output = Command::new("ldd").arg(programs::xebec()).output().expect("ldd starts");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -24,7 +33,6 @@ fn the_binary_is_static() {
 }
 
 /// A module of the host's glibc would crash the static binary.
-#[test]
 fn names_resolve_without_the_modules_of_nsswitch_conf() {
     const RUN_TRACED: &str = r#"mount --bind nsswitch.conf /etc/nsswitch.conf && mount --bind hosts /etc/hosts &&
         exec strace -f -o trace -e trace=openat,connect "$@""#;
@@ -61,7 +69,6 @@ fn names_resolve_without_the_modules_of_nsswitch_conf() {
 
 /// The log is synced between any two write responses. The master must never use libc's `sync_file_range`,
 /// which sled calls but which does not guarantee durability.
-#[test]
 fn the_master_syncs_before_it_answers() {
     let mut master = StandaloneMaster::new(&programs::xebec(), "127.77.1.1");
     master.start(&["-f", "-y", "-e", "trace=fdatasync,sync_file_range"]);
@@ -89,7 +96,6 @@ fn count_log_syncs(trace: &str) -> usize {
 
 /// An interrupted bootstrap starts over, so the master must not acknowledge a write before the bootstrap
 /// is complete.
-#[test]
 fn first_acknowledged_write_survives_a_kill() {
     for attempt in 0..BOOTSTRAP_ATTEMPTS {
         let mut master = StandaloneMaster::new(&programs::xebec(), &format!("127.77.3.{}", attempt + 1));
@@ -109,7 +115,6 @@ fn first_acknowledged_write_survives_a_kill() {
     }
 }
 
-#[test]
 fn secret_leaves_the_disk_and_survives_every_change_of_keys() {
     // Valid base64, so that it is stored as it is.
     const MARKER: &str = "TheTreasureIsUnderTheThirdMast00";

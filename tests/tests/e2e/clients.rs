@@ -20,9 +20,9 @@ use xebec_tests::{suite, test_cases};
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The folder of this file, which also holds the clients' inputs.
-const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/clients");
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         Demo::up,
         test_cases![

@@ -38,7 +38,7 @@ use schedule::{ClusterEvent, FaultSchedule, TargetFault};
 
 const SEED: u64 = 0;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(FaultCluster::create, test_cases![users_lose_nothing_under_two_overlapping_events])
 }
 

@@ -2,11 +2,11 @@
 //! `diff`. Also the usage texts of the scripts.
 
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use xebec_tests::masters::Masters;
-use xebec_tests::programs;
 use xebec_tests::terminal::Terminal;
+use xebec_tests::{independent_tests, programs, suite};
 
 /// Runs the completion function on a line and prints what it offers.
 const BASH_COMPLETION_DRIVER: &str = r#"
@@ -20,7 +20,17 @@ _xctl
 printf '%s\n' "${COMPREPLY[@]}"
 "#;
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        bash_completes_commands_kinds_and_object_names,
+        fish_completes_commands_and_object_names,
+        scripts_print_their_usage,
+        zsh_completes_commands_kinds_and_object_names,
+        edit_applies_valid_changes_and_saves_invalid_ones,
+        diff_shows_changes_until_they_are_applied,
+    ])
+}
+
 fn bash_completes_commands_kinds_and_object_names() {
     let masters = master_with_sample_objects();
     let completions = |line: &str| bash_completions(&masters, line);
@@ -35,7 +45,6 @@ fn bash_completes_commands_kinds_and_object_names() {
     assert_eq!(completions("apply --file"), ["--filename"]);
 }
 
-#[test]
 fn fish_completes_commands_and_object_names() {
     let masters = master_with_sample_objects();
     let completions = |line: &str| {
@@ -59,7 +68,6 @@ fn fish_completes_commands_and_object_names() {
 }
 
 /// `--help` or a mistyped option must not boot or remove a cluster.
-#[test]
 fn scripts_print_their_usage() {
     let run = |script: &str, option: &str| {
         let path = format!("{}/../scripts/{script}", env!("CARGO_MANIFEST_DIR"));
@@ -79,7 +87,6 @@ fn scripts_print_their_usage() {
 }
 
 /// Presses Tab at an interactive prompt.
-#[test]
 fn zsh_completes_commands_kinds_and_object_names() {
     let masters = master_with_sample_objects();
     let mut command = Command::new("zsh");
@@ -127,7 +134,6 @@ fn xctl_symlink(masters: &Masters) -> PathBuf {
     link
 }
 
-#[test]
 fn edit_applies_valid_changes_and_saves_invalid_ones() {
     let masters = Masters::one();
     masters
@@ -155,7 +161,6 @@ fn edit_applies_valid_changes_and_saves_invalid_ones() {
     assert!(edit("false").contains("nothing was changed"));
 }
 
-#[test]
 fn diff_shows_changes_until_they_are_applied() {
     let masters = Masters::one();
     masters

@@ -86,7 +86,7 @@ spec:
 "#;
 const KEEPER_COMMAND: &[u8] = b"/bin/busybox\0sleep\x004321\0";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![
@@ -320,7 +320,7 @@ fn containers_restart_while_all_masters_are_down(demo: &Demo) {
     crash_and_wait_for_restarts();
     demo.kill_component("n1");
     let config = demo.dir().join("n1.toml");
-    fs::write(&config, include_str!("../../cluster-configs/three-masters/n1.toml"))
+    fs::write(&config, include_str!("../../../cluster-configs/three-masters/n1.toml"))
         .expect("the file is written");
     demo.start_node("n1", &config);
     crash_and_wait_for_restarts();

@@ -1,5 +1,6 @@
 //! The programs of `xebec envtest`, started as a test suite starts them.
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::ensure;
@@ -8,8 +9,15 @@ use xebec_tests::child_process::expect_failure;
 use xebec_tests::control_plane::{ControlPlane, xebec_programs};
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{independent_tests, suite};
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        no_controller_runs_until_garbage_collection_is_turned_on,
+        flags_that_cannot_be_honoured_are_named,
+    ])
+}
+
 fn no_controller_runs_until_garbage_collection_is_turned_on() {
     let programs = xebec_programs();
     let mut plane = ControlPlane::start(programs.path(), "127.0.81.1");
@@ -34,7 +42,6 @@ fn no_controller_runs_until_garbage_collection_is_turned_on() {
     });
 }
 
-#[test]
 fn flags_that_cannot_be_honoured_are_named() {
     let programs = xebec_programs();
     let plane = ControlPlane::start(programs.path(), "127.0.81.2");

@@ -53,7 +53,7 @@ spec:
   containers: [{name: late, image: "xebec.local/busybox:1", command: [/bin/busybox, sleep, "100000"]}]
 "#;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

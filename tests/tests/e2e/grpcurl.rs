@@ -16,7 +16,7 @@ xg -d '{"target": {"resource": "services", "namespace": "default", "name": "web"
     10.99.0.12:6443 xebec.v1.Resources/Get | jq -r .object.json | base64 -d | grep -o '"ports":[^]]*]'
 "#;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(|| Some(Masters::three()), test_cases![documented_commands_work, integers_stay_integers])
 }
 

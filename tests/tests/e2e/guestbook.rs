@@ -19,7 +19,7 @@ use xebec_tests::{orphans, suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

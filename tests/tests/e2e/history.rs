@@ -17,6 +17,7 @@ mod stale_decisions;
 
 use std::env;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::time::Duration;
 
 use rand::SeedableRng as _;
@@ -26,7 +27,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use xebec_tests::masters::Masters;
-use xebec_tests::programs;
+use xebec_tests::{independent_tests, programs, suite};
 
 use change_watcher::{Changes, END_MARKER, follow_changes};
 use fault::{Fault, FaultInjection};
@@ -39,7 +40,16 @@ const SEED: u64 = 20_261_218;
 /// How long a watcher may take to see the last change.
 const WATCHER_TIMEOUT: Duration = Duration::from_secs(20);
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        histories_are_linearizable_and_watched_in_order_under_faults,
+        linearizability::tests::missing_invented_and_altered_events_are_found,
+        linearizability::tests::two_winners_lost_writes_and_second_deletes_are_found,
+        stale_decisions::lagging_master_does_not_mistake_a_write_for_a_no_op,
+        stale_decisions::thawed_master_does_not_mistake_a_write_for_a_no_op,
+    ])
+}
+
 fn histories_are_linearizable_and_watched_in_order_under_faults() {
     let seed = seed();
     let first_program = env::var_os("XEBEC_FAULTS_FIRST_BINARY").map_or_else(programs::xebec, PathBuf::from);

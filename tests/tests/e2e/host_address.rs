@@ -24,7 +24,7 @@ use xebec_tests::{programs, suite, test_cases};
 const ENV_MARKER: &str = "XEBEC_TEST_HOST=host-address";
 const NAMESPACE: &str = "xebt-address";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         IsolatedHost::new,
         test_cases![

@@ -20,7 +20,7 @@ const BRIDGE_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 99, 0, 1));
 const PRIVATE: RegistryOptions = RegistryOptions { tls: true, password: true };
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         RegistryDemo::boot,
         test_cases![
@@ -197,7 +197,7 @@ impl RegistryDemo {
     }
 
     fn start_trusting_agent(&self) {
-        let original = include_str!("../../cluster-configs/three-masters/n2.toml");
+        let original = include_str!("../../../cluster-configs/three-masters/n2.toml");
         let address = self.registry.address();
         let ca_file = self.registry.ca_file();
         let path = self.demo.dir().join("n2/registries.toml");

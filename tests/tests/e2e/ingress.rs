@@ -31,9 +31,9 @@ use xebec_tests::{suite, test_cases};
 const HTTP_PORT: u16 = 30880;
 const HTTPS_PORT: u16 = 30443;
 const TIMEOUT: Duration = Duration::from_secs(40);
-const TEST_BACKENDS: &str = include_str!("backends.yaml");
+const TEST_BACKENDS: &str = include_str!("ingress/backends.yaml");
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

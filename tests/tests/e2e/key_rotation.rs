@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{ExitCode, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
@@ -13,8 +13,17 @@ use xebec_tests::masters::Masters;
 use xebec_tests::permissions::write_private;
 use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::xctl::Xctl;
+use xebec_tests::{independent_tests, suite};
 
 const READ: [&str; 3] = ["get", "namespace", "default"];
+
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        revoked_certificate_is_refused_and_its_owner_gets_a_new_one,
+        rotation_fails_no_request_and_ends_old_credentials,
+        master_that_is_down_holds_a_rotation_and_is_not_locked_out,
+    ])
+}
 
 /// A copy of a master's admin kubeconfig, as a thief has it.
 fn leak(masters: &Masters, name: &str) -> PathBuf {
@@ -42,7 +51,6 @@ fn expect_refusal_by_all(masters: &Masters, kubeconfig: &Path, text: &str) {
     }
 }
 
-#[test]
 fn revoked_certificate_is_refused_and_its_owner_gets_a_new_one() {
     let mut masters = Masters::three();
     let leaked = leak(&masters, "m2");
@@ -60,7 +68,6 @@ fn revoked_certificate_is_refused_and_its_owner_gets_a_new_one() {
     masters.eventually("a new kubeconfig", || masters.xctl().run(&READ));
 }
 
-#[test]
 fn rotation_fails_no_request_and_ends_old_credentials() {
     let mut masters = Masters::three();
     let leaked = leak(&masters, "m1");
@@ -94,7 +101,6 @@ fn rotation_fails_no_request_and_ends_old_credentials() {
     masters.eventually("m3 to serve", || masters.xctl_for("m3").run(&READ));
 }
 
-#[test]
 fn master_that_is_down_holds_a_rotation_and_is_not_locked_out() {
     let mut masters = Masters::three();
     let leaked = Xctl::new(&leak(&masters, "m1"));

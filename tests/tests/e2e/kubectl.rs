@@ -1,12 +1,13 @@
 //! Unmodified kubectl against a master, with the admin kubeconfig.
 
 use std::io::{BufRead as _, BufReader};
-use std::process::Stdio;
+use std::process::{ExitCode, Stdio};
 
 use expect_test::{Expect, expect};
 use xebec_json::Value;
 use xebec_tests::kubectl::Kubectl;
 use xebec_tests::masters::Masters;
+use xebec_tests::{independent_tests, suite};
 
 const MANIFEST: &str = r#"
 apiVersion: v1
@@ -25,6 +26,18 @@ spec:
   selector: {app: web}
   ports: [{name: http, port: 80, targetPort: 8080}]
 "#;
+
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        apply_reports_created_unchanged_and_configured,
+        get_prints_tables_and_structured_output,
+        watch_shows_every_change_and_the_deletion,
+        discovery_lists_every_group_and_resource,
+        service_account_token_allows_discovery_but_not_pods,
+        verbs_of_typed_clients_work,
+        dry_run_drain_evicts_no_pod,
+    ])
+}
 
 /// Collapses whitespace in kubectl's output and replaces ages and cluster IPs with placeholders.
 fn normalize(text: &str) -> String {
@@ -57,7 +70,6 @@ fn master_with_objects() -> Masters {
     masters
 }
 
-#[test]
 fn apply_reports_created_unchanged_and_configured() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
@@ -72,7 +84,6 @@ fn apply_reports_created_unchanged_and_configured() {
     }
 }
 
-#[test]
 fn get_prints_tables_and_structured_output() {
     let masters = master_with_objects();
     let kubectl = masters.kubectl();
@@ -123,7 +134,6 @@ fn get_prints_tables_and_structured_output() {
     assert_eq!((&list["kind"], &list["items"][0]["kind"]), (&"List".into(), &"ConfigMap".into()));
 }
 
-#[test]
 fn watch_shows_every_change_and_the_deletion() {
     let masters = master_with_objects();
     let kubectl = masters.kubectl();
@@ -169,7 +179,6 @@ fn watch_shows_every_change_and_the_deletion() {
     );
 }
 
-#[test]
 fn discovery_lists_every_group_and_resource() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
@@ -224,7 +233,6 @@ fn discovery_lists_every_group_and_resource() {
     assert_eq!(kubectl.run(&["get", "--raw", "/readyz"]).expect("the request succeeds"), "ok");
 }
 
-#[test]
 fn service_account_token_allows_discovery_but_not_pods() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
@@ -238,7 +246,6 @@ fn service_account_token_allows_discovery_but_not_pods() {
     assert_eq!(get_with_token("/apis").0, "200");
 }
 
-#[test]
 fn verbs_of_typed_clients_work() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();
@@ -269,7 +276,6 @@ fn verbs_of_typed_clients_work() {
     }
 }
 
-#[test]
 fn dry_run_drain_evicts_no_pod() {
     let masters = Masters::one();
     let kubectl = masters.kubectl();

@@ -24,9 +24,9 @@ use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-const PODS: &str = include_str!("pods.yaml");
+const PODS: &str = include_str!("kubectl_pods/pods.yaml");
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

@@ -57,7 +57,7 @@ spec:
         image: side:1
 ";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         || Some(Masters::one()),
         test_cases![

@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 const TARGET: &str = "s3://hold/harbour/";
 const WRITER: &str = "while psql -U postgres -qc 'insert into ledger default values'; do :; done";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(Demo::up_single, test_cases![a_restored_cluster_fills_its_claims])
 }
 

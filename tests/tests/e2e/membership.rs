@@ -17,7 +17,7 @@ const SETTINGS: &str = "[cluster]\npod_cidr = \"172.20.0.0/14\"\nservice_cidr = 
                         pod_security.enforce = \"restricted\"\n";
 const ALL: [&str; 3] = ["m1", "m2", "m3"];
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         || Some(Masters::three_with_settings(SETTINGS)),
         test_cases![

@@ -58,7 +58,7 @@ spec:
           exec httpd -f -h /tmp/NAME
 "#;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

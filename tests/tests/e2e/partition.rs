@@ -24,7 +24,7 @@ const WEB: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}
 
 const NO_MAJORITY: &str = "no majority of the masters answers";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         Masters::on_hosts,
         test_cases![

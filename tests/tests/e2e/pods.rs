@@ -56,7 +56,7 @@ spec:
       volumeMounts: [{name: cache, mountPath: /cache}]
 "#;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

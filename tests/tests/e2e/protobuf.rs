@@ -4,9 +4,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use xebec_json::{Map, Value};
 use xebec_schema::{protobuf, schema_table};
+use xebec_tests::{independent_tests, suite};
 
 const MODULE: &str = "k8s.io/api@v0.37.3";
 
@@ -31,7 +33,10 @@ const NOT_SENT: &[&str] = &[
     "v1 UpdateOptions",
 ];
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![protobuf_and_json_are_the_same_object])
+}
+
 fn protobuf_and_json_are_the_same_object() {
     let mut compared = BTreeSet::new();
     for file in fs::read_dir(fixture_dir()).expect("the directory is accessible") {

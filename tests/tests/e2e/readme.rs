@@ -1,9 +1,14 @@
 //! Runs the commands of the README in order. They form one walkthrough, so this is one test.
 
-use xebec_tests::demo::Demo;
-use xebec_tests::grpcurl;
+use std::process::ExitCode;
 
-#[test]
+use xebec_tests::demo::Demo;
+use xebec_tests::{grpcurl, independent_tests, suite};
+
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![the_readmes_commands_work_in_their_order])
+}
+
 fn the_readmes_commands_work_in_their_order() {
     let Some(demo) = Demo::up() else { return };
     let readme = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md"));

@@ -15,7 +15,7 @@ use xebec_tests::{suite, test_cases};
 
 const MASTER_NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         || Some(Masters::three()),
         test_cases![

@@ -15,7 +15,7 @@ use xebec_tests::{suite, test_cases};
 /// It names a part of the release check, which then runs instead.
 const PART_VARIABLE: &str = "XEBEC_REPLICATED_PART";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     match env::var(PART_VARIABLE).as_deref() {
         Ok("scenarios") => suite::run(boot_three_nodes, &[operations::TESTS, faults::TESTS].concat()),
         Ok("seeded") => suite::run(seeded::boot, test_cases![seeded::no_confirmed_write_is_lost]),

@@ -5,21 +5,32 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use expect_test::expect;
 use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_failure;
-use xebec_tests::grpcurl;
 use xebec_tests::masters::Masters;
 use xebec_tests::permissions::{assert_private, permission_bits, write_private};
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
+use xebec_tests::{grpcurl, independent_tests, suite};
 
-#[test]
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        join_without_a_valid_token_is_refused,
+        unauthenticated_client_is_refused,
+        unauthorized_user_gets_the_kubernetes_error,
+        peer_port_admits_only_masters,
+        running_master_issues_a_new_admin_kubeconfig,
+        data_files_are_private,
+        a_master_listens_on_two_ports_and_both_speak_tls_only,
+    ])
+}
+
 fn join_without_a_valid_token_is_refused() {
     let masters = Masters::one();
     let other = Masters::one();
@@ -111,7 +122,6 @@ fn membership(masters: &Masters) -> (Value, Value, Value) {
     (status["masters"][0]["name"].clone(), read("nodes"), read("certificatesigningrequests"))
 }
 
-#[test]
 fn unauthenticated_client_is_refused() {
     let masters = Masters::one();
     let other = Masters::one();
@@ -146,7 +156,6 @@ fn unauthenticated_client_is_refused() {
     assert_config_map_absent(&masters, "stranger");
 }
 
-#[test]
 fn unauthorized_user_gets_the_kubernetes_error() {
     let masters = Masters::one();
     let unprivileged = xctl_as(&masters, json!({"token": unprivileged_token(&masters)}));
@@ -178,7 +187,6 @@ fn unauthorized_user_gets_the_kubernetes_error() {
     assert_config_map_absent(&masters, "mine");
 }
 
-#[test]
 fn peer_port_admits_only_masters() {
     let masters = Masters::one();
     masters.write_admin_credentials();
@@ -214,7 +222,6 @@ fn peer_port_admits_only_masters() {
     assert_eq!(term(), before, "the Raft term is unchanged");
 }
 
-#[test]
 fn running_master_issues_a_new_admin_kubeconfig() {
     let mut masters = Masters::one();
     let config = masters.config_path("m1");
@@ -320,7 +327,6 @@ fn redact_word(word: &str) -> String {
     }
 }
 
-#[test]
 fn data_files_are_private() {
     let masters = Masters::three();
     let mut files = vec![masters.kubeconfig()];
@@ -342,7 +348,6 @@ fn collect_files_of_private_dirs(dir: &Path, files: &mut Vec<std::path::PathBuf>
     }
 }
 
-#[test]
 fn a_master_listens_on_two_ports_and_both_speak_tls_only() {
     let masters = Masters::one();
     let ports = [masters.client_address("m1"), masters.peer_address("m1")];

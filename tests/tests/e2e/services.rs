@@ -101,7 +101,7 @@ ports: [{name: say, port: ECHO, protocol: UDP}]
 endpoints: [{addresses: [10.99.0.1]}]
 "#;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

@@ -18,7 +18,7 @@ use xebec_tests::{suite, test_cases};
 /// Longer than the time after which the pods of a lost node are evicted.
 const STALL: Duration = Duration::from_secs(11);
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         Demo::up_single,
         test_cases![

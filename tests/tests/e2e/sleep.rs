@@ -43,7 +43,7 @@ const ENTRANCES: &str = "
  spec: {type: LoadBalancer, loadBalancerIP: 10.99.0.201, selector: {app: guarded}, ports: [{port: 80, targetPort: main}]}}
 ";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

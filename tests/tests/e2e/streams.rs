@@ -54,7 +54,7 @@ spec:
       stdinOnce: true
 "#;
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

@@ -2,18 +2,27 @@
 //! memory, and a client that waits for a minute.
 
 use std::fs;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 use anyhow::ensure;
 use expect_test::expect;
 use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::masters::Masters;
+use xebec_tests::{independent_tests, suite};
 
 const MAX_GROWTH_BYTES: u64 = 1 << 30;
 
+pub(crate) fn run_suite() -> ExitCode {
+    suite::run_side_by_side(independent_tests![
+        small_requests_that_expand_beyond_the_limits_are_rejected,
+        small_requests_that_multiply_cost_a_master_little_memory,
+        a_collection_larger_than_a_grpc_message_is_listed,
+        large_workloads_under_a_quota_cost_the_leader_little_memory,
+    ])
+}
+
 /// Without limits, each of these authorized requests would exhaust the master's memory or stack.
-#[test]
 fn small_requests_that_expand_beyond_the_limits_are_rejected() {
     let masters = start_capped_master();
     masters
@@ -68,7 +77,6 @@ fn small_requests_that_expand_beyond_the_limits_are_rejected() {
     masters.assert_healthy("m1");
 }
 
-#[test]
 fn small_requests_that_multiply_cost_a_master_little_memory() {
     let masters = start_capped_master();
     masters.xctl().run(&["create", "configmap", "a", "--from-literal=a=b"]).expect("the create succeeds");
@@ -109,7 +117,6 @@ fn small_requests_that_multiply_cost_a_master_little_memory() {
     masters.assert_healthy("m1");
 }
 
-#[test]
 fn a_collection_larger_than_a_grpc_message_is_listed() {
     let masters = start_capped_master();
     let services = "/api/v1/namespaces/default/services";
@@ -125,7 +132,6 @@ fn a_collection_larger_than_a_grpc_message_is_listed() {
     assert_eq!(names.lines().filter(|name| name.contains("large-")).count(), 260);
 }
 
-#[test]
 fn large_workloads_under_a_quota_cost_the_leader_little_memory() {
     let masters = start_capped_master();
     masters.xctl().run(&["create", "quota", "none", "--hard=pods=0"]).expect("the create succeeds");

@@ -22,7 +22,7 @@ const LOADED: &str = "//main[@aria-busy='false']";
 const CONFIRM: &str = "//dialog//button[@class='primary']";
 const MARKUP: &str = "<img src=x id=planted>";
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         Demo::up,
         test_cases![
@@ -181,7 +181,7 @@ fn the_map_has_routes_and_the_claims_of_a_stateful_set(demo: &mut Demo) {
     xctl(demo, &format!("apply --server-side -f {}", routes.display()));
     xctl(demo, "wait crd/httproutes.gateway.networking.k8s.io --for condition=Established");
     xctl(demo, "create namespace depot");
-    demo.apply(&include_str!("depot.yaml").replace("IMAGE", &shell_image(demo)));
+    demo.apply(&include_str!("ui/depot.yaml").replace("IMAGE", &shell_image(demo)));
     let (_server, browser) = PageServer::with_browser(&demo.kubeconfig());
     browser.visit("/map?ns=depot");
     for station in

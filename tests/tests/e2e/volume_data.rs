@@ -19,7 +19,7 @@ use xebec_tests::{suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         Demo::up,
         test_cases![

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 const EXAMPLES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/broken");
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

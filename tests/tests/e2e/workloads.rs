@@ -29,7 +29,7 @@ use xebec_tests::{suite, test_cases};
 /// Long enough for a debug binary on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn main() -> ExitCode {
+pub(crate) fn run_suite() -> ExitCode {
     suite::run(
         boot,
         test_cases![

@@ -9,7 +9,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::go;
 use xebec_tests::kubectl::Kubectl;
 
-use crate::{FIXTURES, run, wait_for_output, words};
+use super::{FIXTURES, run, wait_for_output, words};
 
 pub(crate) fn version_3_manages_a_release(demo: &Demo) {
     manage_release(demo, "helm-v3.19.5", "Update");

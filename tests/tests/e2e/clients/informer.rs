@@ -6,7 +6,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::go;
 use xebec_tests::waiting::eventually;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 
 pub(crate) fn sees_each_change_once_while_masters_die(demo: &Demo) {
     let program = go::kubernetes_program("informer");

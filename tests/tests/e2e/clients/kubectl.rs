@@ -5,7 +5,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::go;
 use xebec_tests::kubectl::Kubectl;
 
-use crate::{run, wait_for_output};
+use super::{run, wait_for_output};
 
 pub(crate) fn served_version_manages_a_deployment(demo: &Demo) {
     manage_deployment(&demo.kubectl(), served_minor());

@@ -2,7 +2,7 @@
 
 use xebec_tests::demo::Demo;
 
-use crate::{run, wait_for_output};
+use super::{run, wait_for_output};
 
 const LOGS: &str = "-n kustomize logs -l app=web";
 

@@ -8,7 +8,7 @@ use kube::{Api, Client};
 use tokio::runtime::Runtime;
 use xebec_tests::demo::Demo;
 
-use crate::{run, wait_for_output};
+use super::{run, wait_for_output};
 
 const STATUS: &str = "get greeting/door -o jsonpath={.status.replica}:{.status.observedGeneration}";
 const TEXT: &str = "get configmap/door -o jsonpath={.data.text}";

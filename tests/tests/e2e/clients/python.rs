@@ -7,7 +7,7 @@ use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::python_packages::python_with;
 
-use crate::FIXTURES;
+use super::FIXTURES;
 
 const REQUIREMENTS: &str = include_str!("python/requirements.txt");
 

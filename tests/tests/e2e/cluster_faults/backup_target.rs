@@ -12,10 +12,10 @@ use xebec_tests::demo_hosts::BRIDGE;
 use xebec_tests::s3_server::S3Server;
 use xebec_tests::small_disk::SmallDisk;
 
-use crate::cluster::{FaultCluster, repeat, try_run};
-use crate::narrate;
-use crate::overlap::EventRun;
-use crate::schedule::TargetFault;
+use super::cluster::{FaultCluster, repeat, try_run};
+use super::narrate;
+use super::overlap::EventRun;
+use super::schedule::TargetFault;
 
 const BUCKET: &str = "hold";
 /// A slow target works for one round after this many.

@@ -19,9 +19,9 @@ use xebec_tests::suite::SharedCluster;
 use xebec_tests::waiting::try_eventually;
 use xebec_tests::xctl::Xctl;
 
-use crate::host::{ClusterHost, HostName, MASTERS, NODES};
-use crate::impairment::ImpairmentRegistry;
-use crate::{health, narrate};
+use super::host::{ClusterHost, HostName, MASTERS, NODES};
+use super::impairment::ImpairmentRegistry;
+use super::{health, narrate};
 
 /// How long the operator repeats a step. The other event may be in its way for a minute.
 const STEP_TIMEOUT: Duration = Duration::from_secs(150);

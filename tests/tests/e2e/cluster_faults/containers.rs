@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use nix::unistd::Pid;
 
-use crate::host::{HostName, NODES};
+use super::host::{HostName, NODES};
 
 /// The workloads whose pods run until somebody ends them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

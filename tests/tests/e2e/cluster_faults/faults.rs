@@ -8,12 +8,12 @@ use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
 use xebec_tests::child_process::run_command_line;
 
-use crate::cluster::{FaultCluster, repeat, run_demo_functions};
-use crate::containers::{ObservedWorkload, RunningContainer};
-use crate::host::HostName;
-use crate::impairment::DeclaredImpairment;
-use crate::overlap::EventRun;
-use crate::schedule::{HostRole, OneWayLink, VictimProcess};
+use super::cluster::{FaultCluster, repeat, run_demo_functions};
+use super::containers::{ObservedWorkload, RunningContainer};
+use super::host::HostName;
+use super::impairment::DeclaredImpairment;
+use super::overlap::EventRun;
+use super::schedule::{HostRole, OneWayLink, VictimProcess};
 
 /// Drops the packets on the bridge between the hosts, where Xebec has no rules. The test still reaches every host.
 pub(crate) fn cut_links(run: &EventRun, links: &[OneWayLink]) -> Result<()> {

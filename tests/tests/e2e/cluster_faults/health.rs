@@ -5,11 +5,11 @@ use xebec_model::{node, pod};
 use xebec_tests::api_reader::{ApiReader, CLUSTER_WIDE};
 use xebec_tests::objects::{is_ready, items};
 
-use crate::cluster::{FaultCluster, repeat};
-use crate::containers::{ObservedWorkload, RunningContainer};
-use crate::host::{MASTERS, NODES};
-use crate::impairment::DeclaredImpairment;
-use crate::requests::{self, ServiceRequest};
+use super::cluster::{FaultCluster, repeat};
+use super::containers::{ObservedWorkload, RunningContainer};
+use super::host::{MASTERS, NODES};
+use super::impairment::DeclaredImpairment;
+use super::requests::{self, ServiceRequest};
 
 const REPLICAS: [(ObservedWorkload, usize); 6] = [
     (ObservedWorkload::Web, 3),

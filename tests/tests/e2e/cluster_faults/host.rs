@@ -15,7 +15,7 @@ use xebec_tests::child_process::KillOnDrop;
 use xebec_tests::small_disk::SmallDisk;
 use xebec_tests::waiting::try_eventually;
 
-use crate::narrate;
+use super::narrate;
 
 pub(crate) const MASTERS: [HostName; 3] = [HostName::Master(1), HostName::Master(2), HostName::Master(3)];
 pub(crate) const NODES: [HostName; 3] = [HostName::Node(1), HostName::Node(2), HostName::Node(3)];

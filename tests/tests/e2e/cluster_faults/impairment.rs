@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use nix::unistd::Pid;
 
-use crate::containers::ObservedWorkload;
-use crate::host::HostName;
-use crate::narrate;
+use super::containers::ObservedWorkload;
+use super::host::HostName;
+use super::narrate;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DeclaredImpairment {

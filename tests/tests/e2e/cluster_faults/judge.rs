@@ -2,12 +2,12 @@
 
 use jiff::Timestamp;
 
-use crate::backup_target::SavedRows;
-use crate::containers::{ObservedWorkload, RunningContainer};
-use crate::host::{HostName, MASTERS, NODES};
-use crate::impairment::DeclaredImpairment;
-use crate::observer::{ObservedRound, ObservedVerdict};
-use crate::requests::{ClusterService, ServiceRequest};
+use super::backup_target::SavedRows;
+use super::containers::{ObservedWorkload, RunningContainer};
+use super::host::{HostName, MASTERS, NODES};
+use super::impairment::DeclaredImpairment;
+use super::observer::{ObservedRound, ObservedVerdict};
+use super::requests::{ClusterService, ServiceRequest};
 
 /// For how many rounds in a row a Service may fail although it has a reachable pod.
 const MAX_OUTAGE_ROUNDS: usize = 15;

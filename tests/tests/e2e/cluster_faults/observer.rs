@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex};
 use std::thread;
 
-use crate::cluster::FaultCluster;
-use crate::containers::{ObservedWorkload, RunningContainer};
-use crate::impairment::DeclaredImpairment;
-use crate::requests::{self, ClusterService, ServiceRequest};
-use crate::time_of_day;
+use super::cluster::FaultCluster;
+use super::containers::{ObservedWorkload, RunningContainer};
+use super::impairment::DeclaredImpairment;
+use super::requests::{self, ClusterService, ServiceRequest};
+use super::time_of_day;
 
 /// What one round has seen.
 pub(crate) struct ObservedRound {

@@ -6,14 +6,14 @@ use std::thread;
 
 use anyhow::{Context as _, Result};
 
-use crate::backup_target::BackupTarget;
-use crate::cluster::FaultCluster;
-use crate::containers::{ObservedWorkload, RunningContainer};
-use crate::host::{HostName, NODES};
-use crate::impairment::{ActiveImpairment, DeclaredImpairment};
-use crate::observer::ClusterObserver;
-use crate::schedule::{ClusterEvent, FaultSchedule, HostRole, ScheduledEvent};
-use crate::{faults, narrate, procedures, volume_work};
+use super::backup_target::BackupTarget;
+use super::cluster::FaultCluster;
+use super::containers::{ObservedWorkload, RunningContainer};
+use super::host::{HostName, NODES};
+use super::impairment::{ActiveImpairment, DeclaredImpairment};
+use super::observer::ClusterObserver;
+use super::schedule::{ClusterEvent, FaultSchedule, HostRole, ScheduledEvent};
+use super::{faults, narrate, procedures, volume_work};
 
 /// How long an event waits for the other to get through its beginning, which it may itself prevent.
 const MAX_WAIT_ROUNDS: usize = 20;

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::Signal;
 
-use crate::cluster::{FaultCluster, repeat, try_run};
-use crate::containers::{ObservedWorkload, RunningContainer};
-use crate::health;
-use crate::host::{HostName, MASTERS, NODES};
-use crate::impairment::{ActiveImpairment, DeclaredImpairment};
-use crate::overlap::EventRun;
-use crate::schedule::{ClusterEvent, HostRole};
+use super::cluster::{FaultCluster, repeat, try_run};
+use super::containers::{ObservedWorkload, RunningContainer};
+use super::health;
+use super::host::{HostName, MASTERS, NODES};
+use super::impairment::{ActiveImpairment, DeclaredImpairment};
+use super::overlap::EventRun;
+use super::schedule::{ClusterEvent, HostRole};
 
 /// How long old masters run beside their successor. It exceeds the eviction timeout.
 const OLD_MASTERS_ROUNDS: usize = 20;

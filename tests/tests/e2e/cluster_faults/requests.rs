@@ -10,8 +10,8 @@ use anyhow::{Result, ensure};
 use xebec_tests::curl::curl;
 use xebec_tests::demo_hosts::in_network;
 
-use crate::containers::RunningContainer;
-use crate::host::{HostName, NODES};
+use super::containers::RunningContainer;
+use super::host::{HostName, NODES};
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
 const DATABASE_SERVICE: Ipv4Addr = Ipv4Addr::new(10, 43, 0, 54);

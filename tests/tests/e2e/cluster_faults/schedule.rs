@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
-use crate::containers::ObservedWorkload;
+use super::containers::ObservedWorkload;
 
 /// A host, by its role when the first event begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,13 +3,13 @@
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::backup_target::{BackupTarget, SavedRows};
-use crate::cluster::{FaultCluster, repeat};
-use crate::containers::ObservedWorkload;
-use crate::host::NODES;
-use crate::impairment::DeclaredImpairment;
-use crate::judge;
-use crate::overlap::EventRun;
+use super::backup_target::{BackupTarget, SavedRows};
+use super::cluster::{FaultCluster, repeat};
+use super::containers::ObservedWorkload;
+use super::host::NODES;
+use super::impairment::DeclaredImpairment;
+use super::judge;
+use super::overlap::EventRun;
 
 pub(crate) fn keep_pruning(run: &EventRun) -> Result<()> {
     run.hold_and_repeat(|| run.cluster.try_operate("backups prune").map(drop));

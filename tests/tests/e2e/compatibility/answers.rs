@@ -14,7 +14,7 @@ use xebec_json::{Value, json};
 use xebec_tests::control_plane::{ControlPlane, xebec_programs};
 
 use self::changes::OpenApiSchemas;
-use crate::samples::{self, text};
+use super::samples::{self, text};
 
 const KNOWN_DIFFERENCES: &str = include_str!("answers/differences.txt");
 /// Ends of the names of fields whose values each server draws or counts for itself.
@@ -29,12 +29,16 @@ const OWN_VALUES: [&str; 8] = [
     "odePort",
 ];
 
-#[tokio::test]
-async fn changed_objects_get_the_same_answers() {
+pub(crate) fn changed_objects_get_the_same_answers() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.expect("the runtime starts").block_on(compare_answers());
+}
+
+async fn compare_answers() {
     xebec_transport::tls::install_provider();
     let programs = xebec_programs();
     let planes = [
-        ControlPlane::start(&crate::kubernetes_programs(), "127.0.82.1"),
+        ControlPlane::start(&super::kubernetes_programs(), "127.0.82.1"),
         ControlPlane::start(programs.path(), "127.0.82.2"),
     ];
     let [kubernetes, xebec] = planes.each_ref().map(|plane| {

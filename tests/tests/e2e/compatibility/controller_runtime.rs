@@ -9,13 +9,12 @@ use std::time::Instant;
 use xebec_tests::control_plane::xebec_programs;
 use xebec_tests::go::kubernetes_program;
 
-use crate::samples::text;
+use super::samples::text;
 
-#[test]
-fn what_passes_on_kubernetes_passes_on_xebec() {
+pub(crate) fn what_passes_on_kubernetes_passes_on_xebec() {
     let suite = kubernetes_program("controller-runtime");
     let on_xebec = passed_tests("Xebec", &suite, xebec_programs().path());
-    let on_kubernetes = passed_tests("Kubernetes", &suite, &crate::kubernetes_programs());
+    let on_kubernetes = passed_tests("Kubernetes", &suite, &super::kubernetes_programs());
     assert!(on_kubernetes.len() > 700, "the suite hardly runs");
     let failed: Vec<_> = on_kubernetes.difference(&on_xebec).collect();
     assert!(failed.is_empty(), "see the logs in {}: {failed:#?}", env!("CARGO_TARGET_TMPDIR"));

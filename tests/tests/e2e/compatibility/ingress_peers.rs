@@ -133,8 +133,7 @@ fn nginx_probes() -> Vec<TestRequest> {
     probes
 }
 
-#[test]
-fn adopted_classes_answer_as_their_controllers_do() {
+pub(crate) fn adopted_classes_answer_as_their_controllers_do() {
     let Some(demo) = Demo::up() else { return };
     backend::start();
     demo.apply(include_str!("ingress_peers/objects.yaml"));

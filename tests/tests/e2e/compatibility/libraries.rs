@@ -18,7 +18,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::python_packages::python_with;
 use xebec_tests::sandbox::downloading_command;
 
-use crate::samples::{self, text};
+use super::samples::{self, text};
 
 const REQUIREMENTS: &str = concat!(
     include_str!("../clients/python/requirements.txt"),
@@ -27,18 +27,15 @@ const REQUIREMENTS: &str = concat!(
 /// Larger than the messages and buffers of all libraries.
 const FILE_BYTES: usize = 1_500_000;
 
-#[test]
-fn fabric8() {
+pub(crate) fn fabric8() {
     take_tour(&mut java("Fabric8Tour"));
 }
 
-#[test]
-fn official_java() {
+pub(crate) fn official_java() {
     take_tour(&mut java("OfficialTour"));
 }
 
-#[test]
-fn official_javascript() {
+pub(crate) fn official_javascript() {
     let folder = packages("javascript");
     for file in ["package.json", "tour.js"] {
         fs::copy(source("javascript").join(file), folder.join(file)).expect("the file is copied");
@@ -49,18 +46,15 @@ fn official_javascript() {
     take_tour(Command::new("node").arg(folder.join("tour.js")));
 }
 
-#[test]
-fn official_python() {
+pub(crate) fn official_python() {
     take_tour(python().arg(source("python/official_tour.py")));
 }
 
-#[test]
-fn kr8s() {
+pub(crate) fn kr8s() {
     take_tour(python().arg(source("python/kr8s_tour.py")));
 }
 
-#[test]
-fn ansible() {
+pub(crate) fn ansible() {
     let mut playbook = python();
     playbook.args(["-m", "ansible", "playbook"]).env("LC_ALL", "C.UTF-8");
     take_tour(playbook.arg(source("python/ansible_tour.yaml")));
@@ -121,7 +115,7 @@ fn python() -> Command {
 }
 
 fn source(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compatibility/libraries").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/e2e/compatibility/libraries").join(name)
 }
 
 /// A folder that keeps downloads between runs.

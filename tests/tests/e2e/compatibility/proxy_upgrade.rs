@@ -88,8 +88,7 @@ fn start_pod(demo: &Demo, number: u32, node: &str) -> String {
     format!("/proc/{pid}/ns/net")
 }
 
-#[test]
-fn connections_through_the_proxy_of_the_previous_release_outlive_the_upgrade() {
+pub(crate) fn connections_through_the_proxy_of_the_previous_release_outlive_the_upgrade() {
     let folder = tempfile::tempdir().expect("a folder");
     let released = expect_success(downloading_command(BINARY_SCRIPT).arg(PREVIOUS_RELEASE));
     fs::copy(released.trim_end(), folder.path().join("xebec")).expect("copied");

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use xebec_apimachinery::error::{ApiError, Reason};
 use xebec_client::{Client, Event, WatchParams};
 
-use crate::operation::ObjectVersion;
+use super::operation::ObjectVersion;
 
 /// The watcher stops at a ConfigMap whose name begins with this.
 pub(crate) const END_MARKER: &str = "end-";

@@ -15,7 +15,7 @@ use xebec_tests::folder_content::read_files;
 use xebec_tests::masters::Masters;
 use xebec_tests::programs;
 
-use crate::history_round::HistoryRound;
+use super::history_round::HistoryRound;
 
 /// Unless its name says otherwise, a fault hits a minority, with the leader in every second case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,9 +11,9 @@ use xebec_json::{Value, json};
 use xebec_rpc::v1::Target;
 use xebec_tests::masters::Masters;
 
-use crate::history_round::join_stopped_client;
-use crate::master_connection::{MasterConnection, Protocol, RequestError};
-use crate::object_request::{ObjectRequest, Verb, config_map};
+use super::history_round::join_stopped_client;
+use super::master_connection::{MasterConnection, Protocol, RequestError};
+use super::object_request::{ObjectRequest, Verb, config_map};
 
 /// A separate namespace, which the watchers do not see.
 const NAMESPACE: &str = "kube-public";

@@ -8,8 +8,8 @@ use std::time::Instant;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use crate::master_connection::{MasterConnection, Protocol};
-use crate::operation::{ObjectVersion, Operation, OperationCall, OperationKind, OperationResult};
+use super::master_connection::{MasterConnection, Protocol};
+use super::operation::{ObjectVersion, Operation, OperationCall, OperationKind, OperationResult};
 
 /// There are few values, so most writes restore one that the object had before.
 const DISTINCT_VALUES: u64 = 4;

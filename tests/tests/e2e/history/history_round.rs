@@ -11,9 +11,9 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use xebec_tests::masters::Masters;
 
-use crate::history_client::{HistoryClient, SharedHistory};
-use crate::master_connection::MasterConnection;
-use crate::operation::Operation;
+use super::history_client::{HistoryClient, SharedHistory};
+use super::master_connection::MasterConnection;
+use super::operation::Operation;
 
 const CLIENTS: usize = 6;
 const CONFIG_MAPS: usize = 2;

@@ -9,10 +9,10 @@ use tempfile::TempDir;
 use xebec_json::{Value, json};
 use xebec_tests::sandbox::downloading_command;
 
-use crate::change_watcher::Changes;
-use crate::operation::Operation;
+use super::change_watcher::Changes;
+use super::operation::Operation;
 
-const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/history/judge");
+const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/history/judge");
 
 pub(crate) struct LinearizabilityChecker {
     program: PathBuf,
@@ -54,7 +54,7 @@ impl LinearizabilityChecker {
 
 /// The report is written next to the binaries under test, and the next failure overwrites it.
 fn report_path() -> PathBuf {
-    xebec_tests::programs::profile_dir().join(format!("history-{}.html", crate::seed()))
+    xebec_tests::programs::profile_dir().join(format!("history-{}.html", super::seed()))
 }
 
 fn write_lines(path: &Path, history: &[Operation], watched: &Changes) {
@@ -74,10 +74,9 @@ fn write_lines(path: &Path, history: &[Operation], watched: &Changes) {
         .expect("the file is written");
 }
 
-#[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
-    use crate::operation::{ObjectVersion, OperationCall, OperationKind, OperationResult};
+    use crate::history::operation::{ObjectVersion, OperationCall, OperationKind, OperationResult};
 
     const NAME: &str = "counter";
 
@@ -100,8 +99,7 @@ mod tests {
         events.iter().map(|(revision, value)| (*revision, (NAME.to_owned(), *value))).collect()
     }
 
-    #[test]
-    fn missing_invented_and_altered_events_are_found() {
+    pub(crate) fn missing_invented_and_altered_events_are_found() {
         let checker = LinearizabilityChecker::new();
         let history = [
             operation(0, OperationKind::Create, 0, 1, done(1, 7)),
@@ -117,8 +115,7 @@ mod tests {
         assert!(!is_legal(&[(7, Some(1)), (9, Some(3)), (10, None)]));
     }
 
-    #[test]
-    fn two_winners_lost_writes_and_second_deletes_are_found() {
+    pub(crate) fn two_winners_lost_writes_and_second_deletes_are_found() {
         let checker = LinearizabilityChecker::new();
         let created = operation(0, OperationKind::Create, 0, 1, done(1, 7));
         let won = operation(10, OperationKind::Put, 7, 2, done(2, 8));

@@ -17,7 +17,7 @@ use xebec_rpc::v1::{self, Encoding};
 use xebec_tests::masters::Masters;
 use xebec_transport::error::{STATUS_TRAILER, from_status};
 
-use crate::object_request::{FIELD_MANAGER, ObjectRequest, Verb};
+use super::object_request::{FIELD_MANAGER, ObjectRequest, Verb};
 
 /// After this time, the outcome of a request counts as unknown. It leaves room for an election.
 const TIMEOUT: Duration = Duration::from_secs(10);

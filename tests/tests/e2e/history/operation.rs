@@ -4,8 +4,8 @@ use serde::Serialize;
 use xebec_apimachinery::error::Reason;
 use xebec_json::{Value, json};
 
-use crate::master_connection::RequestError;
-use crate::object_request::{ObjectRequest, Verb, config_map_with, data_with_value};
+use super::master_connection::RequestError;
+use super::object_request::{ObjectRequest, Verb, config_map_with, data_with_value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]

@@ -9,8 +9,8 @@ use xebec_json::{Value, json};
 use xebec_rpc::v1::Target;
 use xebec_tests::masters::Masters;
 
-use crate::master_connection::{MasterConnection, Protocol, RequestError};
-use crate::object_request::{ObjectRequest, Verb, config_map, config_map_with, data_with_value};
+use super::master_connection::{MasterConnection, Protocol, RequestError};
+use super::object_request::{ObjectRequest, Verb, config_map, config_map_with, data_with_value};
 
 /// Attempts per case. About one in fifty hits a lagging master.
 const ATTEMPTS: u64 = 60;
@@ -48,8 +48,7 @@ const CASES: [(UndoMethod, Protocol); 10] = [
     (UndoMethod::DryRun, Protocol::Grpc),
 ];
 
-#[test]
-fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
+pub(crate) fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
     let runtime = Runtime::new().expect("the runtime starts");
     let open = |name: &String| runtime.block_on(MasterConnection::open_patient(&masters, name));
@@ -63,8 +62,7 @@ fn lagging_master_does_not_mistake_a_write_for_a_no_op() {
     );
 }
 
-#[test]
-fn thawed_master_does_not_mistake_a_write_for_a_no_op() {
+pub(crate) fn thawed_master_does_not_mistake_a_write_for_a_no_op() {
     let masters = Masters::three();
     let runtime = Runtime::new().expect("the runtime starts");
     let leader = masters.wait_for_leader();

@@ -3,7 +3,7 @@
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::programs;
 
-use crate::{IsolatedHost, command_in_namespace, marked_pids, xebec_command};
+use super::{IsolatedHost, command_in_namespace, marked_pids, xebec_command};
 
 pub(crate) fn check_starts_a_container_beside_the_node(host: &mut IsolatedHost) {
     let data_dir = host.dir.path().join("data");
@@ -46,7 +46,7 @@ pub(crate) fn down_leaves_only_the_data(host: &mut IsolatedHost) {
     assert!(output.status.success(), "{output:?}");
     assert_eq!((cluster_network().as_str(), marked_pids()), ("", Vec::new()));
 
-    host.child = crate::start_cluster(host.dir.path());
+    host.child = super::start_cluster(host.dir.path());
     host.wait_for_api_service();
 }
 

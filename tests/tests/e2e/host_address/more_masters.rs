@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use xebec_tests::suite::SharedCluster as _;
 use xebec_tests::waiting::eventually;
 
-use crate::{IsolatedHost, ip, xebec_command};
+use super::{IsolatedHost, ip, xebec_command};
 
 pub(crate) fn node_follows_while_one_master_becomes_three_and_one_again(host: &mut IsolatedHost) {
     host.ensure_connected();

@@ -8,7 +8,7 @@ use xebec_json::{Value, json};
 use xebec_tests::child_process::expect_success;
 use xebec_tests::waiting::eventually;
 
-use crate::{IsolatedHost, command_in_namespace, start_cluster, xebec_command};
+use super::{IsolatedHost, command_in_namespace, start_cluster, xebec_command};
 
 pub(crate) fn restore_keeps_running_pods(host: &mut IsolatedHost) {
     host.back_up();

@@ -2,9 +2,9 @@
 
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 
-use crate::curl_any_status;
-use crate::edge::{wait_for_fragment, wait_for_text};
-use crate::gateways::{run, why};
+use super::curl_any_status;
+use super::edge::{wait_for_fragment, wait_for_text};
+use super::gateways::{run, why};
 
 pub(crate) fn an_ingress_for_nginx_gets_its_login_and_its_source_range(demo: &Demo) {
     let annotate = |text: &str| {

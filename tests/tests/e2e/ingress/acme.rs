@@ -6,10 +6,10 @@ use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::demo_hosts::BRIDGE;
 use xebec_tests::pebble::{ACCOUNT_KEY, DIRECTORY, Pebble, PebbleOptions};
 
-use crate::curl_any_status;
-use crate::edge::{wait_for_fragment, wait_for_text};
-use crate::gateways::{install_definitions, run, why};
-use crate::knot::{self, Knot};
+use super::curl_any_status;
+use super::edge::{wait_for_fragment, wait_for_text};
+use super::gateways::{install_definitions, run, why};
+use super::knot::{self, Knot};
 
 /// Returns when the cluster's setting names it.
 fn start_ca(demo: &Demo, challenge: &str, options: PebbleOptions) -> Pebble {

@@ -5,8 +5,8 @@ use anyhow::{Result, ensure};
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::waiting::eventually;
 
-use crate::peer_echo::{NetworkNamespace, tcp_peer, udp_peer};
-use crate::{TIMEOUT, curl_any_status, ingress_manifest, wait_for_page};
+use super::peer_echo::{NetworkNamespace, tcp_peer, udp_peer};
+use super::{TIMEOUT, curl_any_status, ingress_manifest, wait_for_page};
 
 /// The address of this process on the demo's bridge.
 const OUTSIDE: &str = "10.99.0.1";

@@ -4,11 +4,11 @@ use anyhow::Result;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::go::kubernetes_program;
 
-use crate::curl_any_status;
-use crate::edge::{SERVER_PORT, start_server_pod, wait_for_fragment, wait_for_text, wait_until_closed};
-use crate::peer_echo::{tcp_peer, udp_peer};
+use super::curl_any_status;
+use super::edge::{SERVER_PORT, start_server_pod, wait_for_fragment, wait_for_text, wait_until_closed};
+use super::peer_echo::{tcp_peer, udp_peer};
 
-const MANUAL: &str = include_str!("../../../docs/network/gateways.md");
+const MANUAL: &str = include_str!("../../../../docs/network/gateways.md");
 
 pub(crate) fn run(demo: &Demo, line: &str) -> Result<String> {
     demo.xctl(&Vec::from_iter(line.split(' ')))

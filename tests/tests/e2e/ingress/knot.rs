@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use xebec_tests::child_process::KillOnDrop;
 use xebec_tests::demo_hosts::BRIDGE;
 
-use crate::edge::wait_for_fragment;
+use super::edge::wait_for_fragment;
 
 pub(crate) const PORT: u16 = 8054;
 pub(crate) const KEY: &str = "hmac-sha256:acme:dGhlIGtleSBvZiB0aGlzIHRlc3QsIDMyIGJ5dGVzLi4=";

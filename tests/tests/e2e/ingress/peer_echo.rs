@@ -13,7 +13,7 @@ use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::stop_flag::StopOnDrop;
 use xebec_tests::waiting::eventually;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -22,7 +22,7 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::waiting::eventually;
 
-use crate::{HTTP_PORT, HTTPS_PORT, TIMEOUT, get, ingress_manifest};
+use super::{HTTP_PORT, HTTPS_PORT, TIMEOUT, get, ingress_manifest};
 use echo_server::{EchoServer, REQUEST_CLOSE, REQUEST_PING};
 
 const HOST: &str = "sockets.test";

@@ -12,7 +12,7 @@ use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 
 /// Runs a pod with one volume, which it has at `/var/log`, and returns it once it is ready.
 fn run_pod(demo: &Demo, name: &str, node: &str, image: &str, mut volume: Value) -> Value {

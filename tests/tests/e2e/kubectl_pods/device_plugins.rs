@@ -13,7 +13,7 @@ use xebec_tests::go::kubernetes_program;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 
 const RESOURCE: &str = "example.com/resource";
 const SOCKETS: &str = "/var/lib/kubelet/device-plugins";

@@ -101,7 +101,7 @@ pub(crate) fn static_pod_has_a_mirror_with_logs(demo: &Demo) {
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "local"}, "spec": spec});
     fs::create_dir(&folder).expect("the demo's directory is writable");
     fs::write(folder.join("local.json"), pod.to_string()).expect("the file is written");
-    let original = include_str!("../../../cluster-configs/three-masters/n2.toml");
+    let original = include_str!("../../../../cluster-configs/three-masters/n2.toml");
     fs::write(&config, format!("static_pods_dir = {folder:?}\n{original}")).expect("the file is written");
     demo.kill_component("n2");
     demo.start_node("n2", &config);

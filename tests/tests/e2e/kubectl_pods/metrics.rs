@@ -5,7 +5,7 @@ use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
 use xebec_tests::waiting::eventually;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 
 fn kubectl(demo: &Demo, words: &str) -> String {
     demo.kubectl().run(&words.split(' ').collect::<Vec<_>>()).expect(words).trim().to_owned()

@@ -41,8 +41,8 @@ pub(crate) fn encryption_comes_and_goes_without_a_failed_call(demo: &Demo) {
 fn join(demo: &Demo, node: &str, master: &str, keys: &str) {
     let config = demo.dir().join(node).join("node.toml");
     fs::create_dir(demo.dir().join(node)).expect("a folder");
-    let text =
-        keys.to_owned() + &include_str!("../../../cluster-configs/three-masters/n1.toml").replace("n1", node);
+    let text = keys.to_owned()
+        + &include_str!("../../../../cluster-configs/three-masters/n1.toml").replace("n1", node);
     fs::write(&config, text.replace("${XEBEC_DEMO_DIR}", &demo.dir().to_string_lossy())).expect("written");
     let xebec = programs::xebec();
     let token = demo.xctl(&["token", "create"]).expect("a token");

@@ -16,7 +16,7 @@ use xebec_tests::permissions::write_private;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 
-use crate::{TIMEOUT, request};
+use super::{TIMEOUT, request};
 
 const NODES: [&str; 2] = ["n1", "n2"];
 
@@ -152,7 +152,7 @@ pub(crate) fn masquerade_needs_no_proxy(demo: &Demo) {
 pub(crate) fn one_node_asks_for_direct_routes(demo: &Demo) {
     assert!(shell("n1", "ip link show xebec.vxlan").contains(" mtu 1450 "), "the tunnel is the default");
     let config = demo.dir().join("direct.toml");
-    let text = include_str!("../../../cluster-configs/three-masters/n2.toml");
+    let text = include_str!("../../../../cluster-configs/three-masters/n2.toml");
     fs::write(&config, format!("{text}\n[network]\nrouting = \"direct\"\n")).expect("the file is written");
     demo.kill_component("n2");
     demo.start_node("n2", &config);

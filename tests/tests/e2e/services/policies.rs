@@ -18,7 +18,7 @@ use xebec_tests::demo_hosts::{in_network, proxy_of, shell};
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 
 /// After this long, a connection counts as dropped.
 const SILENCE: Duration = Duration::from_millis(700);
@@ -227,7 +227,8 @@ pub(crate) fn the_documented_policy_admits_the_ingress_and_dns(demo: &Demo) {
         page.is_ok_and(|page| page.trim() == "db1")
     };
     assert_eq!(NODE_ADDRESSES.map(through_ingress), [false; 2]);
-    let example = include_str!("../../../docs/network/policies.md").split("```").nth(1).expect("an example");
+    let example =
+        include_str!("../../../../docs/network/policies.md").split("```").nth(1).expect("an example");
     demo.apply(&example.replace("yaml", "").replace("name: closed", "name: p, namespace: fenced"));
     eventually("the ingress and DNS", TIMEOUT, || {
         ensure!(NODE_ADDRESSES.map(through_ingress) == [true; 2]);
@@ -388,7 +389,7 @@ pub(crate) fn the_table_goes_with_the_last_policy(demo: &Demo) {
 /// Starts the agent of n1 with a folder for static pods.
 fn start_n1(demo: &Demo) {
     let [config, folder] = ["static.toml", "static"].map(|name| demo.dir().join(name));
-    let text = include_str!("../../../cluster-configs/three-masters/n1.toml");
+    let text = include_str!("../../../../cluster-configs/three-masters/n1.toml");
     fs::create_dir_all(&folder).expect("created");
     fs::write(&config, format!("static_pods_dir = {folder:?}\n{text}")).expect("written");
     demo.start_node("n1", &config);

@@ -135,8 +135,7 @@ fn back_up_and_judge(demo: &Demo, class: &str) {
     xctl.run(&["delete", "statefulset", class]).expect("deleted");
 }
 
-#[test]
-fn each_backup_of_a_busy_database_is_sound_and_has_all_earlier_commits() {
+pub(crate) fn each_backup_of_a_busy_database_is_sound_and_has_all_earlier_commits() {
     let Some(demo) = Demo::up_single() else { return };
     pack_and_import_postgres(&demo);
     program_image::import("sqlite", Path::new("/usr/bin/sqlite3"), &demo.dir().join("single/data"))

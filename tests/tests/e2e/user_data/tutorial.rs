@@ -18,7 +18,7 @@ use xebec_tests::s3_server::S3Server;
 use xebec_tests::waiting::try_eventually;
 use xebec_tests::{go, postgres, programs};
 
-use crate::server_shell::ServerShell;
+use super::server_shell::ServerShell;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/start/tutorial.md");
 /// The commands after this heading run on the second server.
@@ -35,8 +35,7 @@ struct TypedCommand {
     output: String,
 }
 
-#[test]
-fn each_command_of_the_tutorial_prints_what_the_page_shows() {
+pub(crate) fn each_command_of_the_tutorial_prints_what_the_page_shows() {
     let dir = PathBuf::from(env::var_os("XEBEC_DEMO_DIR").expect("run this in scripts/sandbox.sh"));
     let home = dir.join("home");
     fs::create_dir_all(&home).expect("created");

@@ -14,8 +14,8 @@ use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 use xebec_tests::xctl::Xctl;
 
-use crate::backups::{back_up_ledger, count_lines};
-use crate::{TIMEOUT, xctl};
+use super::backups::{back_up_ledger, count_lines};
+use super::{TIMEOUT, xctl};
 
 /// The ledger's pod, as its node's kernel sees it.
 struct PausablePod {

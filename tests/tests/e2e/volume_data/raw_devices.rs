@@ -4,8 +4,8 @@ use anyhow::ensure;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
-use crate::backups::back_up_ledger;
-use crate::{TIMEOUT, run_in, try_xctl, xctl};
+use super::backups::back_up_ledger;
+use super::{TIMEOUT, run_in, try_xctl, xctl};
 
 const RAW_WRITER: &str = "
 apiVersion: apps/v1

@@ -9,8 +9,8 @@ use xebec_tests::child_process::KillOnDrop;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
-use crate::backups::{back_up_ledger, count_lines};
-use crate::{TIMEOUT, run_in, try_xctl, xctl};
+use super::backups::{back_up_ledger, count_lines};
+use super::{TIMEOUT, run_in, try_xctl, xctl};
 
 /// Returns the strace that ends with the process, at its first such call on `path`.
 fn kill_at(pid: i32, call: &str, path: &Path) -> KillOnDrop {

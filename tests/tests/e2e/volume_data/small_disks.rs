@@ -8,8 +8,8 @@ use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 
-use crate::archives::claim;
-use crate::{TIMEOUT, try_xctl, xctl};
+use super::archives::claim;
+use super::{TIMEOUT, try_xctl, xctl};
 
 /// Runs a command among the mounts of n2, with the folder of its volumes as `$0`.
 fn run_on_n2(demo: &Demo, command: &str) {

@@ -2,7 +2,7 @@
 
 use xebec_json::{Value, json};
 
-use crate::samples::text;
+use crate::compatibility::samples::text;
 
 /// Fields that name the object, or that only the server writes.
 const LEFT_ALONE: [&str; 4] = ["/apiVersion", "/kind", "/metadata", "/status"];
