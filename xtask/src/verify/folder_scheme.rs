@@ -15,6 +15,9 @@ const MAX_LINES: usize = 500;
 /// File names that do not tell what a file contains.
 const VAGUE_NAMES: &[&str] = &["common", "helpers", "manager", "misc", "util", "utils"];
 
+/// The program in this folder has its own runner, so the compiler drops a `#[test]` there without a word.
+const END_TO_END_FOLDER: &str = "tests/tests/e2e/";
+
 /// Checks every Rust file of the workspace.
 ///
 /// # Errors
@@ -39,6 +42,10 @@ fn find_violations(SourceFile { path, text }: &SourceFile) -> Vec<String> {
     for (index, line) in lines.iter().enumerate() {
         violations
             .extend(check_line(line, &lines[..index]).map(|fix| format!("{path}:{}: {fix}", index + 1)));
+        if path.starts_with(END_TO_END_FOLDER) && is_test_attribute(line) {
+            let fix = "remove the attribute, and list the test in its suite's `run_suite`";
+            violations.push(format!("{path}:{}: {fix}", index + 1));
+        }
     }
     violations
 }
@@ -69,6 +76,12 @@ fn check_line(line: &str, preceding: &[&str]) -> Option<&'static str> {
             .any(|attribute| *attribute == "#[cfg(test)]")
             .then_some("move test code into the module `tests`"),
     }
+}
+
+/// Whether the line is `#[test]`, or a macro for it such as `#[tokio::test(start_paused = true)]`.
+fn is_test_attribute(line: &str) -> bool {
+    let path = line.strip_prefix("#[").and_then(|attribute| attribute.split([']', '(']).next());
+    path.is_some_and(|path| path == "test" || path.ends_with("::test"))
 }
 
 fn declared_module(line: &str) -> Option<&str> {
@@ -106,6 +119,17 @@ mod tests {
             ("//!\n#[path = \"c.rs\"]\nmod b;", "a.rs:2: move the file to where its module path points"),
         ] {
             assert_eq!(violations("a.rs", text), expected);
+        }
+    }
+
+    #[test]
+    fn rejects_test_attributes_that_nothing_collects() {
+        for text in ["//!\n#[test]", "//!\n    #[tokio::test]", "//!\n#[tokio::test(start_paused = true)]"] {
+            assert_eq!(
+                violations("tests/tests/e2e/a.rs", text),
+                "tests/tests/e2e/a.rs:2: remove the attribute, and list the test in its suite's `run_suite`"
+            );
+            assert_eq!(violations("tests/src/a.rs", text), "");
         }
     }
 
